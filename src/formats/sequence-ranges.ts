@@ -161,7 +161,7 @@ export class SequenceRanges implements Iterable<readonly [first: number, last: n
     return result;
   }
 
-  /** Returns the sequences from `sequence` on. */
+  /** Returns the sequences that are higher than `sequence`. */
   above(sequence: number): SequenceRanges {
     return this.intersection(SequenceRanges.from([[sequence + 1, Number.MAX_SAFE_INTEGER]]));
   }
@@ -181,9 +181,9 @@ export class SequenceRanges implements Iterable<readonly [first: number, last: n
     return true;
   }
 
-  /** Returns a cursor before the first range. Cheaper than the iterator, which creates an array for each range. */
-  cursor(): RangeCursor {
-    return new RangeCursor(this.#bytes, this.#length, 0, -1, this.#openFirst, this.#openLast);
+  /** Returns a cursor that may skip ranges below `from`. Cheaper than the iterator, which creates arrays. */
+  cursor(from = 0): RangeCursor {
+    return this.#seek(from).cursor;
   }
 
   *[Symbol.iterator](): Iterator<readonly [first: number, last: number]> {

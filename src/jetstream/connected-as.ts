@@ -24,7 +24,10 @@ export interface ConnectedAs {
 const patienceMs = 2_000;
 
 /** Never throws: what cannot be found out is left undefined. */
-export async function connectedAs({ connection, prefix }: JetStreamApi): Promise<ConnectedAs> {
+export async function connectedAs(
+  { connection, prefix }: JetStreamApi,
+  { timeoutMs = patienceMs } = {},
+): Promise<ConnectedAs> {
   const { cluster, server_name: name, server_id: id, domain } = (connection.info ?? {}) as ServerWords;
   const server = {
     cluster: cluster || undefined,
@@ -33,7 +36,7 @@ export async function connectedAs({ connection, prefix }: JetStreamApi): Promise
     api: domain && prefix === "$JS.API" ? `$JS.${domain}.API` : prefix,
   };
   try {
-    const reply = await connection.request("$SYS.REQ.USER.INFO", "", { timeout: patienceMs });
+    const reply = await connection.request("$SYS.REQ.USER.INFO", "", { timeout: timeoutMs });
     const { data } = reply.json<{ data?: { account?: string; user?: string; permissions?: object } }>();
     if (data === undefined) return { server };
     const { account, user, permissions } = data;

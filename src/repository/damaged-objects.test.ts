@@ -10,6 +10,7 @@ import { exportStream } from "../operations/repository-restore/export-stream.ts"
 import { verifyRepository } from "../operations/repository-verify/verify-repository.ts";
 import { StoryServer } from "../testing/story-server.ts";
 import { newKeyPair } from "./keys.ts";
+import { isDamage } from "./read-snapshots.ts";
 import { writeReport } from "./reports.ts";
 import { Repository } from "./repository.ts";
 import { DiskStore } from "./store/disk-store.ts";
@@ -17,7 +18,7 @@ import { DiskStore } from "./store/disk-store.ts";
 const tool = "relight test";
 
 describe("a damaged repository", () => {
-  it("RP-30: whatever object is flipped, cut, removed or swapped, verify names it, and an export is exact or fails", async () => {
+  it("RP-30: whatever object is flipped, cut, removed or swapped, verify names it, and an export is exact or fails", async (context) => {
     await using story = await StoryServer.start("2.15");
     await story.fill("ONE", 1);
     await story.fill("TWO", 1);
@@ -29,6 +30,7 @@ describe("a damaged repository", () => {
     await backupToRepository(made, story.session, { tool });
     await story.fill("THREE", 1);
     await backupToRepository(made, story.session, { tool });
+    const spareKey = await made.keyRing.add({ recipients: [(await newKeyPair()).recipient] });
     await writeReport(made, "alarm", { text: "something happened" });
     const good = new Map<string, Buffer>();
     for (const [name, entry] of await entriesOf(made, "latest")) {
@@ -38,8 +40,8 @@ describe("a damaged repository", () => {
     const objects = (await readdir(place, { recursive: true, withFileTypes: true }))
       .filter((entry) => entry.isFile())
       .map((entry) => join(entry.parentPath, entry.name));
-    const found = new Set<number>();
     let planted = 0;
+    let unnoticeable = 0;
     for (const [index, path] of objects.entries()) {
       const bytes = await readFile(path);
       const other = await readFile(objects[(index + 1) % objects.length] as string);
@@ -50,6 +52,7 @@ describe("a damaged repository", () => {
       };
       const damages = [
         flipped(0),
+        flipped(60),
         flipped(bytes.length >> 1),
         flipped(bytes.length - 2),
         bytes.subarray(0, bytes.length >> 1),
@@ -60,34 +63,33 @@ describe("a damaged repository", () => {
         planted++;
         if (damage === undefined) await rm(path);
         else await writeFile(path, damage);
-        try {
-          const repository = await Repository.open(new DiskStore(place), unlock);
-          const { damages } = await verifyRepository(repository, { share: 1 });
-          // What is missing from a list, nobody can miss: the others name everything that they need.
-          const forgotten = damage === undefined && /snapshots|reports/.test(relative(place, path));
-          if (damages.length > 0 || forgotten) found.add(planted);
-          else assert.fail(`${path} is damaged, and verify does not say so`);
-          for (const [name, entry] of await entriesOf(repository, "latest")) {
+        const object = relative(place, path).replaceAll("\\", "/");
+        const repository = await Repository.open(new DiskStore(place), unlock).catch((error: unknown) => {
+          assert.ok(isRelightError(error) && ["config", `keys/${made.keyRing.id}`].includes(object), String(error));
+          if (damage !== undefined) assert.ok(error.message.includes(object), error.message);
+        });
+        if (repository) {
+          const named = (await verifyRepository(repository, { share: 1 })).damages.map((one) => one.object);
+          // Nothing refers to these objects, so a removal looks the same as `forget` or `key remove`.
+          const isForgotten =
+            damage === undefined && (/^(snapshots|reports)/.test(object) || object.endsWith(spareKey));
+          if (isForgotten) unnoticeable++;
+          assert.deepEqual(named, isForgotten ? [] : [object]);
+          const namesIt = (error: unknown): undefined =>
+            void assert.ok(isDamage(error) && error.message.includes(object), String(error));
+          for (const [name, entry] of (await entriesOf(repository, "latest").catch(namesIt)) ?? []) {
             const copy = story.path(`copy-${planted}-${entry.stream}`);
-            try {
-              await exportStream(repository, { entry }, copy);
-              const [stored] = await readBackup(copy);
-              assert.ok(
-                (await readFile(stored?.archive ?? "")).equals(good.get(name) as Buffer),
-                `${name} is another one`,
-              );
-            } catch (error) {
-              if (!isRelightError(error)) throw error;
-            }
+            if (!(await exportStream(repository, { entry }, copy).catch(namesIt))) continue;
+            const [stored] = await readBackup(copy);
+            assert.ok((await readFile(stored?.archive ?? "")).equals(good.get(name) as Buffer), `${name} differs`);
           }
-        } catch (error) {
-          if (!isRelightError(error)) throw error;
-          found.add(planted);
         }
         await writeFile(path, bytes);
       }
     }
-    assert.equal(found.size, planted);
     assert.ok(planted >= 40, `${planted}`);
+    context.diagnostic(
+      `${planted - unnoticeable} of ${planted} damages are named; the others remove what nothing needs`,
+    );
   });
 });

@@ -4,6 +4,7 @@ import { removeCutObjects } from "./cut-objects.ts";
 import { despiteForgets } from "./despite-forgets.ts";
 import { heldSnapshots } from "./holds.ts";
 import { keyOf } from "./latest-entries.ts";
+import { readUndamaged } from "./read-snapshots.ts";
 import { isReleased, readReleases } from "./releases.ts";
 import type { StreamEntry } from "./snapshot.ts";
 
@@ -17,6 +18,8 @@ export interface ForgetPolicy {
   readonly monthly?: number | undefined;
   /** All that are no older than this, in milliseconds. */
   readonly withinMs?: number | undefined;
+  /** Ids of snapshots to forget. All others are kept. */
+  readonly only?: readonly string[] | undefined;
 }
 
 export interface ForgetDecision {
@@ -55,6 +58,7 @@ export function planForget(
   }
   for (const one of newest) {
     if (now.getTime() - one.time.getTime() <= (policy.withinMs ?? -1)) keep(one, "within");
+    if (policy.only && !policy.only.includes(one.id)) keep(one, "not named");
     if (held.has(one.id)) keep(one, "held");
   }
   return snapshots.map((snapshot) => ({ snapshot, reasons: reasons.get(snapshot.id) ?? [] }));
@@ -84,11 +88,16 @@ export async function forgetSnapshots(
 async function decide(catalogue: Catalogue, policy: ForgetPolicy): Promise<readonly ForgetDecision[]> {
   const names = await catalogue.snapshots();
   const held = await heldSnapshots(catalogue);
-  const planned = planForget(names, policy, { now: await catalogue.store.now(), held });
+  const damaged = new Set<string>();
+  const backups = await lastBackups(catalogue, names, (id) => damaged.add(id));
+  // A damaged snapshot must not take the place of a good one. It stays, because somebody may have a copy of it.
+  const judged = policy.only ? names : names.filter(({ id }) => !damaged.has(id));
+  const planned = planForget(judged, policy, { now: await catalogue.store.now(), held });
+  const reasonsOf = new Map(planned.map(({ snapshot, reasons }) => [snapshot, reasons]));
   const releases = await readReleases(catalogue);
-  const kept = [...(await lastBackups(catalogue, names)).values()].filter(({ entry }) => !isReleased(releases, entry));
-  const last = new Set(kept.map(({ id }) => id));
-  return planned.map(({ snapshot, reasons }) => {
+  const last = new Set([...backups.values()].filter(({ entry }) => !isReleased(releases, entry)).map(({ id }) => id));
+  return names.map((snapshot) => {
+    const reasons = reasonsOf.get(snapshot) ?? ["damaged"];
     if (reasons.length > 0 || !last.has(snapshot.id)) return { snapshot, reasons };
     return { snapshot, reasons: ["last backup of a stream"] };
   });
@@ -98,10 +107,13 @@ async function decide(catalogue: Catalogue, policy: ForgetPolicy): Promise<reado
 export async function lastBackups(
   catalogue: Catalogue,
   names: readonly SnapshotName[],
+  onDamaged?: (id: string) => void,
 ): Promise<ReadonlyMap<string, { readonly entry: StreamEntry; readonly id: string }>> {
   const last = new Map<string, { readonly entry: StreamEntry; readonly id: string }>();
-  for await (const { id, streams } of readAhead(names, 8, (name) => catalogue.readSnapshot(name))) {
-    for (const entry of streams) {
+  const read = readAhead(names, 8, async (name) => [name.id, await readUndamaged(catalogue, name)] as const);
+  for await (const [id, snapshot] of read) {
+    if (snapshot === undefined) onDamaged?.(id);
+    for (const entry of snapshot?.streams ?? []) {
       const known = last.get(keyOf(entry));
       if (known === undefined || known.entry.takenAt <= entry.takenAt) last.set(keyOf(entry), { entry, id });
     }

@@ -1,4 +1,4 @@
-import { randomBytes } from "node:crypto";
+import { createHash } from "node:crypto";
 import { isRelightError, RelightError } from "../errors.ts";
 import { type KeyHolder, keyKind, lockKeys, newKeyPair, type RepositoryKeys, type Unlock, unlockKeys } from "./keys.ts";
 import type { Store } from "./store/store.ts";
@@ -25,14 +25,25 @@ export class KeyRing {
   }
 
   /** Throws WRONG_KEY, REPOSITORY_DAMAGED. */
-  static async open(store: Store, unlock: Unlock): Promise<KeyRing> {
+  static async open(
+    store: Store,
+    unlock: Unlock,
+    { isEncrypted }: { readonly isEncrypted: boolean },
+  ): Promise<KeyRing> {
     // A rotation that was killed leaves older files for the same password.
     const files = [...(await store.list(prefix))].sort((a, b) => b.modified.getTime() - a.modified.getTime());
+    if (files.length === 0)
+      throw new RelightError("OBJECT_MISSING", `${store.address} has no file in ${prefix}`, {
+        hint: "Put back a copy of one: nothing can be read without it.",
+      });
     let damage: unknown;
     const kinds = new Set<string>();
     for (const { name } of files) {
       try {
         const file = await store.get(name);
+        // Anybody can write a file that is not encrypted, and would then read all that we write with its keys.
+        const isForeign = isEncrypted && keyKind(file) === "nothing: not encrypted";
+        if (isForeign || isDamaged(name, file)) throw damagedKey(name);
         const keys = await unlockKeys(file, unlock);
         if (keys) return new KeyRing(store, keys, name.slice(prefix.length));
         kinds.add(keyKind(file));
@@ -53,6 +64,11 @@ export class KeyRing {
     const { keys } = this;
     const known = messages ? keys : { ...keys, messages: keys.messages.map(({ recipient }) => ({ recipient })) };
     return await write(this.#store, known, holder);
+  }
+
+  /** Checks the file of another key. Throws REPOSITORY_DAMAGED, OBJECT_MISSING. */
+  async verify(id: string): Promise<void> {
+    if (isDamaged(prefix + id, await this.#store.get(prefix + id))) throw damagedKey(prefix + id);
   }
 
   /** Ids of the other files. */
@@ -111,7 +127,22 @@ export class KeyRing {
 }
 
 async function write(store: Store, keys: RepositoryKeys, holder: KeyHolder | undefined): Promise<string> {
-  const id = randomBytes(4).toString("hex");
-  await store.put(`${prefix}${id}`, await lockKeys(keys, holder));
-  return id;
+  const file = await lockKeys(keys, holder);
+  await store.put(prefix + idOf(file), file);
+  return idOf(file);
 }
+
+const idDigits = 12;
+
+/** The id is a hash, so that a damaged file shows without its password. */
+const idOf = (file: Uint8Array): string => createHash("sha256").update(file).digest("hex").slice(0, idDigits);
+
+/** Shorter ids are random, and say nothing. */
+const isDamaged = (name: string, file: Uint8Array): boolean =>
+  name.length === prefix.length + idDigits && name !== prefix + idOf(file);
+
+const damagedKey = (name: string): RelightError =>
+  new RelightError("REPOSITORY_DAMAGED", `${name} is damaged`, {
+    context: { name },
+    hint: "Open the repository with another key, or put back a copy of this file.",
+  });

@@ -1,19 +1,34 @@
 import type { Catalogue } from "./catalogue.ts";
 import { despiteForgets } from "./despite-forgets.ts";
+import { readUndamaged } from "./read-snapshots.ts";
 import type { Snapshot, StreamEntry } from "./snapshot.ts";
 
 /** Of runs that overlapped, neither saw the other: so many of the last ones are looked at. */
 export const newestRuns = 4;
 
-/** What is known last of each stream, by "ACCOUNT/STREAM". `until`: as of that moment. */
+/** The last readable backup of each stream, by "ACCOUNT/STREAM". `until`: as of that moment. */
 export async function latestEntries(
   repository: Catalogue,
   until = new Date(8.64e15),
 ): Promise<Map<string, StreamEntry>> {
   return await despiteForgets(async () => {
-    const names = (await repository.snapshots()).filter(({ time }) => time <= until).slice(-newestRuns);
-    return mergeEntries(await Promise.all(names.map((name) => repository.readSnapshot(name))));
+    const names = (await repository.snapshots()).filter(({ time }) => time <= until);
+    while (names.length > 0) {
+      const read = await Promise.all(names.splice(-newestRuns).map((name) => readUndamaged(repository, name)));
+      const snapshots = read.filter((one) => one !== undefined);
+      if (snapshots.length > 0) return mergeEntries(snapshots);
+    }
+    return new Map();
   });
+}
+
+/** The same for a restore, which must not take an older state in silence. Throws REPOSITORY_DAMAGED. */
+export async function exactEntries(repository: Catalogue, until?: Date): Promise<Map<string, StreamEntry>> {
+  await despiteForgets(async () => {
+    const newest = (await repository.snapshots()).findLast(({ time }) => until === undefined || time <= until);
+    if (newest) await repository.readSnapshot(newest);
+  });
+  return await latestEntries(repository, until);
 }
 
 /** What the newest snapshots together know last of each stream. Pure. `snapshots`: oldest first. */

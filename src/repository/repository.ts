@@ -73,7 +73,11 @@ export class Repository implements Catalogue {
   /** Throws REPOSITORY_NOT_FOUND, WRONG_KEY, REPOSITORY_DAMAGED. */
   static async open(store: Store, unlock: Unlock): Promise<Repository> {
     const config = await readConfig(store);
-    return new Repository(store, config, await KeyRing.open(store, unlock));
+    return new Repository(
+      store,
+      config,
+      await KeyRing.open(store, unlock, { isEncrypted: config.encryption === "age" }),
+    );
   }
 
   /**
@@ -107,7 +111,15 @@ export class Repository implements Catalogue {
   }
 
   async readSnapshot({ id, name }: SnapshotName): Promise<Snapshot> {
-    return decodeSnapshot(id, await this.readNote(name));
+    try {
+      return decodeSnapshot(id, await this.readNote(name));
+    } catch (error) {
+      if (!isRelightError(error, "REPOSITORY_DAMAGED")) throw error;
+      throw new RelightError("REPOSITORY_DAMAGED", error.message, {
+        ...{ context: error.context, cause: error },
+        hint: `Use another snapshot of: relight snapshots. Delete this one with: relight forget ${id}`,
+      });
+    }
   }
 
   /** The JSON in an object of `writeNote`. Throws OBJECT_MISSING, REPOSITORY_DAMAGED. */

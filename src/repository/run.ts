@@ -8,6 +8,15 @@ import { encodeProgress, type RunProgress, readProgress } from "./run-progress.t
 import { packsOf, type Snapshot, type StreamEntry, snapshotId } from "./snapshot.ts";
 import { packsOfRecord, type StreamRecord } from "./stream-record.ts";
 
+/** What a run finds when it begins. */
+interface RunStart {
+  readonly started: Date;
+  readonly working: string;
+  readonly known: ReadonlyMap<string, StreamEntry>;
+  readonly interrupted: { readonly parts: ReadonlyMap<string, StreamRecord>; readonly abandoned: readonly string[] };
+  readonly packBytes: ReadonlyMap<string, number>;
+}
+
 /**
  * One backup run, as far as the repository goes: begin, add pieces, commit. It can overlap with other runs, with a prune and with a forget;
  * docs/repository.md says why nothing is lost (RP-50 to RP-53).
@@ -17,34 +26,32 @@ export class Run implements AsyncDisposable {
   /** The note that tells prunes to keep what is stored while this run works. It has the run's progress, too. */
   #working: string;
   readonly #known: ReadonlyMap<string, StreamEntry>;
-  readonly #interrupted: { readonly parts: ReadonlyMap<string, StreamRecord>; readonly abandoned: readonly string[] };
+  readonly #interrupted: RunStart["interrupted"];
   /** The note has progress that no snapshot has yet, so the next run needs it. */
   #isResumable = false;
   /** For messages. */
   readonly messages: PieceWriter;
+  /** For old messages that are written again. They are likely to outlive new ones, so they get packs of their own. */
+  readonly survivors: PieceWriter;
   /** For records. */
   readonly records: PieceWriter;
 
   /** By the store's clock, as hosts may differ. */
   readonly started: Date;
-  /** Whether a pack is there and stays. */
-  readonly isUsable: (pack: string) => boolean;
+  /** The size of each pack that was there at the start and is not due to be pruned. */
+  readonly packBytes: ReadonlyMap<string, number>;
+  readonly isUsable = (pack: string): boolean => this.packBytes.has(pack);
   #publishedBytes = 0;
 
-  private constructor(
-    repository: Catalogue,
-    { started, working }: { readonly started: Date; readonly working: string },
-    known: ReadonlyMap<string, StreamEntry>,
-    interrupted: { readonly parts: ReadonlyMap<string, StreamRecord>; readonly abandoned: readonly string[] },
-    isUsable: (pack: string) => boolean,
-  ) {
+  private constructor(repository: Catalogue, { started, working, known, interrupted, packBytes }: RunStart) {
     this.#interrupted = interrupted;
-    this.isUsable = isUsable;
+    this.packBytes = packBytes;
     this.#working = working;
     this.#repository = repository;
     this.started = started;
     this.#known = known;
     this.messages = repository.messageWriter();
+    this.survivors = repository.messageWriter();
     this.records = repository.recordWriter();
   }
 
@@ -58,17 +65,21 @@ export class Run implements AsyncDisposable {
     for (const entry of interrupted.entries) {
       if ((known.get(keyOf(entry))?.takenAt ?? "") < entry.takenAt) known.set(keyOf(entry), entry);
     }
-    const due = (await readPruneNotes(repository)).filter((note) => note.due <= started);
-    const doomed = new Set(due.flatMap(({ packs }) => packs));
-    const there = new Set((await repository.packs()).map(({ id }) => id));
-    const isUsable = (pack: string): boolean => there.has(pack) && !doomed.has(pack);
+    const packBytes = await usablePacks(repository, started);
+    const isUsable = (pack: string): boolean => packBytes.has(pack);
     const usable = [...known].filter(([, { record, packs }]) => [record.pack, ...packs].every(isUsable));
     const parts = [...interrupted.parts]
       .filter((part) => packsOfRecord(part).every(isUsable))
       .sort((a, b) => a.through - b.through)
       .map((part) => [keyOf(part), part] as const);
     const { abandoned } = interrupted;
-    return new Run(repository, { started, working }, new Map(usable), { parts: new Map(parts), abandoned }, isUsable);
+    return new Run(repository, {
+      started,
+      working,
+      packBytes,
+      known: new Map(usable),
+      interrupted: { parts: new Map(parts), abandoned },
+    });
   }
 
   /** What is known last of every stream, as far as its packs stay. What needs a pack that a prune deletes has to be stored again. */
@@ -131,9 +142,9 @@ export class Run implements AsyncDisposable {
   }
 
   async #finishPacks(): Promise<number> {
-    await this.messages.finish();
-    await this.records.finish();
-    return this.messages.storedBytes + this.records.storedBytes;
+    const writers = [this.messages, this.survivors, this.records];
+    for (const writer of writers) await writer.finish();
+    return writers.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
   }
 
   /** The run has ended, with a snapshot or without. */
@@ -144,16 +155,20 @@ export class Run implements AsyncDisposable {
   }
 
   async #checkPacks(snapshot: Snapshot): Promise<void> {
-    const now = await this.#repository.store.now();
-    const due = (await readPruneNotes(this.#repository)).filter((note) => note.due <= now);
-    const doomed = new Set(due.flatMap(({ packs }) => packs));
-    const there = new Set((await this.#repository.packs()).map(({ id }) => id));
-    const lost = [...packsOf(snapshot)].filter((pack) => !there.has(pack) || doomed.has(pack));
+    const usable = await usablePacks(this.#repository, await this.#repository.store.now());
+    const lost = [...packsOf(snapshot)].filter((pack) => !usable.has(pack));
     if (lost.length === 0) return;
     throw new RelightError("PACKS_PRUNED", `${lost.length} packs were pruned while the backup ran`, {
       context: { packs: lost },
     });
   }
+}
+
+/** The packs that no prune may delete yet, with their sizes. */
+async function usablePacks(repository: Catalogue, now: Date): Promise<ReadonlyMap<string, number>> {
+  const due = (await readPruneNotes(repository)).filter((note) => note.due <= now);
+  const doomed = new Set(due.flatMap(({ packs }) => packs));
+  return new Map((await repository.packs()).filter(({ id }) => !doomed.has(id)).map(({ id, bytes }) => [id, bytes]));
 }
 
 const newNoteName = (): string => `${pendingPrefix}${randomBytes(8).toString("hex")}`;

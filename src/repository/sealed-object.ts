@@ -1,10 +1,14 @@
 import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
+import { crc32 } from "node:zlib";
 import { RelightError } from "../errors.ts";
 import { freeMemory } from "./free-memory.ts";
 import { type KeyPair, unwrapDataKey, wrapDataKey } from "./keys.ts";
 import { unsqueeze } from "./squeeze.ts";
 
-const magic = Buffer.from("RELIGHT1");
+const magic = Buffer.from("RELIGHT2");
+/** The head of these objects has no checksum. */
+const olderMagic = Buffer.from("RELIGHT1");
+const checksumBytes = 4;
 const tagBytes = 16;
 const cipher = "aes-256-gcm";
 
@@ -30,7 +34,7 @@ export class ObjectWriter {
     const wrapped = await wrapDataKey(key, keyPair);
     const size = Buffer.alloc(2);
     size.writeUInt16LE(wrapped.length);
-    return new ObjectWriter(name, key, Buffer.concat([magic, size, wrapped]));
+    return new ObjectWriter(name, key, Buffer.concat([magic, size, wrapped, checksumOf(wrapped)]));
   }
 
   get bytes(): number {
@@ -73,10 +77,13 @@ export class ObjectReader {
   static async open(name: string, bytes: Uint8Array, keys: readonly KeyPair[]): Promise<ObjectReader> {
     const head = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
     const size = head.length < magic.length + 2 ? 0 : head.readUInt16LE(magic.length);
-    const start = magic.length + 2 + size;
-    if (!head.subarray(0, magic.length).equals(magic) || size === 0 || start > head.length) throw damaged(name);
-    const key = await unwrapDataKey(head.subarray(magic.length + 2, start), keys);
-    return new ObjectReader(name, key, start);
+    const end = magic.length + 2 + size;
+    const wrapped = head.subarray(magic.length + 2, end);
+    const begins = (bytes: Buffer): boolean => head.subarray(0, magic.length).equals(bytes);
+    const start = begins(olderMagic) ? end : end + checksumBytes;
+    const isWhole = begins(olderMagic) || (begins(magic) && head.subarray(end, start).equals(checksumOf(wrapped)));
+    if (!isWhole || size === 0 || start > head.length) throw damaged(name);
+    return new ObjectReader(name, await unwrapDataKey(wrapped, keys), start);
   }
 
   /** `sealed`: the piece at this offset of the object. Throws REPOSITORY_DAMAGED. */
@@ -92,6 +99,13 @@ export class ObjectReader {
       throw damaged(this.#name, offset, error);
     }
   }
+}
+
+/** age cannot tell a damaged file from one for another key. */
+function checksumOf(wrapped: Uint8Array): Buffer {
+  const checksum = Buffer.alloc(checksumBytes);
+  checksum.writeUInt32LE(crc32(wrapped));
+  return checksum;
 }
 
 /** Unique for the object's key, as no two pieces begin at the same place. */

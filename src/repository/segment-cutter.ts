@@ -28,6 +28,7 @@ export class SegmentCutter {
   #bytes = 0;
   #messages = 0;
   #first = 0;
+  #firstTime = 0;
   #last = 0;
   /** Where entries are built, in the memory of the messages. */
   readonly #areas = new Map<Kernels, BuildArea>();
@@ -78,7 +79,7 @@ export class SegmentCutter {
     const content = this.#content();
     this.#take({
       ...{ first: this.#first, last: this.#last, messages: this.#messages, bytes: content.length },
-      ...{ name: this.#hash.ofSegment(content), content, marks: this.marks },
+      ...{ firstTime: this.#firstTime, name: this.#hash.ofSegment(content), content, marks: this.marks },
     });
     this.#bytes = 0;
     this.#messages = 0;
@@ -92,7 +93,10 @@ export class SegmentCutter {
   }
 
   #build({ kernels, rows }: EntryBatch, from: number, to: number): void {
-    if (this.#messages === 0) this.#first = rows.sequence[from] as number;
+    if (this.#messages === 0) {
+      this.#first = rows.sequence[from] as number;
+      this.#firstTime = Number((rows.timestamp[from] as bigint) / 1_000_000_000n);
+    }
     this.#last = rows.sequence[to - 1] as number;
     this.#messages += to - from;
     const area = this.#areas.get(kernels) ?? new BuildArea(kernels);

@@ -1,5 +1,7 @@
 import type { EntryBatch } from "../formats/archive/archive-sink.ts";
+import { moveRow } from "../formats/edit/move-row.ts";
 import { EntryRows, Kernels } from "../formats/kernels/kernels.ts";
+import type { SequenceRanges } from "../formats/sequence-ranges.ts";
 
 /** Hands out the messages of segments, in batches that are valid during the call. */
 export class SegmentReader {
@@ -29,4 +31,18 @@ export class SegmentReader {
     }
     return messages;
   }
+}
+
+/** Removes all other rows from the batch. */
+export function onlySequences(batch: EntryBatch, wanted: SequenceRanges): EntryBatch {
+  const { rows } = batch;
+  const { sequence } = rows;
+  const range = wanted.cursor(sequence[0]);
+  let more = range.next();
+  let count = 0;
+  for (let row = 0; row < batch.count && more; row++) {
+    while (more && range.last < (sequence[row] as number)) more = range.next();
+    if (more && range.first <= (sequence[row] as number)) moveRow(rows, row, count++);
+  }
+  return { ...batch, count };
 }

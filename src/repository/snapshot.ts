@@ -21,9 +21,13 @@ export interface StreamEntry {
 export interface Unexpected {
   readonly account: string;
   readonly stream: string;
-  readonly code: "vanished" | "created-anew" | "went-back" | "consumers-missing" | "failed";
+  readonly code: "vanished" | "created-anew" | "went-back" | "messages-lost" | "consumers-missing" | "failed";
   readonly text: string;
 }
+
+/** Whether the server has lost something that the backup before this run has. */
+export const isLoss = ({ code }: Pick<Unexpected, "code">): boolean =>
+  code !== "consumers-missing" && code !== "failed";
 
 /** One run. Its object appears last, when all that it names is durable. */
 export interface Snapshot {

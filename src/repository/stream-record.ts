@@ -6,6 +6,8 @@ import type { PiecePlace } from "./pack-writer.ts";
 export interface Segment extends PiecePlace {
   readonly first: number;
   readonly last: number;
+  /** The time of its first message, in seconds since 1970. */
+  readonly firstTime: number;
   readonly messages: number;
   /** Of its entries, before compression. */
   readonly bytes: number;
@@ -20,6 +22,11 @@ export interface MessageMark {
   readonly mark: string;
 }
 
+export interface StoredConsumer extends ConsumerInfo {
+  /** Says which messages are unacknowledged, if that is known: the `o.dat` of a v1 archive, in base64. */
+  readonly exactState?: string | undefined;
+}
+
 /** One stream at one moment. */
 export interface StreamRecord {
   readonly account: string;
@@ -31,7 +38,7 @@ export interface StreamRecord {
   readonly serverVersion: string;
   readonly config: StreamConfig;
   readonly state: StreamState;
-  readonly consumers: readonly ConsumerInfo[];
+  readonly consumers: readonly StoredConsumer[];
   /** By sequence. They may hold messages that are gone since. */
   readonly segments: readonly Segment[];
   /** The last sequence that was looked at: the next run goes on behind it. */
@@ -40,16 +47,27 @@ export interface StreamRecord {
   readonly live: SequenceRanges;
   /** Of the last messages: by them the next run knows that it is the same stream, as servers can use sequences again after a crash. */
   readonly marks: readonly MessageMark[];
-  /** Records of streams that had this name before, newest first. Their messages are kept. */
+  /** The last records before each loss, newest first. They are kept until a person releases them. */
   readonly before: readonly EarlierStream[];
 }
 
 export interface EarlierStream {
   readonly record: PiecePlace;
   readonly packs: readonly string[];
-  /** Why it is another stream. */
+  /** The time of that record; RFC 3339. */
+  readonly takenAt: string;
+  /** True if the stream only lost messages. Otherwise another stream took its name, or its sequences. */
+  readonly isContinued: boolean;
+  /** What happened to the stream. */
   readonly reason: string;
 }
+
+/** Whether the same sequence can mean different messages in two records of one name. */
+export const isOtherBranch = (one: StreamRecord, other: StreamRecord): boolean =>
+  replaces(one, other) || replaces(other, one);
+
+const replaces = (later: StreamRecord, earlier: StreamRecord): boolean =>
+  later.before.some(({ isContinued, takenAt }) => !isContinued && takenAt >= earlier.takenAt);
 
 /** JSON, a line feed, and the live messages: those take the most of a large bucket's record. */
 export function encodeRecord({ live, ...record }: StreamRecord): Uint8Array {

@@ -2,8 +2,11 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { identityToRecipient } from "age-encryption";
 import { readBackup } from "../backups/read-backup.ts";
-import { backupToRepository, type RepositoryBackup } from "../operations/repository-backup/backup-to-repository.ts";
-import type { ProgressOptions } from "../operations/repository-backup/progress-notes.ts";
+import {
+  backupToRepository,
+  type RepositoryBackup,
+  type RepositoryBackupOptions,
+} from "../operations/repository-backup/backup-to-repository.ts";
 import { exportStream } from "../operations/repository-restore/export-stream.ts";
 import { type StreamSelection, selectStreams } from "../operations/repository-restore/select-streams.ts";
 import type { RestoreWishes } from "../operations/stream-restore/restore-plan.ts";
@@ -66,7 +69,10 @@ export class RepositoryStory implements AsyncDisposable {
     while ((await api.streamInfo(stream)).state.last_seq < wanted) await sleep(5);
   }
 
-  async backUp(repository = this.repository, options: ProgressOptions = {}): Promise<RepositoryBackup> {
+  async backUp(
+    repository = this.repository,
+    options: Partial<RepositoryBackupOptions> = {},
+  ): Promise<RepositoryBackup> {
     const backup = await backupToRepository(repository, this.server.session, { tool, allowEmpty: true, ...options });
     for (const result of backup.results) if (result.status === "failed") throw result.error;
     return backup;

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { StreamInRun } from "../../operations/repository-backup/backup-to-repository.ts";
-import type { Snapshot, Unexpected } from "../../repository/snapshot.ts";
+import { isLoss, type Snapshot } from "../../repository/snapshot.ts";
 import { exitCodeOfRun } from "../../results/exit-code-of.ts";
 import { runResultJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
@@ -19,6 +19,7 @@ import { tool } from "../version.ts";
 
 interface Flags extends RepositoryFlags {
   readonly exclude?: readonly string[];
+  readonly expectPurges?: readonly string[];
   readonly allowEmpty?: boolean;
   readonly dryRun?: boolean;
   readonly progress: boolean;
@@ -33,10 +34,11 @@ export function registerRepositoryBackup(parent: Command): void {
       .summary("back up streams into a repository: only what changed")
       .description(
         "Backs up the account's streams, or those that are named, into a repository. It reads and stores only what changed since\n" +
-          "the last backup, and compares the last messages, so it notices a stream that was created anew or went back.",
+          "the last backup. It reports streams that are gone, were created anew, went back or lost messages.",
       ),
   )
     .option("--exclude <stream>", "leave out this stream; may be repeated", collect)
+    .option("--expect-purges <stream>", "this stream is purged on purpose, which is no loss; may be repeated", collect)
     .option("--allow-empty", "succeed when the account has no streams, which is an error otherwise")
     .option("--dry-run", "say which streams have changed, and about how much is new; store nothing")
     .option("--no-progress", "log lines instead of a progress bar")
@@ -47,7 +49,7 @@ export function registerRepositoryBackup(parent: Command): void {
         "  relight backup -r /backups/nats\n" +
         "  relight backup ORDERS INVOICES -r /backups/nats --json\n" +
         "  relight backup --context app --account-context billing audit -r /backups/nats\n" +
-        "\nExit codes: 0 all backed up, 3 some failed, 1 all failed, 16 a stream has another history than before, 14 server\n" +
+        "\nExit codes: 0 all backed up, 3 some failed, 1 all failed, 16 a stream has lost what it had, 14 server\n" +
         "unreachable, 12 wrong password, 10 no repository, 130 cancelled.\n",
     );
   addAccountOptions(addConnectionOptions(command)).action(async (streams: readonly string[], flags: Flags) => {
@@ -68,7 +70,7 @@ export function registerRepositoryBackup(parent: Command): void {
         several ? `${one.account}/${one.stream}` : one.stream;
       const selection = {
         ...{ streams: streams.length > 0 ? streams : undefined, exclude: flags.exclude, allowEmpty: flags.allowEmpty },
-        ...{ unreachable, signal },
+        ...{ expectPurges: flags.expectPurges, unreachable, signal },
       };
       if (flags.dryRun) {
         const { planBackup } = await import("../../operations/repository-backup/plan-backup.ts");
@@ -99,7 +101,7 @@ export function registerRepositoryBackup(parent: Command): void {
         return exitCode;
       }
       for (const one of unexpected) if (one.code !== "failed") printText(`NOTE    ${nameOf(one)}: ${one.text}\n`);
-      const lost = unexpected.filter(({ code }) => isLoss.has(code)).map(nameOf);
+      const lost = unexpected.filter(isLoss).map(nameOf);
       if (lost.length > 0) printText(`To restore what was there: ${restoreOf(lost, snapshot, flags)}\n`);
       const stored = results.filter((one) => one.status === "stored");
       const unchanged = stored.filter(({ how }) => how === "unchanged").length;
@@ -110,9 +112,6 @@ export function registerRepositoryBackup(parent: Command): void {
     });
   });
 }
-
-/** Then the stream that was backed up before is no longer there. */
-const isLoss: ReadonlySet<Unexpected["code"]> = new Set(["vanished", "created-anew", "went-back"]);
 
 /** The command that restores streams as they were before a run found that they were lost. */
 function restoreOf(streams: readonly string[], { started }: Snapshot, { repository }: Flags): string {

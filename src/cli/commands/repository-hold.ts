@@ -40,10 +40,10 @@ export function registerRelease(parent: Command): void {
     parent
       .command("release")
       .argument("<snapshot|stream>")
-      .summary("give up a hold, or the last backup of a stream that is gone")
+      .summary("give up a hold, or the last backup before a loss")
       .description(
-        "A snapshot: ends `relight hold`. A stream, as ORDERS or APP/ORDERS: gives up the last backups of streams that the account no\n" +
-          "longer has, because they were deleted, created anew or went back. Nothing else ever gives those up.",
+        "For a snapshot, ends `relight hold`. For a stream (ORDERS or APP/ORDERS), gives up the backups that are kept because it was\n" +
+          "deleted, was created anew, went back or lost messages. No other command gives those up.",
       ),
   )
     .option("--dry-run", "say what would be given up; change nothing")

@@ -2,10 +2,12 @@ import { join } from "node:path";
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
 import type { ExportStreamsOptions } from "../../operations/repository-restore/export-streams.ts";
+import type { LostMessages } from "../../operations/repository-restore/stream-reader.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { restoreResultJson } from "../../results/restore-result-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
+import { salvageHelp } from "../options/edit-options.ts";
 import { addOneStreamOptions, type OneStreamFlags, oneStreamWishes } from "../options/one-stream-options.ts";
 import { parseMoment, snapshotName, streamInRepository } from "../options/repository-names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
@@ -22,6 +24,7 @@ import { tool } from "../version.ts";
 interface Flags extends RestoreFlags, OneStreamFlags, RepositoryFlags {
   readonly at?: Date;
   readonly force?: boolean;
+  readonly salvage?: boolean;
 }
 
 export function registerRepositoryRestore(parent: Command): void {
@@ -47,6 +50,7 @@ export function registerRepositoryRestore(parent: Command): void {
       { one: "a stream", all: "the streams", safety: "the current one" },
     ),
   )
+    .option("--salvage", salvageHelp)
     .option("--dry-run", "say what would happen; change nothing")
     .addHelpText(
       "after",
@@ -63,18 +67,19 @@ export function registerRepositoryRestore(parent: Command): void {
       command,
       { debts: { near: [safetyDirectory], command: repeated } },
       async ({ session, signal, debts }) => {
-        const { restoreStreams } = await import("../../operations/stream-restore/restore-streams.ts");
+        const { restoreStates } = await import("../../operations/repository-restore/restore-states.ts");
         const { selectStreams } = await import("../../operations/repository-restore/select-streams.ts");
-        const { exportTemporarily } = await import("../../operations/repository-restore/export-streams.ts");
+        const { accountName } = await import("../../operations/repository-backup/account-name.ts");
         const { json = false } = flags;
         const repository = await openRepository(flags);
-        const states = await selectStreams(repository, { snapshot, at: flags.at, streams });
+        const account = await accountName(session.api);
+        const states = await selectStreams(repository, { snapshot, at: flags.at, streams, account });
         const own = await oneStreamWishes(flags, states.length);
         using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
-        await using exported = await exportTemporarily(repository, states, { signal, onBytes: showExport(progress) });
-        progress.clear();
-        const results = await restoreStreams(session, {
-          ...{ stored: exported.stored, safetyDirectory, debts, tool, signal },
+        const lost: LostMessages[] = [];
+        const results = await restoreStates(repository, session, states, {
+          ...{ safetyDirectory, debts, tool, signal, onBytes: showExport(progress) },
+          onLost: flags.salvage ? (one) => lost.push(one) : undefined,
           wishes: { ...restoreWishes(flags), ...own },
           dryRun: flags.dryRun ?? false,
           onEvent: restoreReporter(progress, json),
@@ -86,8 +91,12 @@ export function registerRepositoryRestore(parent: Command): void {
         });
         progress.clear();
         const errors = results.flatMap((result) => ("error" in result && result.error ? [result.error] : []));
-        const exitCode = exitCodeOf(errors, results.length);
-        if (json) printJson(summaryJson("restore", exitCode, { streams: results.map(restoreResultJson) }));
+        const exitCode = exitCodeOf(errors, results.length) || exitCodeOfSalvage(lost);
+        if (json)
+          printJson(
+            summaryJson("restore", exitCode, { streams: results.map(restoreResultJson), lost: lost.map(lostJson) }),
+          );
+        else printLost(lost);
         return exitCode;
       },
     );
@@ -108,6 +117,7 @@ export function registerExportDirectory(parent: Command): void {
   )
     .option("--at <time>", "as of this moment, in place of the snapshot's", parseMoment)
     .option("-f, --force", "replace the streams' backups that are in the directory already")
+    .option("--salvage", salvageHelp)
     .option("--dry-run", "say what would be written; write nothing")
     .option("--no-progress", "log lines instead of a progress bar")
     .option("--json", "one JSON document on stdout");
@@ -122,20 +132,40 @@ export function registerExportDirectory(parent: Command): void {
       const states = await selectStreams(repository, { snapshot, at: flags.at, streams });
       const { dryRun = false, force } = flags;
       const names = states.map(({ entry }) => entry.stream);
+      const lost: LostMessages[] = [];
       if (dryRun) {
         const { refuseExport } = await import("../../operations/repository-restore/export-stream.ts");
         for (const name of names) await refuseExport(join(directory, name), { force });
       } else {
         const { exportStreams } = await import("../../operations/repository-restore/export-streams.ts");
         using progress = new ProgressLine(process.stderr, { progress: flags.progress && !flags.json });
-        await exportStreams(repository, states, directory, { force, signal, onBytes: showExport(progress) });
+        await exportStreams(repository, states, directory, {
+          ...{ force, signal, onBytes: showExport(progress) },
+          onLost: flags.salvage ? (one) => lost.push(one) : undefined,
+        });
       }
-      if (flags.json) printJson(summaryJson("export-dir", ExitCode.ok, { dry_run: dryRun, directory, streams: names }));
+      const exitCode = exitCodeOfSalvage(lost);
+      const summary = { dry_run: dryRun, directory, streams: names, lost: lost.map(lostJson) };
+      if (flags.json) printJson(summaryJson("export-dir", exitCode, summary));
       else if (dryRun) printText(`Would write into ${directory}: ${names.join(", ")}\n`);
-      else printText(`${plural(names.length, "stream")} written into ${directory}\n`);
-      return ExitCode.ok;
+      else {
+        printText(`${plural(names.length, "stream")} written into ${directory}\n`);
+        printLost(lost);
+      }
+      return exitCode;
     });
   });
+}
+
+const exitCodeOfSalvage = (lost: readonly LostMessages[]): ExitCode =>
+  lost.length > 0 ? ExitCode.incomplete : ExitCode.ok;
+
+const lostJson = ({ error, ...range }: LostMessages): object => ({ ...range, text: error.message });
+
+function printLost(lost: readonly LostMessages[]): void {
+  for (const { stream, first, last, messages, error } of lost) {
+    printText(`LOST    ${stream}: ${plural(messages, "message")} from ${first} to ${last}: ${error.message}\n`);
+  }
 }
 
 /** Shows how much of each stream was read. */

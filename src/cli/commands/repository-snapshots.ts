@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
-import { readAhead } from "../../in-parallel.ts";
+import { findSnapshot } from "../../repository/find-snapshot.ts";
+import { readableSnapshots } from "../../repository/read-snapshots.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { durationOption } from "../options/duration.ts";
 import { parseMoment, snapshotName } from "../options/repository-names.ts";
@@ -26,11 +27,13 @@ export function registerSnapshots(parent: Command): void {
     await runCommand(command, { endsWithReader: true }, async () => {
       const repository = await openRepository(flags);
       const snapshots = [];
-      const reading = readAhead(await repository.snapshots(), 8, (name) => repository.readSnapshot(name));
+      const damaged: string[] = [];
+      const reading = readableSnapshots(repository, await repository.snapshots(), ({ id }) => damaged.push(id));
       for await (const { id, finished, streams, addedBytes, unexpected } of reading) {
         snapshots.push({ id, finished, streams: streams.length, added_bytes: addedBytes, unexpected });
       }
-      if (flags.json) printJson(summaryJson("snapshots", ExitCode.ok, { snapshots }));
+      const exitCode = damaged.length > 0 ? ExitCode.damaged : ExitCode.ok;
+      if (flags.json) printJson(summaryJson("snapshots", exitCode, { snapshots, damaged }));
       else {
         const rows = snapshots.map(({ id, streams, added_bytes, unexpected }) => {
           return [
@@ -41,8 +44,9 @@ export function registerSnapshots(parent: Command): void {
           ];
         });
         printText(renderTable(["Snapshot", "Streams", "Added", "Unexpected"], rows));
+        for (const id of damaged) printText(`${id} is damaged. Delete it with: relight forget ${id}\n`);
       }
-      return ExitCode.ok;
+      return exitCode;
     });
   });
 }
@@ -79,9 +83,10 @@ export function registerForget(parent: Command): void {
   const command = addRepositoryOptions(
     parent
       .command("forget")
-      .summary("delete snapshots by a policy")
+      .argument("[snapshots...]")
+      .summary("delete snapshots by a policy, or by their ids")
       .description(
-        "Deletes the snapshots that no --keep option keeps. The last backup of every stream stays, also of one that the account no\n" +
+        "Deletes the named snapshots, or those that no --keep option keeps. The last backup of every stream stays, also of one that the account no\n" +
           "longer has. Space is freed by `relight prune`.",
       ),
   )
@@ -97,14 +102,18 @@ export function registerForget(parent: Command): void {
       "after",
       "\nExamples:\n  relight forget -r /backups/nats --keep-within 48h --keep-daily 14\n  relight forget -r /backups/nats --keep-last 10 --dry-run\n",
     );
-  command.action(async (flags: ForgetFlags) => {
-    await runCommand(command, { validate: () => validatePolicy(flags) }, async () => {
+  command.action(async (named: readonly string[], flags: ForgetFlags) => {
+    await runCommand(command, { validate: () => validatePolicy(named, flags) }, async () => {
       const { forgetSnapshots } = await import("../../repository/forget.ts");
+      const repository = await openRepository(flags);
+      const ids = await Promise.all(named.map(async (name) => (await findSnapshot(repository, name)).id));
       const policy = {
+        only: ids.length > 0 ? ids : undefined,
         ...{ last: flags.keepLast, hourly: flags.keepHourly, daily: flags.keepDaily },
         ...{ weekly: flags.keepWeekly, monthly: flags.keepMonthly, withinMs: flags.keepWithin },
       };
-      const decisions = await forgetSnapshots(await openRepository(flags), policy, { dryRun: flags.dryRun });
+      const all = await forgetSnapshots(repository, policy, { dryRun: flags.dryRun });
+      const decisions = all.filter(({ snapshot }) => policy.only?.includes(snapshot.id) ?? true);
       const snapshots = decisions.map(({ snapshot, reasons }) => ({
         id: snapshot.id,
         kept: reasons.length > 0,
@@ -121,9 +130,14 @@ export function registerForget(parent: Command): void {
   });
 }
 
-function validatePolicy({ keepLast, keepHourly, keepDaily, keepWeekly, keepMonthly, keepWithin }: ForgetFlags): void {
+function validatePolicy(
+  named: readonly string[],
+  { keepLast, keepHourly, keepDaily, keepWeekly, keepMonthly, keepWithin }: ForgetFlags,
+): void {
   const rules = [keepLast, keepHourly, keepDaily, keepWeekly, keepMonthly, keepWithin];
-  if (rules.some((rule) => rule !== undefined)) return;
+  const hasRule = rules.some((rule) => rule !== undefined);
+  if (hasRule && named.length > 0) throw new RelightError("USAGE", "name snapshots or give --keep options, not both");
+  if (hasRule || named.length > 0) return;
   throw new RelightError("USAGE", "no --keep option is given", {
     hint: "For example: relight forget --keep-within 48h --keep-daily 14 --keep-monthly 12",
   });

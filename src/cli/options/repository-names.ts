@@ -5,10 +5,12 @@ import { timeIn } from "../../repository/moment.ts";
 /** With these words other tools say what to back up; `relight backup` takes names of streams. */
 const otherTools = ["stream", "account", "restore", "info", "edit", "lookup", "validate", "verify"];
 
-/** Names of streams, "ORDERS" or "APP/ORDERS". Throws commander's InvalidArgumentError, so that a habit is corrected. */
+/** Names of streams, "ORDERS", "APP/ORDERS" or "APP/*". Throws commander's InvalidArgumentError, so that a habit is corrected. */
 export function streamInRepository(name: string, previous: readonly string[] | undefined): readonly string[] {
   const parts = name.split("/");
-  if (parts.length > 2 || !parts.every(isStreamName) || otherTools.includes(name)) {
+  // The account is empty where the server did not name it. A dot in front is a path.
+  const isName = isStreamName(parts.at(-1) ?? "") || name.endsWith("/*");
+  if (parts.length > 2 || !isName || name.startsWith(".") || otherTools.includes(name)) {
     throw new InvalidArgumentError(`"${name}" is not the name of a stream.`);
   }
   return [...(previous ?? []), name];

@@ -10,6 +10,8 @@ export interface BackupSelection {
   /** Names such as "ORDERS" or "APP/ORDERS"; default: all. */
   readonly streams?: readonly string[] | undefined;
   readonly exclude?: readonly string[] | undefined;
+  /** Streams whose messages are deleted on purpose: that is not reported as a loss. */
+  readonly expectPurges?: readonly string[] | undefined;
   readonly allowEmpty?: boolean | undefined;
 }
 

@@ -7,6 +7,7 @@ import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapsho
 import { damagedPacks } from "../repository-verify/verify-and-report.ts";
 import type { BackupSelection } from "./account-streams.ts";
 import { type FailedAccount, inEachAccount, missingStreams, nameAccounts, vanishedSince } from "./named-accounts.ts";
+import { PackUsage } from "./pack-usage.ts";
 import { ProgressNotes, type ProgressOptions } from "./progress-notes.ts";
 import { type StreamInRun, storeAccount } from "./store-account.ts";
 
@@ -48,11 +49,12 @@ export async function backupToRepository(
   const began = Date.now();
   const damaged = await damagedPacks(repository);
   const progress = new ProgressNotes(run, options);
+  const packUsage = new PackUsage(repository, run);
   const { done, failedAccounts } = await inEachAccount(accounts, options, (one) => {
     const context = {
       ...{ ...one, repository, signal, started: run.started.toISOString() },
       now: () => new Date(run.started.getTime() + Date.now() - began).toISOString(),
-      ...{ run, progress, damaged },
+      ...{ run, progress, damaged, packUsage, expectPurges: options.expectPurges ?? [] },
       scratch: options.scratch ?? tmpdir(),
     };
     return storeAccount(context, run.known, options);

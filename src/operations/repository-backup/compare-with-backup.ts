@@ -3,12 +3,12 @@ import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { comparedStream } from "../../jetstream/compared-config.ts";
 import type { Session } from "../../jetstream/session.ts";
-import type { StreamRecord } from "../../repository/stream-record.ts";
+import type { StoredConsumer, StreamRecord } from "../../repository/stream-record.ts";
 
 /** A stream now, and whether it is as its last backup has it. */
 export interface ComparedStream {
   readonly info: StreamInfo;
-  readonly consumers: readonly ConsumerInfo[];
+  readonly consumers: readonly StoredConsumer[];
   /** Consumers that do not answer; of these the last record is kept. */
   readonly missing: readonly string[];
   readonly isUnchanged: boolean;
@@ -33,13 +33,24 @@ async function readConsumers(
 ): Promise<Pick<ComparedStream, "consumers" | "missing">> {
   if (state.consumer_count === 0) return { consumers: [], missing: [] };
   const { consumers, missing } = await session.api.consumers(config.name);
-  const own = consumers.filter((consumer) => !isOwnConsumer(consumer.config)).map(stableFields);
+  const stored = new Map(known?.consumers.map((one) => [one.name, one]));
+  const keepingState = (now: ConsumerInfo): StoredConsumer => {
+    const was = stored.get(now.name);
+    const isUnmoved =
+      was?.exactState !== undefined && isSame({ ...was, exactState: undefined, num_pending: now.num_pending }, now);
+    return isUnmoved ? { ...now, exactState: was.exactState } : now;
+  };
+  const own = consumers
+    .filter((consumer) => !isOwnConsumer(consumer.config))
+    .map(stableFields)
+    .map(keepingState);
   const before = (known?.consumers ?? []).filter(({ name }) => missing.includes(name));
   return { consumers: [...own, ...before], missing };
 }
 
 /** Removes fields that differ between two answers although nothing has changed. */
-function stableFields({ ts: _ts, cluster: _cluster, num_waiting: _waiting, ...consumer }: ConsumerInfo): ConsumerInfo {
+function stableFields(info: ConsumerInfo): ConsumerInfo {
+  const { ts: _ts, cluster: _cluster, pause_remaining: _pause, push_bound: _bound, ...consumer } = info;
   return { ...consumer, num_waiting: 0 } as ConsumerInfo;
 }
 
@@ -48,6 +59,8 @@ const countedFields = ["messages", "bytes", "first_seq", "last_seq", "num_delete
 /** Compares only fields that the list of streams has too. */
 const isSameStream = ({ created, config, state }: StreamRecord, now: StreamInfo): boolean =>
   created === now.created &&
+  // After a crash, other messages can fill the same sequences and give the same counts.
+  state.last_ts === now.state.last_ts &&
   countedFields.every((field) => (state[field] ?? 0) === (now.state[field] ?? 0)) &&
   isSame(comparedStream(config), comparedStream(now.config));
 

@@ -1,13 +1,15 @@
-import { RelightError } from "../../errors.ts";
+import { isRelightError, RelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { moveRow } from "../../formats/edit/move-row.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { KeyedHash } from "../../repository/keyed-hash.ts";
 import { markOf } from "../../repository/message-mark.ts";
 import type { Segment, StreamRecord } from "../../repository/stream-record.ts";
+import { endingAt, readFromSequence } from "./read-messages.ts";
+import type { StoreContext } from "./store-context.ts";
 
 /** A smaller last segment is rewritten, so that frequent backups do not leave thousands of small segments. */
-const smallBytes = 256 * 1024;
+export const smallSegmentBytes = 256 * 1024;
 
 /** Where to continue a stream that was stored before. */
 export interface Continuation {
@@ -24,7 +26,7 @@ export function continuationOf({ segments, marks, through }: StreamRecord): Cont
   const last = segments.at(-1);
   if (last === undefined) return { kept: [], from: through + 1, comparedThrough: through };
   const firstMark = Math.min(marks[0]?.sequence ?? last.last, through + 1);
-  if (last.bytes >= smallBytes) return { kept: segments, from: firstMark, comparedThrough: through };
+  if (last.bytes >= smallSegmentBytes) return { kept: segments, from: firstMark, comparedThrough: through };
   return { kept: segments.slice(0, -1), from: Math.min(last.first, firstMark), comparedThrough: last.first - 1 };
 }
 
@@ -74,6 +76,27 @@ export function createdAgain(
 ): string | undefined {
   if (created === before.created || confirmed > 0) return undefined;
   return `it was created again on ${created}, and has none of the last messages from ${before.takenAt}`;
+}
+
+/** Compares the last messages of a backup with the stream, and stores nothing. Returns why it is another stream. */
+export async function otherHistory(
+  { session, repository }: Pick<StoreContext, "session" | "repository">,
+  record: StreamRecord,
+  info: StreamInfo,
+): Promise<string | undefined> {
+  const other = otherStream(record, info);
+  if (other !== undefined) return other;
+  const { marks, segments: kept, through } = record;
+  const from = marks[0]?.sequence ?? through + 1;
+  const check = new ContinuityCheck(record, { kept, from, comparedThrough: through }, repository.hash);
+  const sink = { messages: (batch: EntryBatch) => void check.pass(batch), room: () => Promise.resolve() };
+  try {
+    await readFromSequence(session, endingAt(info, through), from, { sink });
+  } catch (error) {
+    if (isRelightError(error, "HISTORY_DIVERGED")) return error.message;
+    throw error;
+  }
+  return record.live.count === 0 ? undefined : createdAgain(record, info, check);
 }
 
 function rewritten(stream: string, sequence: number): RelightError {

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import { cp, rm } from "node:fs/promises";
 import { describe, it } from "node:test";
+import { eventually } from "../../testing/eventually.ts";
 import { RepositoryStory } from "../../testing/repository-story.ts";
 import { createStream } from "../../testing/stream-setup.ts";
 
@@ -40,6 +42,30 @@ describe("a stream whose history differs from the last backup", () => {
     const { snapshot } = await story.backUp();
     assert.match(snapshot.unexpected[0]?.text ?? "", /it ends at sequence 5 .*, but ended at 20 on/);
     assert.equal((await story.restored({})).messages.length, 5);
+  });
+
+  it("RP-42: the same if other messages have filled the same sequences, and all counts are equal", async () => {
+    await using story = await RepositoryStory.start("2.15");
+    const { server, session } = story.server;
+    const copyStore = async (from: string, to: string): Promise<void> => {
+      await server.terminate("SIGTERM");
+      await rm(to, { recursive: true, force: true });
+      await cp(from, to, { recursive: true });
+      await server.launch();
+      await eventually(() => session.api.connection.flush());
+    };
+    await createStream(story.server.nc, config);
+    await story.publish("S", 10);
+    await copyStore(server.storeDirectory, story.server.path("earlier"));
+    await story.publish("S", 10);
+    await story.backUp();
+    await copyStore(story.server.path("earlier"), server.storeDirectory);
+    await story.publish("S", 10);
+    const { unexpected } = (await story.backUp()).snapshot;
+    assert.deepEqual(
+      unexpected.map(({ code }) => code),
+      ["went-back"],
+    );
   });
 
   it("RP-42: a deleted stream is reported once, and restores by its name", async () => {

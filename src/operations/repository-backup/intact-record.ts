@@ -1,5 +1,5 @@
-import { isRelightError } from "../../errors.ts";
 import type { PiecePlace } from "../../repository/pack-writer.ts";
+import { isDamage } from "../../repository/read-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
 
@@ -19,7 +19,7 @@ export async function readIntact(
   damaged: ReadonlySet<string>,
 ): Promise<IntactRecord | undefined> {
   const record = await repository.readRecord(place).catch((error: unknown) => {
-    if (isRelightError(error, "REPOSITORY_DAMAGED") || isRelightError(error, "OBJECT_MISSING")) return undefined;
+    if (isDamage(error)) return undefined;
     throw error;
   });
   if (record === undefined) return undefined;

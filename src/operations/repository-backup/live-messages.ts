@@ -1,6 +1,7 @@
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
+import type { StreamRecord } from "../../repository/stream-record.ts";
 import { type MessageSink, readFromSequence } from "./read-messages.ts";
 
 /** A server lists every deleted sequence in one answer, so it is not asked for more. */
@@ -11,6 +12,8 @@ const mostReadings = 8;
 export interface ExactReading {
   /** The first sequence to read. */
   readonly from: number;
+  /** The last backup of the stream. */
+  readonly known?: Pick<StreamRecord, "live" | "through"> | undefined;
   readonly sink: MessageSink;
   /** All messages that are stored, with those that the sink has taken. */
   readonly stored: () => SequenceRanges;
@@ -39,22 +42,39 @@ export interface ExactState extends SeenStream {
 export async function readExactly(
   session: Session,
   first: SeenStream,
-  { from, sink, stored, now, signal }: ExactReading,
+  { from, known, sink, stored, now, signal }: ExactReading,
 ): Promise<ExactState | undefined> {
-  let { info, takenAt } = first;
+  let seen = first;
   let next = from;
   for (let reading = 0; reading < mostReadings; reading++) {
-    if (reading > 0 || hasGaps(info.state)) {
-      if ((info.state.num_deleted ?? 0) > mostDeleted) return undefined;
-      takenAt = now();
-      info = await withDeleted(session, info);
-    }
-    await readFromSequence(session, info, next, { sink, signal });
-    next = Math.max(next, info.state.last_seq + 1);
-    const live = messagesThere(info.state);
-    if (live.difference(stored()).count === 0) return { info, takenAt, live };
+    if (reading > 0) seen = { takenAt: now(), info: await session.api.streamInfo(first.info.config.name) };
+    const exact = await exactState(session, seen, { known, now });
+    if (exact === undefined) return undefined;
+    await readFromSequence(session, exact.info, next, { sink, signal });
+    next = Math.max(next, exact.info.state.last_seq + 1);
+    if (exact.live.difference(stored()).count === 0) return exact;
   }
   return undefined;
+}
+
+/**
+ * Finds out which messages a stream has. Limits remove the oldest ones, so the counts are often enough. Otherwise the
+ * server lists the deleted ones. Returns undefined if there are too many for that.
+ */
+export async function exactState(
+  session: Session,
+  seen: SeenStream,
+  { known, now }: Pick<ExactReading, "known" | "now">,
+): Promise<ExactState | undefined> {
+  const { state } = seen.info;
+  const all = messagesThere(state);
+  if (!hasGaps(state)) return { ...seen, live: all };
+  const expected = known?.live.union(all.above(known.through)).intersection(all);
+  if (expected?.count === state.messages) return { ...seen, live: expected };
+  if (all.count - state.messages > mostDeleted) return undefined;
+  const takenAt = now();
+  const info = await withDeleted(session, seen.info);
+  return { info, takenAt, live: messagesThere(info.state) };
 }
 
 /** The stream as it is now, with all deleted sequences. */

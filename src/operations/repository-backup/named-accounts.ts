@@ -1,7 +1,7 @@
 import { asRelightError, RelightError } from "../../errors.ts";
-import { connectedAs } from "../../jetstream/connected-as.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshot.ts";
+import { accountName } from "./account-name.ts";
 import type { FailedStream } from "./account-streams.ts";
 
 export interface NamedSession {
@@ -20,7 +20,7 @@ export interface FailedAccount {
 export async function nameAccounts(sessions: readonly Session[]): Promise<readonly NamedSession[]> {
   const named: NamedSession[] = [];
   for (const session of sessions) {
-    const { account = "" } = await connectedAs(session.api);
+    const account = await accountName(session.api);
     if (named.some((one) => one.account === account)) {
       const message = account
         ? `two of the users belong to the account ${account}`

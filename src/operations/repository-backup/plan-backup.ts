@@ -9,7 +9,9 @@ import { damagedPacks } from "../repository-verify/verify-and-report.ts";
 import { accountStreams, type BackupSelection, type FailedStream } from "./account-streams.ts";
 import { compareWithBackup } from "./compare-with-backup.ts";
 import { otherStream } from "./continue-stream.ts";
+import { findLoss, type Loss, newBranch } from "./find-loss.ts";
 import { readIntact } from "./intact-record.ts";
+import { exactState } from "./live-messages.ts";
 import {
   type FailedAccount,
   inEachAccount,
@@ -18,6 +20,7 @@ import {
   nameAccounts,
   vanishedSince,
 } from "./named-accounts.ts";
+import type { StoreContext } from "./store-context.ts";
 
 export interface PlanOptions extends BackupSelection {
   readonly unreachable?: readonly FailedAccount[] | undefined;
@@ -54,7 +57,7 @@ export async function planBackup(
 ): Promise<BackupPlan> {
   const accounts = await nameAccounts(sessions);
   const known = await latestEntries(repository);
-  const damaged = await damagedPacks(repository);
+  const context = { repository, damaged: await damagedPacks(repository), expectPurges: options.expectPurges ?? [] };
   const unexpected: Unexpected[] = [];
   const { done, failedAccounts } = await inEachAccount(accounts, options, async (one) => {
     const { streams, silent, found, vanished } = await accountStreams(one, known, options);
@@ -64,7 +67,7 @@ export async function planBackup(
       options.signal?.throwIfAborted();
       const stream = { account: one.account, stream: info.config.name };
       try {
-        const { note, ...plan } = await planStream({ repository, damaged }, one, info, known.get(keyOf(stream)));
+        const { note, ...plan } = await planStream(context, one, info, known.get(keyOf(stream)));
         planned.push({ ...stream, status: "planned", ...plan });
         if (note) unexpected.push({ ...stream, ...note });
       } catch (error) {
@@ -82,11 +85,11 @@ export async function planBackup(
 }
 
 interface StreamPlan extends Pick<PlannedStream, "how" | "newMessages"> {
-  readonly note?: Pick<Unexpected, "code" | "text">;
+  readonly note?: Loss | undefined;
 }
 
 async function planStream(
-  { repository, damaged }: { readonly repository: Repository; readonly damaged: ReadonlySet<string> },
+  { repository, damaged, expectPurges }: Pick<StoreContext, "repository" | "damaged" | "expectPurges">,
   { session }: NamedSession,
   listed: StreamInfo,
   before: StreamEntry | undefined,
@@ -94,13 +97,13 @@ async function planStream(
   const intact = before && (await readIntact(repository, before.record, damaged));
   const known = intact?.record;
   const { info, isUnchanged } = await compareWithBackup(session, listed, known);
-  const { state, created } = info;
+  const { state } = info;
   if (intact?.isWhole && isUnchanged) return { how: "unchanged", newMessages: 0 };
   if (known === undefined) return { how: "whole", newMessages: state.messages };
   const text = otherStream(known, info);
-  if (text === undefined) {
-    return { how: "continued", newMessages: Math.max(0, Math.min(state.messages, state.last_seq - known.through)) };
-  }
-  const code = created === known.created ? "went-back" : "created-anew";
-  return { how: "whole", newMessages: state.messages, note: { code, text } };
+  if (text !== undefined) return { how: "whole", newMessages: state.messages, note: newBranch(known, info, text) };
+  const now = (): string => new Date().toISOString();
+  const exact = await exactState(session, { info, takenAt: now() }, { known, now });
+  const note = exact && findLoss(known, exact, { expectPurges, now });
+  return { how: "continued", newMessages: Math.max(0, Math.min(state.messages, state.last_seq - known.through)), note };
 }

@@ -20,7 +20,7 @@ export interface SnapshotReading<Sink> {
 }
 
 export interface ReadSnapshot<Sink> {
-  /** The one that has all messages. */
+  /** The sink of the last attempt. */
   readonly sink: Sink;
   readonly live: SequenceRanges;
   readonly lastSequence: number;
@@ -56,7 +56,7 @@ export async function readBySnapshot<Sink extends MessageSink & { readonly taken
       again.available(bytes);
       await again.finish();
     }
-    return { sink, live: live.ranges.intersection(sink.taken), lastSequence };
+    return { sink, live: live.ranges, lastSequence };
   } finally {
     await rm(path, { recursive: true, force: true });
   }

@@ -45,3 +45,12 @@ export async function readFromSequence(
   });
   batcher.flush();
 }
+
+/** The stream as if it ended at that sequence, with its counts scaled to match. */
+export function endingAt(info: StreamInfo, last: number): StreamInfo {
+  const { state } = info;
+  if (last >= state.last_seq) return info;
+  const share = Math.max(0, last - state.first_seq + 1) / Math.max(1, state.last_seq - state.first_seq + 1);
+  const counts = { messages: Math.ceil(state.messages * share), bytes: state.bytes * share };
+  return { ...info, state: { ...state, ...counts, last_seq: last } };
+}

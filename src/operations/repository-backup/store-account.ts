@@ -4,7 +4,8 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import { type AccountStreams, accountStreams, type BackupSelection, type FailedStream } from "./account-streams.ts";
-import { type StoreContext, type StoredInRun, storeStream } from "./store-stream.ts";
+import type { StoreContext } from "./store-context.ts";
+import { type StoredInRun, storeStream } from "./store-stream.ts";
 
 export type StreamInRun =
   | ({ readonly account: string; readonly stream: string; readonly status: "stored" } & StoredInRun)

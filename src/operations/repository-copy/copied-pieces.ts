@@ -3,6 +3,7 @@ import type { SnapshotName } from "../../repository/catalogue.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import type { PiecePlace } from "../../repository/pack-writer.ts";
 import { pendingPrefix } from "../../repository/prune-notes.ts";
+import { isDamage } from "../../repository/read-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Segment } from "../../repository/stream-record.ts";
 
@@ -43,6 +44,13 @@ export class CopiedPieces {
 
   /** Learns from a snapshot that both have: the copy lists the same pieces in the same order. */
   async compare(name: SnapshotName): Promise<void> {
+    // What a damaged snapshot cannot tell is copied again.
+    await this.#compare(name).catch((error: unknown) => {
+      if (!isDamage(error)) throw error;
+    });
+  }
+
+  async #compare(name: SnapshotName): Promise<void> {
     const copies = new Map((await this.#target.readSnapshot(name)).streams.map((entry) => [keyOf(entry), entry]));
     for (const entry of (await this.#source.readSnapshot(name)).streams) {
       const copy = copies.get(keyOf(entry));
@@ -52,8 +60,8 @@ export class CopiedPieces {
 
   async #pair(place: PiecePlace, copy: CopiedRecord): Promise<void> {
     if (this.records.has(placeOf(place))) return;
-    this.records.set(placeOf(place), { record: copy.record, packs: copy.packs });
     const [from, to] = [await this.#source.readRecord(place), await this.#target.readRecord(copy.record)];
+    this.records.set(placeOf(place), { record: copy.record, packs: copy.packs });
     for (const [index, segment] of from.segments.entries()) {
       this.segments.set(placeOf(segment), to.segments[index] as Segment);
     }

@@ -83,7 +83,7 @@ describe("a copy to a repository with other keys", () => {
     const { snapshot: first } = await story.backUp();
     await story.server.session.api.request("STREAM.PURGE.S");
     await story.publish("S", 10);
-    await story.backUp();
+    await story.backUp(story.repository, { expectPurges: ["S"] });
     const pack = join(story.store.address, "packs", first.streams[0]?.packs[0] as string);
     const bytes = await readFile(pack);
     bytes[bytes.length - 1] = (bytes.at(-1) as number) ^ 1;

@@ -1,9 +1,10 @@
-import { isRelightError, RelightError } from "../../errors.ts";
+import { RelightError } from "../../errors.ts";
 import type { SnapshotName } from "../../repository/catalogue.ts";
 import { findSnapshot } from "../../repository/find-snapshot.ts";
 import { type ForgetPolicy, planForget } from "../../repository/forget.ts";
 import { keepLatest, publishEarlier } from "../../repository/keep-latest.ts";
 import { newestRuns } from "../../repository/latest-entries.ts";
+import { isDamage, readableSnapshots } from "../../repository/read-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { Run } from "../../repository/run.ts";
 import { CopiedPieces } from "./copied-pieces.ts";
@@ -101,7 +102,7 @@ async function eachSnapshot(
   try {
     settle(await copy());
   } catch (error) {
-    if (!isRelightError(error, "REPOSITORY_DAMAGED") && !isRelightError(error, "OBJECT_MISSING")) throw error;
+    if (!isDamage(error)) throw error;
     // It was forgotten meanwhile.
     if (!(await source.snapshots()).some((one) => one.id === id)) return;
     settle({ id, status: "failed", error });
@@ -140,7 +141,7 @@ async function keptBy(policy: ForgetPolicy, source: Repository): Promise<Readonl
   const all = await source.snapshots();
   const decisions = planForget(all, policy, { now: await source.store.now(), held: new Set() });
   const kept = decisions.filter(({ reasons }) => reasons.length > 0).map(({ snapshot }) => snapshot.id);
-  const last = await Promise.all(all.slice(-newestRuns).map((name) => source.readSnapshot(name)));
+  const last = await Array.fromAsync(readableSnapshots(source, all.slice(-newestRuns)));
   const began = last.at(-1)?.started ?? "";
   return new Set([...kept, ...last.filter(({ finished }) => finished >= began).map(({ id }) => id)]);
 }

@@ -10,6 +10,7 @@ import type { Run } from "../../repository/run.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import { encodeRecord, packsOfRecord, type Segment, type StreamRecord } from "../../repository/stream-record.ts";
 import { checkArchive, scanArchive } from "../archive-read/scan-archive.ts";
+import { withExactStates } from "../repository-backup/consumer-states.ts";
 import { SegmentStore } from "../repository-backup/segment-store.ts";
 import type { TimedStream } from "./stored-sets.ts";
 
@@ -65,7 +66,7 @@ export async function importStream(
     ...{ room: () => store.room(), onRead: onRead("storing") },
   });
   const segments = await store.finish();
-  const consumers = consumersOf(stored, report);
+  const consumers = withExactStates(consumersOf(stored, report), report.consumers);
   const record: StreamRecord = {
     ...{ account, stream, takenAt, config, consumers, segments, before: [] },
     created: manifest?.created ?? report.stream?.created ?? stored.created ?? "",

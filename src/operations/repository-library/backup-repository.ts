@@ -13,13 +13,14 @@ import type { StreamEntry, Unexpected } from "../../repository/snapshot.ts";
 import { openStore } from "../../repository/store/open-store.ts";
 import type { ArchivedMessage } from "../archive-read/archived-message.ts";
 import { copiedMessages } from "../archive-read/message-source.ts";
+import { accountName } from "../repository-backup/account-name.ts";
 import { backupToRepository } from "../repository-backup/backup-to-repository.ts";
 import { streamSource } from "../repository-read/stream-source.ts";
 import { statesOf } from "../repository-restore/choose-state.ts";
+import { restoreStates } from "../repository-restore/restore-states.ts";
 import { selectStreams } from "../repository-restore/select-streams.ts";
 import { verifyAndReport } from "../repository-verify/verify-and-report.ts";
 import type { Damage } from "../repository-verify/verify-repository.ts";
-import { restoreStates } from "./restore-states.ts";
 
 /** What opens a repository: a password or secret age keys. One without encryption needs neither. */
 export interface OpenOptions extends Unlock {
@@ -112,14 +113,21 @@ export class BackupRepository {
    */
   async restore(server: ConnectionFlags, options: RestoreOptions = {}): Promise<void> {
     const { at = "latest", streams = [], as, signal } = options;
-    const states = await selectStreams(this.#repository, { ...momentOf(at), streams });
+    await using session = await connectTo(server, signal);
+    const states = await selectStreams(this.#repository, {
+      ...momentOf(at),
+      streams,
+      account: await accountName(session.api),
+    });
     if (as !== undefined && states.length !== 1) {
       throw new RelightError("USAGE", `"as" is for one stream, and these are ${states.length}`, {
         hint: "Name one in `streams`.",
       });
     }
-    await using session = await connectTo(server, signal);
-    await restoreStates(this.#repository, session, states, { as, tool, signal });
+    const wishes = { ifExists: "fail", as } as const;
+    for (const result of await restoreStates(this.#repository, session, states, { wishes, tool, signal })) {
+      if ("error" in result) throw result.error;
+    }
   }
 
   /** Looks for damage: in the catalogue, and with `readData` in every message. */

@@ -3,7 +3,7 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import { comparedConsumer, comparedStream, differingFields } from "../../jetstream/compared-config.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { StreamRecord } from "../../repository/stream-record.ts";
+import { isOtherBranch, type StreamRecord } from "../../repository/stream-record.ts";
 import { type StreamState, statesOf } from "../repository-restore/choose-state.ts";
 import { isNamed } from "../repository-restore/select-streams.ts";
 import { StreamReader } from "../repository-restore/stream-reader.ts";
@@ -77,8 +77,7 @@ async function compare(
   const [a, b] = [before.record, after.record];
   const fields = differingFields(comparedStream(a.config), comparedStream(b.config));
   const settings = { config: describeFields(fields, a.config, b.config), consumers: compareConsumers(a, b) };
-  // A stream that took the place of another one has its record in `before`.
-  const isOther = a.created !== b.created || a.before.length !== b.before.length;
+  const isOther = a.created !== b.created || isOtherBranch(a, b);
   if (isOther) return { ...whole, ...settings, change: "replaced" };
   const [added, removed] = [has.difference(had), had.difference(has)];
   if (added.count + removed.count + settings.config.length + settings.consumers.length === 0) return undefined;

@@ -1,6 +1,7 @@
 import { keyOf, latestEntries } from "../../repository/latest-entries.ts";
 import { byPlace, type PiecePlace } from "../../repository/pack-writer.ts";
 import { splitPacks } from "../../repository/prune.ts";
+import { readableSnapshots } from "../../repository/read-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { decodeRecord, type Segment } from "../../repository/stream-record.ts";
 
@@ -40,10 +41,9 @@ export async function repositoryStats(repository: Repository, signal?: AbortSign
   const lastTime = names.at(-1)?.time.getTime() ?? 0;
   const records = new Map<string, { readonly place: PiecePlace; uses: number }>();
   const added = { day: 0, week: 0, month: 0 };
-  for (const name of names) {
+  for await (const { streams, addedBytes, finished } of readableSnapshots(repository, names)) {
     signal?.throwIfAborted();
-    const { streams, addedBytes } = await repository.readSnapshot(name);
-    const days = (lastTime - name.time.getTime()) / dayMs;
+    const days = (lastTime - Date.parse(finished)) / dayMs;
     if (days < 1) added.day += addedBytes;
     if (days < 7) added.week += addedBytes;
     if (days < 30) added.month += addedBytes;

@@ -1,77 +1,77 @@
 import assert from "node:assert/strict";
-import { mkdir } from "node:fs/promises";
 import { describe, it } from "node:test";
-import { readBackup } from "../../backups/read-backup.ts";
-import type { SnapshotName } from "../../repository/catalogue.ts";
-import { Repository } from "../../repository/repository.ts";
-import { DiskStore } from "../../repository/store/disk-store.ts";
+import { isAtLeast } from "../../jetstream/server-version.ts";
+import { forgetSnapshots } from "../../repository/forget.ts";
+import { pruneRepository } from "../../repository/prune.ts";
 import { assertSameStream } from "../../testing/compare-streams.ts";
+import { eventually } from "../../testing/eventually.ts";
+import { publishAll, publishOne } from "../../testing/publish.ts";
 import { readStream, type StreamContents } from "../../testing/read-stream.ts";
-import { StoryServer } from "../../testing/story-server.ts";
+import { RepositoryStory } from "../../testing/repository-story.ts";
 import { createStream } from "../../testing/stream-setup.ts";
 import { testedVersions } from "../../testing/tested-versions.ts";
-import { backupToRepository } from "../repository-backup/backup-to-repository.ts";
-import { restoreStreams } from "../stream-restore/restore-streams.ts";
-import { entriesOf } from "./choose-state.ts";
-import { exportStream } from "./export-stream.ts";
+import { Dice } from "../../testing/trials/dice.ts";
 
-const tool = "relight test";
 const seed = Number(process.env.RELIGHT_SEED ?? Date.now() % 1_000_000);
+const steps = process.env.RELIGHT_LONG ? 80 : 14;
+const limits = [{}, { max_msgs_per_subject: 40 }, { max_msgs: 500 }, { max_bytes: 2e6 }, { retention: "workqueue" }];
 
-/** Random numbers from a seed. */
-function dice(start: number): (below: number) => number {
-  let state = start;
-  return (below) => {
-    state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0;
-    return Math.floor((state / 0x1_0000_0000) * below);
-  };
+async function create({ server }: RepositoryStory, dice: Dice): Promise<void> {
+  const lifetimes = isAtLeast(server.session.api.serverVersion, 2, 11) && dice.chance(50) ? true : undefined;
+  await createStream(server.nc, { name: "S", subjects: ["s.>"], ...dice.pick(limits), allow_msg_ttl: lifetimes });
+}
+
+/** Publishes, deletes, purges, lets a message expire, and sometimes creates the stream again. */
+async function change(story: RepositoryStory, dice: Dice): Promise<void> {
+  const { nc, session } = story.server;
+  const { api } = session;
+  if (dice.chance(15)) {
+    await api.deleteStream("S");
+    await create(story, dice);
+  }
+  const subject = (): string => `s.${dice.between(0, 11)}`;
+  const payload = Buffer.alloc(dice.between(0, dice.pick([100, 3_000, 20_000])), dice.between(0, 255));
+  await publishAll(
+    nc,
+    Array.from({ length: dice.between(0, 400) }, () => ({ subject: subject(), payload })),
+  );
+  const { config, state } = await api.streamInfo("S");
+  if (config.allow_msg_ttl && dice.chance(20)) {
+    const { seq } = await publishOne(nc, { subject: subject(), headers: [["Nats-TTL", "1s"]] });
+    await story.backUp();
+    await eventually(() => assert.rejects(api.request("STREAM.MSG.GET.S", { seq })));
+  }
+  for (let count = dice.pick([0, 3, 20]); count > 0; count--) {
+    const seq = dice.chance(10) ? state.last_seq : dice.between(1, state.last_seq);
+    await api.request("STREAM.MSG.DELETE.S", { seq, no_erase: dice.chance(80) }).catch(() => {});
+  }
+  for (let count = dice.pick([0, 0, 1, 20]); count > 0; count--)
+    await api.request("STREAM.PURGE.S", { filter: subject() });
+  if (dice.chance(15)) await api.request("STREAM.PURGE.S", { keep: dice.pick([0, 10]) });
 }
 
 describe(`a repository restores the state of every backup (RELIGHT_SEED=${seed})`, () => {
   for (const version of testedVersions(["2.15", "2.10"], "2.9", "2.12", "2.14")) {
-    it(`RP-40: nats-server ${version}, message by message`, async () => {
-      await using story = await StoryServer.start(version);
-      const { api } = story.session;
-      const roll = dice(seed);
-      const repository = await Repository.init(new DiskStore(story.path("repository")), { password: "secret" });
-      await createStream(story.nc, { name: "S", subjects: ["s.>"], max_msgs_per_subject: 40 });
-      const moments: { readonly name: SnapshotName; readonly then: StreamContents }[] = [];
-      let last = 0;
-      for (let step = 0; step < 12; step++) {
-        const payload = Buffer.alloc(roll(3_000), step);
-        for (let count = roll(400); count > 0; count--) {
-          story.nc.publish(`s.${roll(12)}`, payload);
-          last++;
-        }
-        await story.nc.flush();
-        while ((await api.streamInfo("S")).state.last_seq < last);
-        for (let count = roll(20); count > 0 && last > 0; count--) {
-          await api.request("STREAM.MSG.DELETE.S", { seq: 1 + roll(last) }).catch(() => {});
-        }
-        if (roll(4) === 0) await api.request("STREAM.PURGE.S", { filter: `s.${roll(12)}` });
-        if (roll(6) === 0) await api.request("STREAM.PURGE.S", { keep: 10 });
-        const then = await readStream(story.nc, "S");
-        const { results } = await backupToRepository(repository, story.session, { tool });
-        assert.deepEqual(
-          results.map((one) => (one.status === "failed" ? one.error : one.status)),
-          ["stored"],
-        );
-        const name = (await repository.snapshots()).at(-1) as SnapshotName;
-        moments.push({ name, then });
+    it(`RP-40: nats-server ${version}, message by message, also when other snapshots were forgotten`, async () => {
+      await using story = await RepositoryStory.start(version);
+      const { nc, session } = story.server;
+      const dice = new Dice(`${seed} ${version}`);
+      await create(story, dice);
+      const moments = new Map<string, StreamContents>();
+      for (let step = 0; step < steps; step++) {
+        await change(story, dice);
+        const then = await readStream(nc, "S");
+        const { snapshot } = await story.backUp(story.repository, { expectPurges: dice.chance(70) ? ["S"] : [] });
+        moments.set(snapshot.id, then);
       }
-      await api.deleteStream("S");
-      await mkdir(story.path("exports"));
-      for (const { name, then } of moments) {
-        const [entry] = (await entriesOf(repository, name.id)).values();
-        assert.ok(entry);
-        const directory = story.path(`exports/${name.id}`);
-        await exportStream(repository, { entry }, directory);
-        const [result] = await restoreStreams(story.session, {
-          ...{ stored: await readBackup(directory), wishes: { ifExists: "fail" }, tool },
-        });
-        assert.equal(result?.status, "restored", result && "error" in result ? String(result.error) : "");
-        assertSameStream(then, await readStream(story.nc, "S"));
-        await api.deleteStream("S");
+      const forgotten = dice.some([...moments.keys()], 2);
+      await forgetSnapshots(story.repository, { only: forgotten });
+      for (let step = 0; step < 2; step++) await pruneRepository(story.repository, { graceMs: 0 });
+      for (const [snapshot, then] of moments) {
+        if (forgotten.includes(snapshot)) continue;
+        await session.api.deleteStream("S");
+        await story.restore({ snapshot });
+        assertSameStream(then, await readStream(nc, "S"));
       }
     });
   }

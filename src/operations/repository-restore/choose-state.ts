@@ -1,5 +1,5 @@
 import { findSnapshot } from "../../repository/find-snapshot.ts";
-import { keyOf, latestEntries } from "../../repository/latest-entries.ts";
+import { exactEntries, keyOf } from "../../repository/latest-entries.ts";
 import { timeIn } from "../../repository/moment.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
@@ -29,7 +29,7 @@ export async function statesOf(
  */
 export async function statesAt(repository: Repository, at: Date): Promise<ReadonlyMap<string, StreamState>> {
   const moment = at.toISOString();
-  const earlier = await latestEntries(repository, at);
+  const earlier = await exactEntries(repository, at);
   const later = new Map<string, StreamEntry>();
   // A run takes a while: it may have looked at some streams before the moment, and at others after it.
   const place = (entry: StreamEntry): void => {
@@ -72,7 +72,7 @@ async function earlierStreams(repository: Repository, entry: StreamEntry): Promi
 /** `wanted`: "latest", or the id of a snapshot or a part of it. Throws SNAPSHOT_NOT_FOUND. */
 export async function entriesOf(repository: Repository, wanted: string): Promise<ReadonlyMap<string, StreamEntry>> {
   if (wanted === "latest") {
-    const entries = await latestEntries(repository);
+    const entries = await exactEntries(repository);
     if (entries.size > 0) return entries;
   }
   const name = await findSnapshot(repository, wanted);

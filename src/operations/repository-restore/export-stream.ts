@@ -1,18 +1,23 @@
 import { join } from "node:path";
 import { ArchiveFileWriter } from "../../backups/archive-file-writer.ts";
+import { RelightError } from "../../errors.ts";
 import { SpoolFile } from "../../files/spool-file.ts";
 import { type ReplaceOptions, refuseExisting, StagedDirectory, writeDurably } from "../../files/staged-directory.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { archiveName, backupJsonName, formatBackupJson } from "../../formats/directory/backup-json.ts";
+import { describeConsumer } from "../../formats/natsarc/encode-natsarc.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
-import { capturedConsumers, capturedState, longestState } from "../stream-backup/captured-state.ts";
+import { capturedState, longestState } from "../stream-backup/captured-state.ts";
 import type { StreamState } from "./choose-state.ts";
-import { StreamReader } from "./stream-reader.ts";
+import { storedConsumers } from "./stored-consumers.ts";
+import { type LostMessages, StreamReader } from "./stream-reader.ts";
 
 export interface ExportOptions {
   /** Sees the messages first. */
   readonly onMessages?: ((batch: EntryBatch) => void) | undefined;
+  /** Leave out messages that are damaged, and name them here. Default: fail. */
+  readonly onLost?: ((lost: LostMessages) => void) | undefined;
   /** Replace a backup that is there already. */
   readonly force?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -28,13 +33,13 @@ export async function exportStream(
   repository: Repository,
   state: StreamState,
   directory: string,
-  { onMessages, force = false, signal, onBytes }: ExportOptions = {},
-): Promise<void> {
+  { onMessages, force = false, signal, onBytes, onLost = refuseLoss }: ExportOptions = {},
+): Promise<StreamRecord> {
   const reader = await StreamReader.open(repository, state);
   const { record } = reader;
   await using staged = await StagedDirectory.create(directory, replacing(force));
   const { config } = record;
-  const consumers = capturedConsumers(record.consumers, Math.max(record.through, reader.lastSequence));
+  const consumers = storedConsumers(reader).map((one) => describeConsumer(one.name, one.config, one.state));
   await using file = await SpoolFile.create(join(staged.path, archiveName("v2")));
   const writer = new ArchiveFileWriter(
     file,
@@ -48,7 +53,7 @@ export async function exportStream(
     writer.messages(batch);
   };
   let done = 0;
-  for await (const { length } of reader.read(take)) {
+  for await (const { length } of reader.readDespiteDamage(take, onLost)) {
     signal?.throwIfAborted();
     done += length;
     onBytes?.(done, reader.storedBytes);
@@ -61,6 +66,14 @@ export async function exportStream(
   const counted = { ...description, messages: content.messages, first_seq: content.first || last + 1 };
   await writeDurably(join(staged.path, backupJsonName), formatBackupJson({ config, state: counted }));
   await staged.commit();
+  return record;
+}
+
+function refuseLoss({ stream, first, last, error }: LostMessages): never {
+  throw new RelightError(error.code, `messages ${first} to ${last} of "${stream}" cannot be read: ${error.message}`, {
+    ...{ context: { ...error.context, stream, first, last }, cause: error },
+    hint: "Pass --salvage to get all messages that can be read. See which snapshots are affected with: relight verify --read-data",
+  });
 }
 
 /** Where the stream goes on after a restore. `last`: the last message that it had. */

@@ -2,32 +2,46 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { readBackup, type StoredStream } from "../../backups/read-backup.ts";
+import type { RelightError } from "../../errors.ts";
+import { isDamage } from "../../repository/read-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
+import type { StreamRecord } from "../../repository/stream-record.ts";
 import type { StreamState } from "./choose-state.ts";
-import { exportStream } from "./export-stream.ts";
+import { type ExportOptions, exportStream } from "./export-stream.ts";
 
-export interface ExportStreamsOptions {
-  /** Replace backups that are there already. */
-  readonly force?: boolean | undefined;
-  readonly signal?: AbortSignal | undefined;
+export interface ExportStreamsOptions extends Pick<ExportOptions, "force" | "signal" | "onLost"> {
+  readonly onExported?: ((record: StreamRecord) => void) | undefined;
+  /** Continue after a damaged stream, and name it here. Default: fail. */
+  readonly onDamaged?: ((stream: string, error: RelightError) => void) | undefined;
   /** Bytes of the repository that were read for a stream. */
   readonly onBytes?: ((stream: string, done: number, total: number) => void) | undefined;
 }
 
-/** Writes streams into directories of their names. Throws what `exportStream` throws. */
+type Exported = Pick<StreamRecord, "stream" | "created">;
+
+/** Writes streams into directories of their names, and returns which. Throws what `exportStream` throws. */
 export async function exportStreams(
   repository: Repository,
   states: readonly StreamState[],
   directory: string,
-  { force, signal, onBytes }: ExportStreamsOptions,
-): Promise<void> {
+  { force, signal, onBytes, onLost, onExported, onDamaged }: ExportStreamsOptions,
+): Promise<readonly Exported[]> {
+  const written: Exported[] = [];
   for (const state of states) {
     const { stream } = state.entry;
-    await exportStream(repository, state, join(directory, stream), {
-      ...{ force, signal },
-      onBytes: (done, total) => onBytes?.(stream, done, total),
-    });
+    try {
+      const record = await exportStream(repository, state, join(directory, stream), {
+        ...{ force, signal, onLost },
+        onBytes: (done, total) => onBytes?.(stream, done, total),
+      });
+      written.push({ stream, created: record.created });
+      onExported?.(record);
+    } catch (error) {
+      if (!onDamaged || !isDamage(error)) throw error;
+      onDamaged(stream, error);
+    }
   }
+  return written;
 }
 
 /** Streams of a repository as backups in a temporary directory, which goes when this is disposed of. */
@@ -44,9 +58,12 @@ export async function exportTemporarily(
   const directory = await mkdtemp(join(tmpdir(), "relight-restore-"));
   const dispose = (): Promise<void> => rm(directory, { recursive: true, force: true });
   try {
-    await exportStreams(repository, states, directory, options);
-    const stored = await Promise.all(states.map(({ entry }) => readBackup(join(directory, entry.stream))));
-    return { stored: stored.flat(), [Symbol.asyncDispose]: dispose };
+    const stored: StoredStream[] = [];
+    for (const { stream, created } of await exportStreams(repository, states, directory, options)) {
+      for (const one of await readBackup(join(directory, stream)))
+        stored.push({ ...one, created: created || undefined });
+    }
+    return { stored, [Symbol.asyncDispose]: dispose };
   } catch (error) {
     await dispose();
     throw error;

@@ -1,13 +1,13 @@
 import { isoTime, largestGap } from "../../formats/directory/archive-facts.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { bucketRules, planEdit } from "../archive-edit/edit-plan.ts";
-import { archivedConsumers } from "../stream-backup/captured-state.ts";
 import { consumersAhead } from "../stream-restore/consumers-ahead.ts";
 import { factsOfState } from "../stream-restore/foresee-facts.ts";
 import { expiredBefore } from "../stream-restore/prepare-restore.ts";
 import type { RestoreSource, RestoreWishes } from "../stream-restore/restore-plan.ts";
 import type { StreamState } from "./choose-state.ts";
 import { lastSequenceOf } from "./export-stream.ts";
+import { storedConsumers } from "./stored-consumers.ts";
 import { StreamReader } from "./stream-reader.ts";
 
 export interface ForeseenSource {
@@ -41,7 +41,7 @@ export async function foreseeSource(
   if (live.count > 0) for await (const _segment of reader.read(noteTime, { firstSequence: live.last }));
   const last = lastSequenceOf(state, record, live.last);
   const said = { messages: live.count, first_seq: live.first, last_seq: last, last_ts: isoTime(lastTime) };
-  const consumers = archivedConsumers(record.consumers, Math.max(record.through, reader.lastSequence));
+  const consumers = storedConsumers(reader);
   const facts = {
     ...factsOfState(said, consumers),
     ...{ lastSequence: live.last, largestGap: largestGap(live, last), decodedBytes: record.state.bytes },

@@ -29,24 +29,44 @@ export async function findStreams(
       hint: "List its streams with: relight show latest",
     });
   }
+  const isMeant = (entry: StreamEntry, name: string): boolean =>
+    isNamed(entry, name) && (entry.vanishedAt === null || !name.endsWith("/*"));
   if (streams.length === 0) return states.filter(({ entry }) => entry.vanishedAt === null);
-  return states.filter(({ entry }) => streams.some((name) => isNamed(entry, name)));
+  return states.filter(({ entry }) => streams.some((name) => isMeant(entry, name)));
 }
 
-/** The same for a restore. Throws USAGE if several accounts have a stream with a given name. */
+/**
+ * The same for a restore, which goes into one account. Where the repository has several and the names do not say which,
+ * `account` is meant. Throws USAGE if that leaves it open, and NO_STREAMS.
+ */
 export async function selectStreams(
   repository: Repository,
-  selection: StreamSelection,
+  { account, ...selection }: StreamSelection & { readonly account?: string | undefined },
 ): Promise<readonly StreamState[]> {
-  const chosen = await findStreams(repository, selection);
-  const twice = chosen.find(({ entry }, index) => chosen.findIndex((one) => one.entry.stream === entry.stream) < index);
-  if (!twice) return chosen;
-  const { stream } = twice.entry;
-  throw new RelightError("USAGE", `several accounts have a stream ${stream}`, {
-    hint: `Add the account, as in relight show: ${keyOf(twice.entry)}`,
+  const found = await findStreams(repository, selection);
+  if (found.length === 0) {
+    throw new RelightError("NO_STREAMS", "the account had no streams at that time", {
+      hint: "Name an earlier snapshot or time, or the streams that are gone. See them with: relight show latest",
+    });
+  }
+  const isAll = selection.streams.length === 0;
+  return [...Map.groupBy(found, ({ entry }) => (isAll ? "*" : entry.stream))].flatMap(([stream, states]) => {
+    const byAccount = Map.groupBy(states, ({ entry }) => entry.account);
+    if (byAccount.size === 1) return states;
+    const isOpen = account !== undefined && (isAll || selection.streams.includes(stream));
+    const own = isOpen ? byAccount.get(account) : undefined;
+    if (own) return own;
+    const names = [...byAccount.keys()].map((one) => `'${one}/${stream}'`).join(" or ");
+    throw new RelightError(
+      "USAGE",
+      `several accounts have ${isAll ? "streams in the repository" : `a stream ${stream}`}`,
+      {
+        hint: `Name one of them: ${names}`,
+      },
+    );
   });
 }
 
-/** `name`: "ORDERS" or "APP/ORDERS". */
+/** `name`: "ORDERS", "APP/ORDERS", or "APP/*" for all streams of an account. */
 export const isNamed = (entry: Pick<StreamEntry, "account" | "stream">, name: string): boolean =>
-  entry.stream === name || keyOf(entry) === name;
+  entry.stream === name || keyOf(entry) === name || name === `${entry.account}/*`;

@@ -4,9 +4,10 @@ import type { MessageSelection } from "../../formats/edit/message-filter.ts";
 import { moveRow } from "../../formats/edit/move-row.ts";
 import type { Kernels } from "../../formats/kernels/kernels.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { isDamage } from "../../repository/read-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { SegmentReader } from "../../repository/segment-reader.ts";
-import type { Segment, StreamRecord } from "../../repository/stream-record.ts";
+import { onlySequences, SegmentReader } from "../../repository/segment-reader.ts";
+import { isOtherBranch, type Segment, type StreamRecord } from "../../repository/stream-record.ts";
 import type { StreamState } from "./choose-state.ts";
 
 export type MessageRange = Pick<MessageSelection, "firstSequence" | "lastSequence">;
@@ -14,6 +15,15 @@ export type MessageRange = Pick<MessageSelection, "firstSequence" | "lastSequenc
 interface Part {
   readonly segments: readonly Segment[];
   readonly live: SequenceRanges;
+}
+
+/** The messages of a segment that cannot be read. */
+export interface LostMessages {
+  readonly stream: string;
+  readonly first: number;
+  readonly last: number;
+  readonly messages: number;
+  readonly error: RelightError;
 }
 
 /** Reads the messages that a stream had at one moment. */
@@ -71,11 +81,37 @@ export class StreamReader {
       const { segments } = part;
       const live = only ? part.live.intersection(only) : part.live;
       const wanted = segments.filter(({ first, last }) => last >= firstSequence && first <= lastSequence);
-      for await (const [segment, entries] of this.#repository.readPieces(wanted)) {
-        const found = this.#reader.read(entries, (batch) => take(this.#select(batch, live)));
-        if (found !== segment.messages) throw damagedSegment(this.record.stream, segment);
-        yield segment;
+      yield* this.#readPart({ segments: wanted, live }, take);
+    }
+  }
+
+  /** Like `read`, but tells `onLost` of each damaged segment and continues behind it. */
+  async *readDespiteDamage(
+    take: (batch: EntryBatch) => void,
+    onLost: (lost: LostMessages) => void,
+  ): AsyncGenerator<Segment> {
+    for (const { segments, live } of this.#parts) {
+      for (let next = 0; next < segments.length; ) {
+        try {
+          for await (const segment of this.#readPart({ segments: segments.slice(next), live }, take)) {
+            next++;
+            yield segment;
+          }
+        } catch (error) {
+          if (!isDamage(error)) throw error;
+          const segment = segments[next++] as Segment;
+          const { first, last, count } = live.above(segment.first - 1).upTo(segment.last);
+          if (count > 0) onLost({ stream: this.record.stream, first, last, messages: count, error });
+        }
       }
+    }
+  }
+
+  async *#readPart({ segments, live }: Part, take: (batch: EntryBatch) => void): AsyncGenerator<Segment> {
+    for await (const [segment, entries] of this.#repository.readPieces(segments)) {
+      const found = this.#reader.read(entries, (batch) => take(this.#select(batch, live)));
+      if (found !== segment.messages) throw damagedSegment(this.record.stream, segment);
+      yield segment;
     }
   }
 
@@ -122,12 +158,12 @@ export class StreamReader {
   /** Removes the rows of messages that the stream did not have. */
   #select(batch: EntryBatch, live: SequenceRanges): EntryBatch {
     const { rows } = batch;
+    const alive = onlySequences(batch, live);
+    const until = this.#until;
+    if (until === undefined) return alive;
     let count = 0;
-    for (let row = 0; row < batch.count; row++) {
-      if (!live.has(rows.sequence[row] as number)) continue;
-      if (this.#until !== undefined && (rows.timestamp[row] as bigint) > this.#until) continue;
-      moveRow(rows, row, count++);
-    }
+    for (let row = 0; row < alive.count; row++)
+      if ((rows.timestamp[row] as bigint) <= until) moveRow(rows, row, count++);
     return { ...batch, count };
   }
 }
@@ -137,8 +173,7 @@ async function partsOf(repository: Repository, record: StreamRecord, { next, unt
   const own: Part = { segments: record.segments, live: record.live };
   if (next === undefined || until === undefined) return [own];
   const later = await repository.readRecord(next.record);
-  // The next backup is of a different stream with the same name.
-  if (later.before.length > record.before.length) return [own];
+  if (isOtherBranch(record, later)) return [own];
   const segments = later.segments.filter(({ last }) => last > record.through);
   return [own, { segments, live: later.live.above(record.through) }];
 }

@@ -2,10 +2,10 @@ import { asRelightError } from "../../errors.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { inParallel } from "../../in-parallel.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
-import { connectedAs } from "../../jetstream/connected-as.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { keyOf, latestEntries } from "../../repository/latest-entries.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { accountName } from "../repository-backup/account-name.ts";
 import { isNamed } from "../repository-restore/select-streams.ts";
 import { compareLiveStream, type LiveStreamOptions, type StreamFindings } from "./live-stream.ts";
 
@@ -46,7 +46,7 @@ export async function compareLive(
     onResult?.(whole);
   };
   for (const session of sessions) {
-    const { account = "" } = await connectedAs(session.api);
+    const account = await accountName(session.api);
     const { streams, missing, offline } = await session.api.streams();
     const isMeant = (stream: string): boolean => !exclude.some((name) => isNamed({ account, stream }, name));
     for (const stream of missing.filter(isMeant)) {

@@ -1,18 +1,17 @@
-import { isRelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
-import { moveRow } from "../../formats/edit/move-row.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { groupDigits } from "../../group-digits.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { onlySequences } from "../../repository/segment-reader.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
 import { sequenceDifference } from "../cluster-drill/sequence-difference.ts";
-import { ContinuityCheck, createdAgain, otherStream } from "../repository-backup/continue-stream.ts";
+import { otherHistory } from "../repository-backup/continue-stream.ts";
 import { messagesThere, mostDeleted, withDeleted } from "../repository-backup/live-messages.ts";
-import { readFromSequence } from "../repository-backup/read-messages.ts";
+import { endingAt, readFromSequence } from "../repository-backup/read-messages.ts";
 import { compareConsumers } from "../repository-read/compare-streams.ts";
 import { StreamReader } from "../repository-restore/stream-reader.ts";
 import { compareOutlines, type Outline, Outliner } from "../restore-drill/outline.ts";
@@ -51,7 +50,7 @@ export async function compareLiveStream(
   const deleted = listed.state.num_deleted ?? 0;
   const info = deleted > mostDeleted ? listed : await withDeleted(session, listed);
   const none = { newer: 0, removed: new SequenceRanges(), config: [], consumers: [] };
-  const other = otherStream(record, info) ?? (await otherMessages(session, repository, record, info));
+  const other = await otherHistory({ session, repository }, record, info);
   if (other !== undefined) return { verdict: "diverged", problems: [other], ...none };
   if (info === listed) {
     const problems = [`it has ${groupDigits(deleted)} deleted messages, which are too many to compare`];
@@ -78,26 +77,6 @@ export async function compareLiveStream(
 
 /** Others come and go with their clients. */
 const isDurable = ({ config }: ConsumerInfo): boolean => Boolean(config.durable_name);
-
-/** Compares the last messages of the backup, as the next backup will. Returns why it is another stream. */
-async function otherMessages(
-  session: Session,
-  { hash }: Repository,
-  record: StreamRecord,
-  info: StreamInfo,
-): Promise<string | undefined> {
-  const { marks, segments: kept, through } = record;
-  const from = marks[0]?.sequence ?? through + 1;
-  const check = new ContinuityCheck(record, { kept, from, comparedThrough: through }, hash);
-  const sink = { messages: (batch: EntryBatch) => void check.pass(batch), room: () => Promise.resolve() };
-  try {
-    await readFromSequence(session, endingAt(info, through), from, { sink });
-  } catch (error) {
-    if (isRelightError(error, "HISTORY_DIVERGED")) return error.message;
-    throw error;
-  }
-  return record.live.count === 0 ? undefined : createdAgain(record, info, check);
-}
 
 interface BothSides {
   readonly entry: StreamEntry;
@@ -127,7 +106,7 @@ async function compareContent(
   for (const part of parts) {
     const now = new Outliner(repository.hash);
     const take = (batch: EntryBatch): void => {
-      const wanted = only(batch, part);
+      const wanted = onlySequences(batch, part);
       done += wanted.count;
       onMessages?.(done, total);
       now.messages(wanted);
@@ -158,17 +137,4 @@ async function storedOutline(
   const range = { firstSequence: sequences.first, lastSequence: sequences.last };
   for await (const _ of reader.read((batch) => outliner.messages(batch), range, sequences)) signal?.throwIfAborted();
   return outliner.finish();
-}
-
-/** The stream as if it ended there. */
-const endingAt = (info: StreamInfo, last: number): StreamInfo => ({
-  ...info,
-  state: { ...info.state, last_seq: Math.min(info.state.last_seq, last) },
-});
-
-function only(batch: EntryBatch, wanted: SequenceRanges): EntryBatch {
-  const { rows } = batch;
-  let count = 0;
-  for (let row = 0; row < batch.count; row++) if (wanted.has(rows.sequence[row] as number)) moveRow(rows, row, count++);
-  return { ...batch, count };
 }

@@ -1,4 +1,5 @@
 import { isRelightError } from "../../errors.ts";
+import { isDamage } from "../../repository/read-snapshots.ts";
 import { listReports, readReport, writeReport } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { type Damage, type VerifiedRepository, type VerifyOptions, verifyRepository } from "./verify-repository.ts";
@@ -38,7 +39,7 @@ async function lastDamages(repository: Repository): Promise<readonly Damage[]> {
     return ((await readReport(repository, last)) as VerifiedRepository).damages;
   } catch (error) {
     // The next verification names the report itself.
-    if (isRelightError(error, "REPOSITORY_DAMAGED") || isRelightError(error, "OBJECT_MISSING")) return [];
+    if (isDamage(error)) return [];
     throw error;
   }
 }

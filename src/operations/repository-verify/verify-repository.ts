@@ -1,5 +1,7 @@
 import { asRelightError, type ErrorCode, isRelightError } from "../../errors.ts";
 import { groupDigits } from "../../group-digits.ts";
+import type { PiecePlace } from "../../repository/pack-writer.ts";
+import { readableSnapshots } from "../../repository/read-snapshots.ts";
 import { listReports, readReport } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { SegmentReader } from "../../repository/segment-reader.ts";
@@ -46,9 +48,14 @@ export async function verifyRepository(
   const found = new Map<string, Found>();
   const report = (damage: Found): void => void (found.has(damage.object) || found.set(damage.object, damage));
   const { snapshots, segments } = await readCatalogue(repository, report, { signal, onRead });
-  for (const one of await listReports(repository)) {
+  const others = [
+    ...(await listReports(repository)).map((one) => [one.name, () => readReport(repository, one)] as const),
+    ...(await repository.keyRing.others()).map((id) => [`keys/${id}`, () => repository.keyRing.verify(id)] as const),
+  ];
+  for (const [object, check] of others) {
     signal?.throwIfAborted();
-    await readReport(repository, one).catch((error: unknown) => report(told(error, one.name)));
+    // An object that was listed and is missing now was deleted on purpose.
+    await check().catch((error: unknown) => isRelightError(error, "OBJECT_MISSING") || report(told(error, object)));
   }
   const there = new Map((await repository.packs()).map((pack) => [pack.id, pack]));
   const reader = new SegmentReader();
@@ -103,23 +110,24 @@ async function readCatalogue(
     segments.set(pack, known);
     return known;
   };
+  const visit = async (place: PiecePlace): Promise<void> => {
+    const key = `${place.pack} ${place.offset}`;
+    if (visited.has(key)) return;
+    visited.add(key);
+    const record = await repository.readRecord(place).catch((error) => report(told(error, `packs/${place.pack}`)));
+    for (const segment of record?.segments ?? []) inPack(segment.pack).set(segment.offset, segment);
+    for (const earlier of record?.before ?? []) await visit(earlier.record);
+  };
   const names = await repository.snapshots();
-  for (const [index, name] of names.entries()) {
+  let done = 0;
+  for await (const { streams } of readableSnapshots(repository, names, ({ name }, error) =>
+    report(told(error, name)),
+  )) {
     signal?.throwIfAborted();
-    onRead?.("snapshots", index, names.length);
-    const snapshot = await repository.readSnapshot(name).catch((error: unknown) => report(told(error, name.name)));
-    for (const { record, packs } of snapshot?.streams ?? []) {
+    onRead?.("snapshots", done++, names.length);
+    for (const { record, packs } of streams) {
       for (const pack of [record.pack, ...packs]) inPack(pack);
-      const key = `${record.pack} ${record.offset}`;
-      if (visited.has(key)) continue;
-      visited.add(key);
-      try {
-        for (const segment of (await repository.readRecord(record)).segments) {
-          inPack(segment.pack).set(segment.offset, segment);
-        }
-      } catch (error) {
-        report(told(error, `packs/${record.pack}`));
-      }
+      await visit(record);
     }
   }
   return { snapshots: names.length, segments };

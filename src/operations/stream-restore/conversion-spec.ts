@@ -39,7 +39,7 @@ export function conversionSpec(
     known: knownMessages(stored),
     spec: consumerSpec(plan),
     config: plan.config,
-    created: facts.inside?.created ?? stored.manifest?.created ?? new Date().toISOString(),
+    created: facts.inside?.created ?? stored.manifest?.created ?? stored.created ?? new Date().toISOString(),
     lastSequence: facts.streamLastSequence,
     compress: local ? false : "as-needed",
     emptyAsIn29: !readsDeletes,

@@ -75,7 +75,7 @@ async function isStub({ api }: Session, stream: string): Promise<boolean> {
  */
 function isOurs(found: StreamInfo, { plan, facts, stored }: PreparedRestore, startedMs: number): boolean {
   // For a v2 archive that was sent as v1, the creation time comes from the manifest.
-  const sent = [facts.inside?.created, stored.manifest?.created];
+  const sent = [facts.inside?.created, stored.manifest?.created ?? stored.created];
   if (sent.some((created) => created !== undefined && Date.parse(found.created) === Date.parse(created))) return true;
   const skewMs = found.ts ? Date.parse(found.ts) - Date.now() : 0;
   const since = Date.parse(found.created) >= startedMs + skewMs - 2_000;

@@ -58,7 +58,7 @@ export class RestoredOrigins {
 
 /** Whether the backup is of the replaced stream: both have the same creation time. */
 function isSameStream({ facts, stored }: PreparedRestore, replaced: Created | undefined): boolean {
-  const created = facts.inside?.created ?? stored.manifest?.created;
+  const created = facts.inside?.created ?? stored.manifest?.created ?? stored.created;
   const before = replaced?.created;
   return created !== undefined && before !== undefined && Date.parse(created) === Date.parse(before);
 }

@@ -18,6 +18,7 @@ export interface StreamSource {
 
 const kinds: Readonly<Record<Unexpected["code"], StreamEvent["kind"]>> = {
   ...{ vanished: "vanished", "created-anew": "created-anew", "went-back": "went-back", failed: "failed" },
+  "messages-lost": "purge",
   "consumers-missing": "failed",
 };
 

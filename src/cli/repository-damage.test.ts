@@ -1,0 +1,64 @@
+import assert from "node:assert/strict";
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { checkedJson } from "../testing/checked-json.ts";
+import { RepositoryStory } from "../testing/repository-story.ts";
+
+const schemaOf = (command: string | undefined): string => (command === "restore" ? "stream-restore" : "repository");
+
+async function flip({ store }: RepositoryStory, object: string, at: number): Promise<void> {
+  const path = join(store.address, object);
+  const bytes = await readFile(path);
+  bytes[at] = (bytes[at] as number) ^ 1;
+  await writeFile(path, bytes);
+}
+
+describe("commands on a damaged repository", () => {
+  it("RP-32: a damaged snapshot stops no backup, replaces no good one, and can be deleted", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const relight = checkedJson(story.server.directory, schemaOf);
+    const place = ["-r", story.store.address];
+    await story.server.fill("ORDERS", 1);
+    const { id: good } = (await story.backUp()).snapshot;
+    const { id } = (await story.backUp()).snapshot;
+    await flip(story, `snapshots/${id}`, 60);
+    await assert.rejects(story.restored({}), { code: "REPOSITORY_DAMAGED", hint: new RegExp(`relight forget ${id}`) });
+    assert.deepEqual((await relight(13, "snapshots", ...place)).damaged, [id]);
+    assert.deepEqual((await relight(0, "forget", "--keep-last", "1", ...place)).snapshots, [
+      { id: good, kept: true, reasons: ["last"] },
+      { id, kept: true, reasons: ["damaged"] },
+    ]);
+    await story.publish("ORDERS", 1);
+    await story.backUp();
+    assert.equal((await story.restored({})).messages.length, 65);
+    await relight(13, "prune", ...place);
+    await relight(0, "forget", id, ...place);
+    await relight(0, "prune", ...place);
+  });
+
+  it("RP-33: a damaged stream does not stop the restore of others, and --salvage restores the rest of it", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const { api } = story.server.session;
+    const relight = checkedJson(story.server.directory, schemaOf);
+    const both = ["-r", story.store.address, "-s", story.server.server.url];
+    await story.server.fill("BAD", 8);
+    await story.server.fill("GOOD", 1);
+    const [entry = assert.fail()] = (await story.backUp()).snapshot.streams;
+    const [, { pack, offset, first, last, messages } = assert.fail()] = (
+      await story.repository.readRecord(entry.record)
+    ).segments;
+    await flip(story, `packs/${pack}`, offset);
+    for (const name of ["BAD", "GOOD"]) await api.deleteStream(name);
+    assert.match(
+      JSON.stringify(await relight(3, "restore", "latest", ...both)),
+      new RegExp(`messages ${first} to ${last}`),
+    );
+    assert.deepEqual(await api.streamNames(), ["GOOD"]);
+    const { lost } = await relight(3, "restore", "latest", "BAD", "--salvage", ...both);
+    assert.deepEqual(lost, [
+      { stream: "BAD", first, last, messages, text: `packs/${pack} is damaged at byte ${offset}` },
+    ]);
+    assert.equal((await api.streamInfo("BAD")).state.messages, 512 - messages);
+  });
+});

@@ -1,0 +1,93 @@
+import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { onlySequences } from "../../repository/segment-reader.ts";
+import type { Segment } from "../../repository/stream-record.ts";
+import { smallSegmentBytes } from "./continue-stream.ts";
+import { sparseShare } from "./pack-usage.ts";
+import { endingAt, readFromSequence } from "./read-messages.ts";
+import { SegmentStore } from "./segment-store.ts";
+import type { StoreContext } from "./store-context.ts";
+import type { StoredMessages } from "./store-messages.ts";
+
+/** One run writes at most so many bytes of a stream again, so that its new messages are not committed late. */
+const mostBytes = 256 * 1024 * 1024;
+/** The work on a group is lost if one of its messages is deleted meanwhile, so groups are small. */
+const groupBytes = 2 * 1024 * 1024;
+
+/** Neighbouring segments whose live messages are written again together. */
+interface Group {
+  readonly segments: Segment[];
+  liveBytes: number;
+}
+
+/**
+ * Returns the segments that a new record names. It drops those without live messages, and writes the rest of sparse
+ * ones again. A prune frees the old ones when the last snapshot that names them is forgotten.
+ */
+export async function compactSegments(context: StoreContext, stored: StoredMessages): Promise<readonly Segment[]> {
+  const { live, info } = stored;
+  const needed = stored.segments.filter((segment) => liveShare(segment, live) > 0);
+  // Limits are about to remove the rest of the oldest pack anyway.
+  const hasLimits = [info.config.max_age, info.config.max_msgs, info.config.max_bytes].some((one) => Number(one) > 0);
+  const lasting = hasLimits ? needed.filter(({ pack }) => pack !== needed[0]?.pack) : needed;
+  const sparsePacks = await context.packUsage.sparsePacks(lasting);
+  const isSparse = (segment: Segment): boolean =>
+    context.run.isUsable(segment.pack) && (sparsePacks.has(segment.pack) || liveShare(segment, live) < sparseShare);
+  const replacements = new Map<Segment, readonly Segment[]>();
+  let bytes = 0;
+  for (const { segments, liveBytes } of groupsOf(needed, live, isSparse)) {
+    if (bytes >= mostBytes) break;
+    bytes += liveBytes;
+    const written = await writeAgain(context, stored, segments);
+    if (written === undefined) continue;
+    for (const segment of segments) replacements.set(segment, segment === segments[0] ? written : []);
+  }
+  return needed.flatMap((segment) => replacements.get(segment) ?? segment);
+}
+
+const liveShare = ({ first, last, messages }: Segment, live: SequenceRanges): number =>
+  (live.countUpTo(last) - live.countUpTo(first - 1)) / messages;
+
+/** Small neighbours join a group, so that what is left of many segments becomes one. */
+function groupsOf(
+  segments: readonly Segment[],
+  live: SequenceRanges,
+  isSparse: (segment: Segment) => boolean,
+): readonly Group[] {
+  const groups: Group[] = [];
+  let open: Group | undefined;
+  for (const segment of segments) {
+    // Every backup writes a small last segment again.
+    const isSmall = segment.bytes < smallSegmentBytes && segment !== segments.at(-1);
+    if (!isSmall && !isSparse(segment)) {
+      open = undefined;
+      continue;
+    }
+    if (open === undefined || open.liveBytes >= groupBytes) {
+      open = { segments: [], liveBytes: 0 };
+      groups.push(open);
+    }
+    open.segments.push(segment);
+    open.liveBytes += segment.bytes * liveShare(segment, live);
+  }
+  return groups.filter((group) => group.segments.some(isSparse));
+}
+
+/**
+ * Reads the messages from the server, because a write-only key cannot read them in the repository. Returns undefined
+ * if one of them is gone by now.
+ */
+async function writeAgain(
+  { session, repository, run, signal }: StoreContext,
+  { info, live }: StoredMessages,
+  segments: readonly Segment[],
+): Promise<readonly Segment[] | undefined> {
+  const [first, last] = [(segments[0] as Segment).first, (segments.at(-1) as Segment).last];
+  const store = new SegmentStore(run.survivors, repository.hash, { known: [] });
+  const sink = {
+    messages: (batch: EntryBatch) => store.messages(onlySequences(batch, live)),
+    room: () => store.room(),
+  };
+  await readFromSequence(session, endingAt(info, last), first, { sink, signal });
+  return store.taken.count === live.countUpTo(last) - live.countUpTo(first - 1) ? await store.finish() : undefined;
+}

@@ -1,0 +1,54 @@
+import type { Repository } from "../../repository/repository.ts";
+import type { Run } from "../../repository/run.ts";
+import type { Segment } from "../../repository/stream-record.ts";
+
+/** A segment or a pack is sparse if less than this share of it is needed. */
+export const sparseShare = 0.25;
+/** Freeing a smaller pack is not worth a request to the server. */
+const leastBytes = 128 * 1024;
+
+/**
+ * Finds packs of which the last backups need little. Streams share packs, so a few messages that stay for years would
+ * keep many that expired after a day.
+ */
+export class PackUsage {
+  readonly #repository: Repository;
+  readonly #run: Run;
+  #used: Promise<ReadonlyMap<string, number>> | undefined;
+
+  constructor(repository: Repository, run: Run) {
+    this.#repository = repository;
+    this.#run = run;
+  }
+
+  /** The sparse ones among the packs of these segments. */
+  async sparsePacks(segments: readonly Segment[]): Promise<ReadonlySet<string>> {
+    const candidates = [...addBytes(new Map(), segments)].filter(([pack, bytes]) => this.#isSparse(pack, bytes));
+    if (candidates.length === 0) return new Set();
+    this.#used ??= this.#readUsed();
+    const used = await this.#used;
+    return new Set(candidates.map(([pack]) => pack).filter((pack) => this.#isSparse(pack, used.get(pack))));
+  }
+
+  #isSparse(pack: string, used = Number.POSITIVE_INFINITY): boolean {
+    const bytes = this.#run.packBytes.get(pack) ?? 0;
+    return bytes >= leastBytes && used < sparseShare * bytes;
+  }
+
+  async #readUsed(): Promise<ReadonlyMap<string, number>> {
+    const used = new Map<string, number>();
+    for (const entry of this.#run.known.values()) {
+      // The backup of that stream deals with a record that cannot be read.
+      const record = await this.#repository.readRecord(entry.record).catch(() => undefined);
+      addBytes(used, record?.segments ?? []);
+      const held = record && entry.vanishedAt === null ? record.before.flatMap(({ packs }) => packs) : entry.packs;
+      for (const pack of held) used.set(pack, Number.POSITIVE_INFINITY);
+    }
+    return used;
+  }
+}
+
+function addBytes(byPack: Map<string, number>, segments: readonly Segment[]): ReadonlyMap<string, number> {
+  for (const { pack, length } of segments) byPack.set(pack, (byPack.get(pack) ?? 0) + length);
+  return byPack;
+}

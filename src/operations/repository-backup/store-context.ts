@@ -1,0 +1,26 @@
+import type { Session } from "../../jetstream/session.ts";
+import type { Repository } from "../../repository/repository.ts";
+import type { Run } from "../../repository/run.ts";
+import type { PackUsage } from "./pack-usage.ts";
+import type { ProgressNotes } from "./progress-notes.ts";
+
+/** Shared by all streams of a run. */
+export interface StoreContext {
+  readonly session: Session;
+  readonly repository: Repository;
+  readonly run: Run;
+  readonly progress: ProgressNotes;
+  readonly account: string;
+  /** Packs on which nothing new may build. */
+  readonly damaged: ReadonlySet<string>;
+  readonly packUsage: PackUsage;
+  /** Names of streams whose messages are deleted on purpose. */
+  readonly expectPurges: readonly string[];
+  /** When the run began, by the store's clock; RFC 3339. */
+  readonly started: string;
+  /** The time now, by that clock. */
+  readonly now: () => string;
+  /** Directory for snapshots of large streams. */
+  readonly scratch: string;
+  readonly signal?: AbortSignal | undefined;
+}

@@ -1,0 +1,12 @@
+import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
+import { decodeConsumerState } from "../../formats/filestore/consumer-state.ts";
+import { archivedConsumers } from "../stream-backup/captured-state.ts";
+import type { StreamReader } from "./stream-reader.ts";
+
+/** The consumers of a backup as its archive gets them. */
+export function storedConsumers({ record, lastSequence }: StreamReader): readonly ArchivedConsumer[] {
+  return archivedConsumers(record.consumers, Math.max(record.through, lastSequence)).map((consumer, index) => {
+    const exact = record.consumers[index]?.exactState;
+    return exact === undefined ? consumer : { ...consumer, state: decodeConsumerState(Buffer.from(exact, "base64")) };
+  });
+}
