@@ -24,7 +24,9 @@ describe("streams of every kind in a repository", () => {
         if ("error" in result) throw result.error;
       }
       assert.equal(await differencesOf(nc, streams, { from: server.version, to: server.version }), "");
-      assert.deepEqual((await story.backUp()).snapshot.unexpected, []);
+      // Before 2.12, messages in memory come back with new times.
+      const others = (await story.backUp()).snapshot.unexpected.map(({ stream }) => stream);
+      assert.deepEqual(others, ["2.9", "2.10"].includes(version) ? ["MEMORY"] : []);
     });
   }
 });

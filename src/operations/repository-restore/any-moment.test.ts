@@ -71,7 +71,10 @@ describe(`a repository restores the state of every backup (RELIGHT_SEED=${seed})
         if (forgotten.includes(snapshot)) continue;
         await session.api.deleteStream("S");
         await story.restore({ snapshot });
-        assertSameStream(then, await readStream(nc, "S"));
+        // Servers do not all keep the time of a last message that was deleted.
+        const { messages, info } = then;
+        const hasLast = messages.length > 0 && messages.sequenceAt(messages.length - 1) === info.state.last_seq;
+        assertSameStream(then, await readStream(nc, "S"), { streamState: hasLast ? [] : ["last_ts"] });
       }
     });
   }
