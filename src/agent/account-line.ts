@@ -19,6 +19,8 @@ export class AccountLine implements AsyncDisposable {
   readonly settings: AccountSettings;
   /** What the account calls itself; null: it was never reached. */
   name: string | null = null;
+  /** When this process began its last backup of the account, even if that stored nothing; RFC 3339. */
+  triedAt: string | undefined;
   #session: Session | undefined;
 
   constructor(settings: AccountSettings) {

@@ -6,7 +6,7 @@ import {
   type RepositoryBackup,
 } from "../operations/repository-backup/backup-to-repository.ts";
 import type { RepositoryFacts } from "../operations/repository-overview/facts.ts";
-import type { Targets } from "../operations/repository-overview/targets.ts";
+import { coverage, type Targets } from "../operations/repository-overview/targets.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { AccountLine, AccountLook } from "./account-line.ts";
@@ -22,6 +22,8 @@ export interface BackupRound {
   readonly mayWait: (line: AccountLine) => boolean;
   /** Large streams whose first backup is under way. */
   readonly underWay: ReadonlySet<string>;
+  /** Gets the covered streams of each account that answered, before any of them is backed up. */
+  readonly onListed: (streams: ReadonlyMap<string, readonly string[]>) => Promise<void>;
 }
 
 export interface RoundResult {
@@ -49,10 +51,17 @@ export async function backUpRound(lines: readonly AccountLine[], round: BackupRo
   const unreachable: FailedAccount[] = [];
   const obstacles = new Map<AccountLine, readonly string[]>();
   const waiting = new Set<AccountLine>();
+  const listed = new Map<string, readonly string[]>();
+  const isCovered = coverage(targets);
   await inParallel(lines, atOnce, async (line) => {
     try {
       const look = await line.look(signal);
       if (looks.some(({ account }) => account === look.account)) throw sameAccount(line, look.account);
+      const names = [...look.list.streams.map(({ config }) => config.name), ...look.list.missing];
+      listed.set(
+        look.account,
+        names.filter((stream) => isCovered({ account: look.account, stream })),
+      );
       if (look.obstacles.length > 0) obstacles.set(line, look.obstacles);
       if (look.obstacles.length > 0 && round.mayWait(line)) waiting.add(line);
       else looks.push(look);
@@ -61,6 +70,7 @@ export async function backUpRound(lines: readonly AccountLine[], round: BackupRo
       unreachable.push({ account: line.name ?? line.settings.label, error: asRelightError(error) });
     }
   });
+  await round.onListed(listed);
   const stored = new Set(facts.streams.map(keyOf));
   const { large, count, ...chosen } = chooseStreams(looks, targets, stored);
   const sessions = looks.map(({ session }) => session);

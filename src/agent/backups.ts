@@ -2,6 +2,8 @@ import { shortTextList } from "../cluster/name-list.ts";
 import { countText } from "../count-text.ts";
 import { groupDigits } from "../group-digits.ts";
 import type { RepositoryBackup } from "../operations/repository-backup/backup-to-repository.ts";
+import { reportOf } from "../operations/repository-overview/facts.ts";
+import { nextNewStreams, streamsWithoutBackup } from "../operations/repository-overview/new-streams.ts";
 import type { AccountLine } from "./account-line.ts";
 import { backUpRound } from "./backup-round.ts";
 import type { JobName, ShiftContext } from "./shift-context.ts";
@@ -39,11 +41,17 @@ export class Backups {
   /** Backs up these accounts. Returns whether all went well. Throws what `backUpRound` throws. */
   async run(lines: readonly AccountLine[]): Promise<boolean> {
     const { repository, settings, view, tool } = this.#context;
+    const began = view.now.toISOString();
     const round = await backUpRound(lines, {
       ...{ repository, facts: view.facts, targets: settings.targets, tool, signal: this.#signal },
       mayWait: (line) => this.#mayWait(line),
       underWay: this.#first,
+      onListed: async (listed) => {
+        const streams = nextNewStreams(view.facts, listed, view.now.toISOString());
+        if (streams) await reportOf(repository, "new-streams", { streams });
+      },
     });
+    for (const line of lines) if (!round.waiting.has(line)) line.triedAt = began;
     this.#sayTrouble(lines, round.obstacles);
     if (round.waiting.size > 0) this.restsUntil = performance.now() + obstacleMs;
     if (round.large.length > 0) this.#begin("first-backup", () => this.#runLarge(round.large, round.beginLarge));
@@ -78,7 +86,8 @@ export class Backups {
     if (failures.length > 0) return false;
     await view.refresh({ atOnce: true });
     const isLate = view.alarms.some(({ kind }) => kind === "no-backup" || kind === "stream-not-backed-up");
-    if (settings.heartbeat !== undefined && !isLate) {
+    const isComplete = results.length > 0 && this.#first.size === 0 && streamsWithoutBackup(view.facts).length === 0;
+    if (settings.heartbeat !== undefined && isComplete && !isLate && snapshot.unexpected.length === 0) {
       await request(settings.heartbeat).catch((error: Error) => {
         report("trouble", `the heartbeat did not arrive: ${error.message}`);
       });

@@ -1,5 +1,5 @@
 import type { Picture } from "../cluster/picture.ts";
-import { type WatchedThing, watchedThings } from "../cluster/watch/watched-things.ts";
+import { watchedThings } from "../cluster/watch/watched-things.ts";
 import { asRelightError } from "../errors.ts";
 import { findLedgerPath } from "../operations/cluster-ledger/find-ledger-path.ts";
 import { mergeLedgerFile } from "../operations/cluster-ledger/ledger-file.ts";
@@ -7,13 +7,12 @@ import { shareLedger, takeOverLedger } from "../operations/cluster-ledger/shared
 import { watchCluster } from "../operations/cluster-watch/watch-cluster.ts";
 import type { WatchConnections } from "../operations/cluster-watch/watch-request.ts";
 import type { Alarm } from "../operations/repository-overview/alarm.ts";
+import { ClusterAlarms } from "./cluster-alarms.ts";
 import { openCluster } from "./open-cluster.ts";
 import type { ShiftContext } from "./shift-context.ts";
 
 /** Every look asks every server for every stream. */
 const lookEveryMs = 20_000;
-/** A server that restarts, or an election, is no alarm. */
-const passingMs = 60_000;
 const retryMs = 30_000;
 /** How often the repository gets what is remembered of the cluster. */
 const shareEveryMs = 5 * 60_000;
@@ -28,22 +27,15 @@ export class ClusterWatch {
   #unwritten = "";
   /** When the repository got it last; undefined: not yet. */
   #sharedAt: number | undefined;
-  /** What is red, and since when; undefined: nobody has looked yet. */
-  #red: ReadonlyMap<string, { readonly thing: Named; readonly since: number }> | undefined;
+  readonly #alarms = new ClusterAlarms();
 
   constructor(context: WatchContext) {
     this.#context = context;
   }
 
-  /** What has been wrong for a while; undefined: it is not known yet. */
-  alarms(): readonly Alarm[] | undefined {
-    if (this.#red === undefined) return undefined;
-    const lasting = [...this.#red.values()].filter(({ since }) => performance.now() - since >= passingMs);
-    return lasting.map(({ thing: { subject, name, reason } }) => ({
-      ...{ id: `cluster ${subject} ${name}`, kind: "cluster", account: null, stream: null, until: null },
-      text: `${subject === "meta" ? "the cluster" : `${subject} ${name}`}: ${reason}`,
-      cure: "See what can be done with: relight cluster plan",
-    }));
+  /** What has been wrong for a while. `raised`: the cluster's alarms so far. */
+  alarms(raised: readonly Alarm[]): readonly Alarm[] {
+    return this.#alarms.open(raised);
   }
 
   /** Ends when the signal is aborted. Never throws: what cannot be reached is an alarm, too. */
@@ -63,14 +55,14 @@ export class ClusterWatch {
           signal,
           onEvent: (event) => {
             if (event.kind === "looked") {
-              this.#see(watchedThings(event.status));
+              this.#alarms.see(watchedThings(event.status));
               if (cluster) this.#remembering = this.#remembering.then(() => this.#remember(cluster, event.picture));
             }
-            if (event.kind === "lost") this.#see([unseen(event.reason)]);
+            if (event.kind === "lost") this.#alarms.loseSight(event.reason);
           },
         });
       } catch (error) {
-        this.#see([unseen((error as Error).message)]);
+        this.#alarms.loseSight((error as Error).message);
         await sleep(retryMs);
       }
     }
@@ -98,22 +90,4 @@ export class ClusterWatch {
       this.#unwritten = message;
     }
   }
-
-  #see(things: readonly Named[]): void {
-    const red = things.filter(({ light }) => light === "red");
-    const now = performance.now();
-    this.#red = new Map(
-      red.map((thing) => {
-        const key = `${thing.subject} ${thing.name}`;
-        return [key, this.#red?.get(key) ?? { thing, since: now }] as const;
-      }),
-    );
-  }
 }
-
-type Named = Pick<WatchedThing, "subject" | "name" | "light" | "reason">;
-
-const unseen = (reason: string): Named => ({
-  ...{ subject: "meta", name: "unseen", light: "red" },
-  reason: `it cannot be seen: ${reason}`,
-});

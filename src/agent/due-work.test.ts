@@ -48,6 +48,36 @@ describe("the work that is due", () => {
     assert.deepEqual(due([entry("ORDERS", 1)], { unexpected: [failure] }).backups, []);
   });
 
+  it("is a backup of the account, even if a person has just backed up one of its streams", () => {
+    assert.ok(due([entry("ORDERS", 0), entry("LOGS", 9)]).backups.includes("context app"));
+  });
+
+  it("is no backup right after one that stored nothing", () => {
+    const tried = accounts.map((account) => ({ ...account, triedAt: before(1) }));
+    assert.deepEqual(dueWork(settings, tried, noFacts, overviewOf(noFacts, now)).backups, []);
+  });
+
+  it("is an early drill of a stream that has grown tenfold", () => {
+    const proven = { at: before(90), messages: 20, restoreMs: 1 };
+    const drills = new Map([["APP/FILES", { lastAt: before(90), hasFailed: false, proven }]]);
+    assert.deepEqual(due([{ ...entry("FILES", 1), messages: 200 }], { drills }).drills, []);
+    assert.deepEqual(due([{ ...entry("FILES", 1), messages: 201 }], { drills }).drills, ["APP/FILES"]);
+  });
+
+  it("is a few drills a week for many streams, not one for each", () => {
+    const streams = Array.from({ length: 100 }, (_, index) => entry(`S${index}`, 1));
+    const done = (lastAt: string) => ({ lastAt, hasFailed: false, proven: null });
+    const drills = new Map(streams.map(({ stream }) => [`APP/${stream}`, done(before(0))]));
+    const targets = { at: before(0), content: { ...settings.targets, accounts } };
+    const facts = { ...noFacts, streams, drills, newest: { targets } };
+    for (let hour = 0; hour < 14 * 24; hour += 2) {
+      const overview = overviewOf(facts, new Date(before(-60 * hour)));
+      for (const key of dueWork(settings, accounts, facts, overview).drills) drills.set(key, done(overview.at));
+    }
+    const moments = new Set([...drills.values()].map(({ lastAt }) => lastAt));
+    assert.ok(moments.size > 10 && moments.size <= 28, `${moments.size} drills`);
+  });
+
   it("is a copy to each repository whose last one succeeded long ago", () => {
     const copy = (place: string, minutes: number, more: Partial<CopyReport> = {}): Reported<CopyReport> => ({
       at: before(0),

@@ -1,14 +1,17 @@
-import { copyReport, type RepositoryFacts } from "../operations/repository-overview/facts.ts";
-import type { RepositoryOverview } from "../operations/repository-overview/overview.ts";
+import { crc32 } from "node:zlib";
+import { copyReport, type RepositoryFacts, type StreamDrills } from "../operations/repository-overview/facts.ts";
+import type { RepositoryOverview, StreamOverview } from "../operations/repository-overview/overview.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
-import { isDue } from "./schedule.ts";
+import { isDue, type Schedule } from "./schedule.ts";
 
 /** An account as the agent knows it. */
 export interface DueAccount {
   readonly label: string;
   /** null: it was never reached. */
   readonly name: string | null;
+  /** When this process last tried to back it up. */
+  readonly triedAt?: string | undefined;
 }
 
 /** What has to be done now. */
@@ -41,12 +44,12 @@ export function dueWork(
   const hasBackups = facts.streams.length > 0;
   const drilled = overview.streams
     .filter(({ vanishedAt }) => vanishedAt === null)
+    .filter((stream) => isDrillDue(drill, stream, facts.drills.get(keyOf(stream)), now))
     .map((stream) => ({ name: keyOf(stream), last: facts.drills.get(keyOf(stream))?.lastAt }))
-    .filter(({ name, last }) => isDue(drill, { last: since(last), name }, now))
     .sort((a, b) => ((a.last ?? "") < (b.last ?? "") ? -1 : 1));
   return {
     backups: accounts
-      .filter((account) => isDue(backup, { last: since(lastAttempt(facts, account)), name: "backup" }, now))
+      .filter((account) => isDue(backup, { last: since(lastAttempt(facts, overview, account)), name: "backup" }, now))
       .map(({ label }) => label),
     verification: hasBackups && isDue(verify.when, { last: since(verified?.at), name: "verification" }, now),
     retention: hasBackups && isDue(retention.when, { last: since(retained?.at), name: "retention" }, now),
@@ -60,11 +63,35 @@ export function dueWork(
   };
 }
 
-/** When an account was backed up last, or when that failed. */
-function lastAttempt({ streams, unexpected }: RepositoryFacts, { label, name }: DueAccount): string | undefined {
-  const backups = streams.filter(({ account, vanishedAt }) => account === name && vanishedAt === null);
+/** Streams share this many moments in each period. Otherwise each would need its own server start and report. */
+const drillGroups = 28;
+const hourMs = 3_600_000;
+
+function isDrillDue(when: Schedule, stream: StreamOverview, drills: StreamDrills | undefined, now: Date): boolean {
+  const last = drills && new Date(drills.lastAt);
+  if (isDue(when, { last, name: `drill ${crc32(keyOf(stream)) % drillGroups}` }, now)) return true;
+  if (!drills?.proven || drills.hasFailed || "cron" in when || !Number.isFinite(when.everyMs)) return false;
+  // The drill of a much smaller stream says little about how long a restore takes now.
+  const hasGrown = stream.messages > 10 * Math.max(10, drills.proven.messages);
+  return hasGrown && now.getTime() - Date.parse(drills.lastAt) > hourMs;
+}
+
+/** When the whole account was last backed up, or when that was last tried. */
+function lastAttempt(
+  { unexpected }: RepositoryFacts,
+  { streams }: RepositoryOverview,
+  { label, name, triedAt }: DueAccount,
+): string | undefined {
+  // The oldest backup counts: a person who backs up one stream must not postpone the others.
+  const [oldest] = streams
+    .filter(({ account, vanishedAt }) => account === name && vanishedAt === null)
+    .map(({ safeUntil }) => safeUntil)
+    .sort();
   const failures = unexpected.filter(
     ({ account, stream }) => stream === "*" && (account === name || account === label),
   );
-  return [...backups.map(({ takenAt }) => takenAt), ...failures.map(({ at }) => at)].sort().at(-1);
+  return [oldest, triedAt, ...failures.map(({ at }) => at)]
+    .filter((time) => time !== undefined)
+    .sort()
+    .at(-1);
 }

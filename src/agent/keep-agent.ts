@@ -1,7 +1,7 @@
 import { asRelightError, isRelightError } from "../errors.ts";
 import type { AgentEvent } from "./agent-event.ts";
 import type { AgentHost } from "./agent-host.ts";
-import { loadSettings } from "./configuration/settings.ts";
+import { type AgentSettings, loadSettings } from "./configuration/settings.ts";
 import { openConfigured } from "./open-repository.ts";
 import { type RunOptions, runAgent } from "./run-agent.ts";
 
@@ -25,12 +25,15 @@ export async function keepAgent(
   const say = (kind: AgentEvent["kind"], text: string, hint: string): void =>
     onEvent({ kind, at: new Date().toISOString(), text, hint });
   let settings = await loadSettings(path);
+  /** The last configuration that the agent could start with. */
+  let good: AgentSettings | undefined;
   while (!signal.aborted) {
     const renewal = new AbortController();
     reload.now = async () => {
       try {
         const next = await loadSettings(path);
         await openConfigured(host, next.repository);
+        await host.preparePage(next);
         settings = next;
         say("reloaded", `the configuration was read again: ${path}`, "");
         renewal.abort();
@@ -40,9 +43,24 @@ export async function keepAgent(
       }
     };
     const began = performance.now();
+    const tried = settings;
     try {
-      await runAgent(settings, host, { signal: AbortSignal.any([signal, renewal.signal]), onEvent });
+      await runAgent(tried, host, {
+        signal: AbortSignal.any([signal, renewal.signal]),
+        onEvent: (event) => {
+          if (event.kind === "page") good = tried;
+          onEvent(event);
+        },
+      });
     } catch (error) {
+      renewal.abort();
+      // Some faults show only at the start, such as a port that is taken.
+      if (good !== undefined && good !== tried) {
+        const { message, hint } = asRelightError(error);
+        say("trouble", `the agent goes back to the old configuration, because the new one fails: ${message}`, hint);
+        settings = good;
+        continue;
+      }
       // After `relight key rotate` the repository has to be opened again.
       if (!isRelightError(error, "WRONG_KEY") || performance.now() - began < soonMs) throw error;
       say("trouble", "the repository has new keys, and is opened again", "");

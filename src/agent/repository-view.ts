@@ -1,3 +1,4 @@
+import { asRelightError, RelightError } from "../errors.ts";
 import type { Alarm } from "../operations/repository-overview/alarm.ts";
 import { alarmsOf } from "../operations/repository-overview/alarms.ts";
 import { FactReader, noFacts, type RepositoryFacts } from "../operations/repository-overview/facts.ts";
@@ -5,9 +6,11 @@ import { overviewOf, type RepositoryOverview } from "../operations/repository-ov
 import { keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { Snapshot } from "../repository/snapshot.ts";
+import { endsWithin } from "./ends-within.ts";
 
 /** Somebody else may have backed up. */
 const oldMs = 60_000;
+const promptMs = 2_000;
 
 /** What the repository says, as this process read it last, with the time by the store's clock. */
 export class RepositoryView {
@@ -15,6 +18,10 @@ export class RepositoryView {
   readonly #reader: FactReader;
   #aheadMs = 0;
   #readAt = Number.NEGATIVE_INFINITY;
+  #changedAt = 0;
+  #trouble: RelightError | undefined;
+  /** A read that took too long and has not ended yet. */
+  #overdue: Promise<void> | undefined;
   facts: RepositoryFacts = noFacts;
 
   constructor(repository: Repository) {
@@ -30,9 +37,14 @@ export class RepositoryView {
     return this.#readAt > 0;
   }
 
-  /** Something was written. */
+  /** Why the last read failed; undefined: it succeeded. */
+  get trouble(): RelightError | undefined {
+    return this.#trouble;
+  }
+
+  /** Call it after a write, so that the next refresh reads the repository. */
   outdate(): void {
-    this.#readAt = Number.NEGATIVE_INFINITY;
+    this.#changedAt = performance.now();
   }
 
   /** A backup of this process, also where the repository cannot be read any more. */
@@ -47,13 +59,39 @@ export class RepositoryView {
   /** Throws what the repository throws; then the facts stay as they were. */
   async refresh({ atOnce = false } = {}): Promise<void> {
     const began = performance.now();
-    if (!atOnce && began - this.#readAt < oldMs) return;
-    await this.#repository.checkPlace();
-    // Rather a bit late than early: nobody should lose more than was said.
-    const asked = Date.now();
-    this.#aheadMs = (await this.#repository.store.now()).getTime() - asked;
-    this.facts = await this.#reader.read();
-    this.#readAt = began;
+    const isFresh = this.#readAt > this.#changedAt && began - this.#readAt < oldMs;
+    if (!atOnce && isFresh && !this.#trouble) return;
+    try {
+      await this.#repository.checkPlace();
+      // This errs towards a later time, so that the loss is never understated.
+      const asked = Date.now();
+      const storeTime = (await this.#repository.store.now()).getTime();
+      // A slow answer would move the clock far ahead, and raise false alarms.
+      if (!this.isRead || Date.now() - asked < promptMs) this.#aheadMs = storeTime - asked;
+      const facts = await this.#reader.read();
+      // A read that began later may have finished first.
+      if (began < this.#readAt) return;
+      this.facts = facts;
+      this.#readAt = began;
+      this.#trouble = undefined;
+    } catch (error) {
+      if (began > this.#readAt) this.#trouble = asRelightError(error);
+      throw error;
+    }
+  }
+
+  /** Reads the repository now, for callers that must go on even if the store hangs. It sets `trouble` and never throws. */
+  async tryRefresh(patienceMs: number): Promise<void> {
+    const reading = this.#overdue ?? this.refresh({ atOnce: true }).catch(() => {});
+    const isAnswered = await endsWithin(reading, patienceMs);
+    this.#overdue = isAnswered ? undefined : reading;
+    if (isAnswered) return;
+    void reading.then(() => {
+      this.#overdue = undefined;
+    });
+    this.#trouble = new RelightError("TIMEOUT", `${this.#repository.store.address} does not answer`, {
+      hint: "Check that the store runs, and that this host can reach it.",
+    });
   }
 
   get overview(): RepositoryOverview {

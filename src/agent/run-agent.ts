@@ -62,7 +62,9 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
       const silentMs = shift ? performance.now() - shift.lookedAt : 0;
       return { fault: silentMs > hangingMs ? "the agent hangs" : undefined };
     },
-    readiness: () => ({ fault: view.isRead ? undefined : "the repository was not read yet" }),
+    readiness: () => ({
+      fault: view.isRead && !view.trouble ? undefined : "the repository has not been read, or cannot be read",
+    }),
   });
   report("page", `the page is at ${prepared.address(server.port)}`);
   const standBy = async (): Promise<void> => {

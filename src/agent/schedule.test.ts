@@ -63,3 +63,8 @@ describe("schedules", () => {
     assert.equal(longestGap(night, at("10-01T00:00:00")), 25 * 60 * minute);
   });
 });
+
+it("the longest gap of a schedule for office hours is the weekend", () => {
+  const tuesday = new Date("2026-12-15T09:00:00Z");
+  assert.equal(longestGap({ cron: "*/5 9-17 * * 1-5", timeZone: "UTC" }, tuesday), (63 * 60 + 5) * 60_000);
+});

@@ -27,19 +27,38 @@ export function isDue(schedule: Schedule, { last, name }: LastTime, now: Date): 
   return last.getTime() < slot && now.getTime() - last.getTime() >= everyMs / 2;
 }
 
-function lastMoment({ cron, timeZone }: Extract<Schedule, { cron: string }>, now: Date): Date {
-  const [moment] = new Cron(cron, timeZone === undefined ? {} : { timezone: timeZone }).previousRuns(1, now);
-  return moment ?? new Date(0);
+/** Each stream asks with the same schedule and time, and evaluating a cron pattern is slow. */
+const lastAnswers = new WeakMap<Schedule, { readonly now: number; readonly moment: Date }>();
+
+function lastMoment(schedule: Extract<Schedule, { cron: string }>, now: Date): Date {
+  const known = lastAnswers.get(schedule);
+  if (known?.now === now.getTime()) return known.moment;
+  const { cron, timeZone } = schedule;
+  const [moment = new Date(0)] = new Cron(cron, timeZone === undefined ? {} : { timezone: timeZone }).previousRuns(
+    1,
+    now,
+  );
+  lastAnswers.set(schedule, { now: now.getTime(), moment });
+  return moment;
 }
 
 /** From 0 to 1, always the same for a name. */
 const shareOf = (name: string): number => createHash("sha256").update(name).digest().readUInt32BE() / 2 ** 32;
+
+const hourMs = 3_600_000;
 
 /** The longest time between two moments of a schedule, in ms. */
 export function longestGap(schedule: Schedule, now: Date): number {
   // The next one may be skipped after a late one.
   if ("everyMs" in schedule) return 1.5 * schedule.everyMs;
   const { cron, timeZone } = schedule;
-  const moments = new Cron(cron, timeZone === undefined ? {} : { timezone: timeZone }).nextRuns(50, now);
-  return Math.max(0, ...moments.slice(1).map((moment, index) => moment.getTime() - (moments[index] as Date).getTime()));
+  const pattern = new Cron(cron, timeZone === undefined ? {} : { timezone: timeZone });
+  const moments = pattern.nextRuns(50, now).map(Number);
+  const gaps = moments.slice(1).map((moment, index) => moment - (moments[index] as number));
+  // A frequent pattern may pause at night or on weekends, long after its next 50 moments.
+  for (let time = moments.at(-1) ?? Infinity; time < now.getTime() + 8 * 24 * hourMs; time += hourMs) {
+    const [before] = pattern.previousRuns(1, new Date(time));
+    if (before) gaps.push(Number(pattern.nextRun(before) ?? before) - Number(before));
+  }
+  return Math.max(0, ...gaps);
 }

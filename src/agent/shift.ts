@@ -8,6 +8,7 @@ import { Backups } from "./backups.ts";
 import { ClusterWatch } from "./cluster-watch.ts";
 import { Copies } from "./copies.ts";
 import { dueWork } from "./due-work.ts";
+import { endsWithin } from "./ends-within.ts";
 import type { JobName, ShiftContext } from "./shift-context.ts";
 import { AlarmRound } from "./telling/alarm-round.ts";
 import { drill, retain, verify } from "./upkeep.ts";
@@ -57,10 +58,12 @@ export class Shift {
       await wait(ms, undefined, { signal: this.#signal }).catch(() => {});
     };
     const watching = this.#watch?.run(this.#signal, pause);
-    // While the store failed, the last agent may have told alarms that the repository does not know. Those that still hold before the first
-    // backup are told again, so that somebody tells their end.
+    // If the store failed, the last agent may have sent alarms that it could not record. Those that still hold before
+    // the first backup are sent again, so that their end is sent too.
     await this.#context.view.refresh({ atOnce: true }).catch(() => {});
     await this.#alarms.tell();
+    // Alarms have their own loop, because a store that hangs blocks the one below.
+    const telling = this.#alarms.run(() => pause(lookEveryMs));
     while (!this.#signal.aborted) {
       this.lookedAt = performance.now();
       try {
@@ -73,31 +76,27 @@ export class Shift {
         if (!isFailing && !this.#signal.aborted) this.#context.report("trouble", message, hint);
         isFailing = true;
       }
-      // Also while the repository does not answer: that is when alarms matter.
-      if (!this.#signal.aborted) await this.#alarms.tell();
-      // At once, so that the next agent does not tell them again. If it fails, the next look tries again, and says why.
-      await this.#alarms.write().catch(() => {});
       await pause(isFailing ? this.#againAfterMs : lookEveryMs);
     }
     // What does not end in time can be left: a killed backup loses nothing, and the next one goes on from there.
-    await Promise.race([Promise.all([watching, this.#alarms.settled(), ...this.#running.values()]), wait(endMs)]);
+    await endsWithin(Promise.all([watching, telling, ...this.#running.values()]), endMs);
   }
 
   async #look(): Promise<void> {
     const { settings, view, lines, repository } = this.#context;
     await view.refresh();
     await this.#promise();
-    const due = dueWork(settings, this.#accounts, view.facts, view.overview);
+    const accounts = lines.map(({ name, triedAt, settings: { label } }) => ({ label, name, triedAt }));
+    const due = dueWork(settings, accounts, view.facts, view.overview);
     const late = lines.filter(({ settings: { label } }) => due.backups.includes(label));
     const isResting = performance.now() < this.#backups.restsUntil;
     if (late.length > 0 && !isResting) this.#begin("backup", () => this.#backups.run(late));
-    // One after another, as they read much.
-    const isBusy = ["verification", "retention", "drill"].some((job) => this.#running.has(job));
+    // These jobs read much, so only one runs at a time. A job that rests after a failure does not block the others.
+    const isFree = (): boolean => !["verification", "retention", "drill"].some((job) => this.#running.has(job));
     const upkeep = { ...this.#context, facts: view.facts, signal: this.#signal };
-    if (!isBusy && due.retention) this.#begin("retention", () => this.#upkeep("retention", retain(upkeep)));
-    else if (!isBusy && due.verification)
-      this.#begin("verification", () => this.#upkeep("verification", verify(upkeep)));
-    else if (!isBusy && due.drills.length > 0 && repository.readsMessages) {
+    if (isFree() && due.retention) this.#begin("retention", () => this.#upkeep("retention", retain(upkeep)));
+    if (isFree() && due.verification) this.#begin("verification", () => this.#upkeep("verification", verify(upkeep)));
+    if (isFree() && due.drills.length > 0 && repository.readsMessages) {
       this.#begin("drill", () => this.#upkeep("drill", drill(upkeep, due.drills)));
     }
     // Beside everything else, as they wait for places far away.
@@ -130,6 +129,7 @@ export class Shift {
     const { report, repository, view, onDone } = this.#context;
     if (this.#running.has(called) || performance.now() < (this.#notBefore.get(called) ?? 0)) return;
     const began = performance.now();
+    const isBackup = job === "backup" || job === "first-backup";
     const running = repository
       .checkPlace()
       .then(work)
@@ -137,7 +137,7 @@ export class Shift {
         if (this.#signal.aborted) return false;
         const { message, hint } = asRelightError(thrown);
         report("trouble", `${called} failed: ${message}`, hint);
-        this.#notBefore.set(called, performance.now() + (job === "backup" ? this.#againAfterMs : 60 * againAfterMs));
+        this.#notBefore.set(called, performance.now() + (isBackup ? this.#againAfterMs : 60 * againAfterMs));
         return false;
       })
       .then((ok) => {

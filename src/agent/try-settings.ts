@@ -7,14 +7,15 @@ import { asRelightError, RelightError } from "../errors.ts";
 import { connectedAs } from "../jetstream/connected-as.ts";
 import { connect } from "../jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../jetstream/connection/resolve-connection-settings.ts";
-import { coverage } from "../operations/repository-overview/targets.ts";
+import { coverage, streamMatcher } from "../operations/repository-overview/targets.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { AgentHost } from "./agent-host.ts";
 import { type AgentSettings, accountEnvironment, type RepositorySettings } from "./configuration/settings.ts";
 import { openCopy } from "./copies.ts";
 import { openAccount } from "./open-account.ts";
 import { openConfigured } from "./open-repository.ts";
-import { reasonOf } from "./telling/request.ts";
+import { plainMessage } from "./telling/messages.ts";
+import { publishAlarms, reasonOf } from "./telling/request.ts";
 
 /** Something that the configuration names, and what came of trying it. */
 export interface Tried {
@@ -24,7 +25,7 @@ export interface Tried {
   readonly error: RelightError | undefined;
 }
 
-/** Tries all that the settings name. It changes nothing, tells no alarm, and does not count as a heartbeat. */
+/** Tries all that the settings name. It makes no backup, raises no alarm, and does not count as a heartbeat. */
 export async function trySettings(
   settings: AgentSettings,
   host: AgentHost,
@@ -33,6 +34,9 @@ export async function trySettings(
   const { accounts, systemContext, alarms, heartbeat, listen, copies } = settings;
   const open = (one: RepositorySettings): Promise<Repository> => openConfigured(host, one);
   let source: Repository | undefined;
+  const found: Found[] = [];
+  const patterns = [...(settings.targets.streams ?? []), ...settings.targets.exceptions.map(({ match }) => match)];
+  const { subject } = alarms;
   const attempts: (readonly [what: string, attempt: () => Promise<string>])[] = [
     [
       "repository",
@@ -46,8 +50,10 @@ export async function trySettings(
       return [`copy to ${name}`, async () => await tryRepository(await opened())] as const;
     }),
     ...accounts.map((account) => {
-      return [account.label, () => tryAccount(settings, account, signal)] as const;
+      return [account.label, () => tryAccount(settings, account, found, signal)] as const;
     }),
+    ...(patterns.length === 0 ? [] : [["stream names", async () => tryNames(patterns, found)] as const]),
+    ...(subject === undefined ? [] : [["alarm subject", () => trySubject(settings, subject, signal)] as const]),
     ...(systemContext === undefined ? [] : [["system context", () => trySystem(systemContext, signal)] as const]),
     ...[...(alarms.slack ?? []), ...(alarms.alertmanager ?? []), ...(alarms.webhook ?? [])].map((address, index) => {
       return [`alarms ${index + 1}`, () => tryAddress(address, signal)] as const;
@@ -79,14 +85,39 @@ async function tryRepository(repository: Repository): Promise<string> {
   return `${repository.store.address}, ${countText(snapshots, "snapshot")}${blind}`;
 }
 
+interface Found {
+  readonly account: string;
+  readonly stream: string;
+}
+
+/** A mistyped name would silently leave a stream without its backup or its target. */
+function tryNames(patterns: readonly string[], found: readonly Found[]): string {
+  const unused = patterns.filter((pattern) => !found.some(streamMatcher([pattern])));
+  if (unused.length === 0) return "each one matches a stream";
+  const message = `no stream matches ${unused.join(", ")}`;
+  // A pattern is often meant for streams that will be created later.
+  if (unused.every((pattern) => pattern.includes("*"))) return `${message} yet`;
+  throw new RelightError("STREAM_NOT_FOUND", message, { hint: "Correct the names in `streams` and `targets`." });
+}
+
+/** Only a publish shows whether the user may publish, so this sends a message that lists no alarms. */
+async function trySubject({ accounts }: AgentSettings, subject: string, signal: AbortSignal): Promise<string> {
+  await using session = await openAccount(accounts[0] as AgentSettings["accounts"][number], signal);
+  await publishAlarms(session, subject, JSON.stringify(plainMessage({ began: [], ended: [] })));
+  return `the agent may publish to ${subject}`;
+}
+
+/** Adds the streams of the account to `found`. */
 async function tryAccount(
   { targets }: AgentSettings,
   account: AgentSettings["accounts"][number],
+  found: Found[],
   signal: AbortSignal,
 ): Promise<string> {
   await using session = await openAccount(account, signal);
   const { account: name = "" } = await connectedAs(session.api);
   const streams = await session.api.streamNames();
+  for (const stream of streams) found.push({ account: name, stream });
   const covered = streams.filter((stream) => coverage(targets)({ account: name, stream })).length;
   if (covered > 0) return `account ${name}, backs up ${covered} of ${countText(streams.length, "stream")}`;
   const hint =

@@ -2,11 +2,12 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { RelightError } from "../errors.ts";
 import { FactReader } from "../operations/repository-overview/facts.ts";
 import { RepositoryStory } from "../testing/repository-story.ts";
 import { createStream } from "../testing/stream-setup.ts";
 import { readSettings } from "./configuration/settings.ts";
-import { retain, type UpkeepContext, verify } from "./upkeep.ts";
+import { inPartsIfNeeded, retain, type UpkeepContext, verify } from "./upkeep.ts";
 
 describe("the upkeep of a repository", () => {
   it("finds damaged messages, and looks at them again until they are whole", async () => {
@@ -34,4 +35,15 @@ describe("the upkeep of a repository", () => {
     const { newest } = await new FactReader(repository).read();
     assert.deepEqual([newest.verification?.content.damages, newest.retention?.content.kept], [[], 1]);
   });
+});
+
+it("a stream that is too large for a drill does not block the drills of others", async () => {
+  const drilled: string[] = [];
+  const drilling = inPartsIfNeeded(["A", "HUGE", "B", "C", "D"], async (some) => {
+    if (some.includes("HUGE")) throw new RelightError("FILE_SYSTEM", "no space");
+    drilled.push(...some);
+    return "";
+  });
+  await assert.rejects(drilling, /no space/);
+  assert.deepEqual(drilled, ["A", "B", "C", "D"]);
 });

@@ -1,5 +1,6 @@
 import { shortNameList } from "../cluster/name-list.ts";
 import { countText } from "../count-text.ts";
+import { asRelightError } from "../errors.ts";
 import { type AgentReports, type RepositoryFacts, reportOf } from "../operations/repository-overview/facts.ts";
 import { verifyAndReport } from "../operations/repository-verify/verify-and-report.ts";
 import { type ForgetPolicy, forgetSnapshots } from "../repository/forget.ts";
@@ -10,6 +11,8 @@ import type { AgentSettings } from "./configuration/settings.ts";
 
 /** A report that a person has no use for any more. The newest of each kind says what holds now. */
 const reportsMs = 400 * 24 * 3_600_000;
+/** Some kinds may be written every few minutes, and only the newest report of them is ever read. */
+const supersededMs = 24 * 3_600_000;
 
 export interface UpkeepContext {
   readonly repository: Repository;
@@ -55,13 +58,36 @@ async function deleteOldReports(repository: Repository): Promise<void> {
   const now = (await repository.store.now()).getTime();
   const newest = new Map(reports.map((report) => [report.kind, report]));
   for (const report of reports) {
-    if (now - report.time.getTime() < reportsMs || newest.get(report.kind) === report) continue;
+    const keptMs = report.kind === "new-streams" || report.kind.startsWith("copy-") ? supersededMs : reportsMs;
+    if (now - report.time.getTime() < keptMs || newest.get(report.kind) === report) continue;
     await repository.store.delete(report.name);
   }
 }
 
 /** Restores streams into a server of its own, and writes down what came back. Returns it as a sentence. */
-export async function drill({ repository, tool, signal }: UpkeepContext, streams: readonly string[]): Promise<string> {
+export function drill(context: UpkeepContext, streams: readonly string[]): Promise<string> {
+  return inPartsIfNeeded(streams, (some) => drillTogether(context, some));
+}
+
+/** A stream that is damaged or too large for the disk must not block the drills of others. Its error is thrown last. */
+export async function inPartsIfNeeded(
+  streams: readonly string[],
+  work: (some: readonly string[]) => Promise<string>,
+): Promise<string> {
+  try {
+    return await work(streams);
+  } catch (error) {
+    const { code } = asRelightError(error);
+    if (streams.length < 2 || !["FILE_SYSTEM", "REPOSITORY_DAMAGED", "OBJECT_MISSING"].includes(code)) throw error;
+    const half = Math.ceil(streams.length / 2);
+    const [first] = await Promise.allSettled([inPartsIfNeeded(streams.slice(0, half), work)]);
+    const second = await inPartsIfNeeded(streams.slice(half), work);
+    if (first.status === "rejected") throw first.reason;
+    return `${first.value}; ${second}`;
+  }
+}
+
+async function drillTogether({ repository, tool, signal }: UpkeepContext, streams: readonly string[]): Promise<string> {
   const { drillRestore } = await import("../operations/restore-drill/drill-restore.ts");
   const drilled = await drillRestore(repository, { snapshot: "latest", streams, tool, signal, onEvent: () => {} });
   const failed = drilled.streams.filter(({ differences }) => differences.length > 0).map(({ stream }) => stream);

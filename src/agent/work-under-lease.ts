@@ -39,7 +39,8 @@ export async function workUnderLease(
       if (!isHeld) shift = undefined;
       if (!isHeld && !isWaiting) onWait?.(await lease.holder().catch(() => undefined));
       isWaiting = !isHeld;
-      await Promise.race([sleep(isHeld ? renewEveryMs : askEveryMs, signal), shift?.failed].filter((one) => one));
+      const pause = sleep(isHeld ? renewEveryMs : askEveryMs, signal);
+      await (shift ? shift.unlessFailed(pause) : pause);
     }
   } finally {
     await shift?.end();
@@ -51,18 +52,29 @@ export async function workUnderLease(
 class Shift {
   readonly #controller = new AbortController();
   readonly #ended: Promise<void>;
-  /** Rejects when the work fails, and never resolves. */
-  readonly failed: Promise<never>;
+  #hasFailed = false;
+  #wake = (): void => {};
 
   constructor(work: (signal: AbortSignal) => Promise<void>) {
     this.#ended = work(this.#controller.signal);
-    this.failed = new Promise((_resolve, reject) => this.#ended.catch(reject));
-    this.failed.catch(() => {});
+    this.#ended.catch(() => {
+      this.#hasFailed = true;
+      this.#wake();
+    });
+  }
+
+  /** Waits for the pause, but throws as soon as the work fails. */
+  async unlessFailed(pause: Promise<void>): Promise<void> {
+    // Each race needs a new promise: one that stays pending for months would keep all its races in memory.
+    const failure = Promise.withResolvers<void>();
+    this.#wake = failure.resolve;
+    if (!this.#hasFailed) await Promise.race([pause, failure.promise]);
+    if (this.#hasFailed) await this.#ended;
   }
 
   async end(): Promise<void> {
     this.#controller.abort();
-    // A failure was told by `failed`.
+    // `unlessFailed` reports failures.
     await this.#ended.catch(() => {});
   }
 }

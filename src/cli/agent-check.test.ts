@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { describe, it } from "node:test";
+import { LocalServer } from "../local/local-server.ts";
+import { openTestSession } from "../testing/open-test-session.ts";
 import { type RelightRun, runRelight } from "../testing/relight-process.ts";
 import { RepositoryStory } from "../testing/repository-story.ts";
 import { createStream } from "../testing/stream-setup.ts";
@@ -32,6 +34,21 @@ describe("relight agent --check", () => {
     const wrong = await check(account, "repositry: repository");
     assert.equal(wrong.code, 2);
     assert.match(wrong.stderr, /relight\.yaml:2:1: there is no key "repositry"; did you mean "repository"\?/);
+  });
+
+  it("finds a mistyped stream name, and a subject that the user may not publish to", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const users = '[{user: app, password: secret, permissions: {publish: {deny: "alarms"}}}]';
+    const config = `no_auth_user: app\nauthorization: {users: ${users}}`;
+    await using strict = await LocalServer.start({ version: "2.15", config });
+    await using session = await openTestSession(strict.url);
+    await createStream(session.api.connection, { name: "ORDERS" });
+    const file = story.server.path("relight.yaml");
+    const lines = ["repository: repository", "listen: 0", "streams: [ORDERS, PAYMNTS]", "alarms: {subject: alarms}"];
+    writeFileSync(file, [`server: ${strict.url}`, ...lines].join("\n"));
+    const { stdout } = await runRelight(story.server.directory, ["agent", "--config", file, "--check"]);
+    assert.match(stdout, /FAILED {2}stream names: no stream matches PAYMNTS\n/);
+    assert.match(stdout, /FAILED {2}alarm subject: this user may not publish to "alarms"/);
   });
 
   it("has a help that does not start it", async () => {

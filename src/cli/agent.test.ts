@@ -46,6 +46,7 @@ describe("relight agent", () => {
     assert.deepEqual([slack.length, /ends at sequence 3/.test(slack[0] ?? "")], [1, true]);
 
     const ask = async (path: string): Promise<string> => (await fetch(`http://127.0.0.1:${port}${path}`)).text();
+    await ask("//");
     assert.equal(await ask("/healthz"), "ok\n");
     assert.equal(await ask("/readyz"), "ok\n");
     const { headline, state } = JSON.parse(await ask("/api/overview")) as OverviewDocument;
@@ -57,10 +58,15 @@ describe("relight agent", () => {
     agent.configure([...settings, "every: 5m"]);
     agent.signal("SIGHUP");
     await agent.says("trouble", /relight\.yaml:\d+:1: "every" belongs below "backup"/);
+    agent.configure(settings.with(2, `listen: ${new URL(hooks.url).port}`));
+    const beforeTakenPort = agent.lines.length;
+    agent.signal("SIGHUP");
+    await agent.says("trouble", /goes back to the old configuration.*cannot listen/);
+    await agent.says("working", undefined, beforeTakenPort);
     agent.configure([...settings, "exclude: nothing"]);
     const seen = agent.lines.length;
     agent.signal("SIGHUP");
-    await agent.says("reloaded");
+    await agent.says("reloaded", undefined, seen);
     await agent.says("working", undefined, seen);
     const schemas = new ShippedSchemas();
     for (const line of agent.lines) schemas.check("agent-events", line);

@@ -76,7 +76,16 @@ export interface BackupPoint {
 
 export interface StreamEvent {
   readonly at: string;
-  readonly kind: "purge" | "deleted" | "created-anew" | "went-back" | "vanished" | "failed" | "alarm" | "drill";
+  readonly kind:
+    | "purge"
+    | "deleted"
+    | "created-anew"
+    | "went-back"
+    | "vanished"
+    | "failed"
+    | "alarm"
+    | "drill"
+    | "failed-drill";
   readonly text: string;
 }
 

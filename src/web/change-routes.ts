@@ -52,7 +52,9 @@ function restoreWish(body: Ask["body"]): RestoreWish {
       hint: "Names have no blanks, dots, stars, slashes or >.",
     });
   }
-  return { account: text(body, "account"), stream: text(body, "stream"), at, as, replace: replace === true };
+  // nats-server 2.9 does not tell the name of an account, so it may be empty.
+  const account = body.account === "" ? "" : text(body, "account");
+  return { account, stream: text(body, "stream"), at, as, replace: replace === true };
 }
 
 function text(body: Ask["body"], name: string): string {

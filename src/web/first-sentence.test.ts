@@ -30,7 +30,7 @@ const about = 4;
 const commandMs = 10_000;
 
 describe(`the first sentence of the page (RELIGHT_SEED=${seed})`, () => {
-  it("is right when a server is lost at a random moment: no more is gone than it said, and the restore takes as long", async () => {
+  it("is right when a server is lost at a random moment: no more is gone than it said, and the restore takes as long", async (t) => {
     const dice = new Dice(seed);
     // Its server is the new one, which is empty.
     await using story = await RepositoryStory.start("2.15", { encrypted: false });
@@ -75,6 +75,8 @@ describe(`the first sentence of the page (RELIGHT_SEED=${seed})`, () => {
     assert.equal(messages.length, last, "there are gaps");
     const [firstLost = Date.now()] = acknowledged.slice(last + 1);
     const lostMs = Date.parse(at) - firstLost;
+    t.diagnostic(`loss: the page said ${loss}, and ${Math.max(0, lostMs)} ms of messages were gone`);
+    t.diagnostic(`restore: the page said ${restore}, and the command took ${tookMs.toFixed()} ms`);
     assert.ok(lostMs <= msOf(loss), `it said ${loss}, and messages of ${lostMs} ms are gone`);
     // The page may have read the repository just before the last backup came.
     const before = (await repository.snapshots()).filter(({ time }) => time < new Date(at)).at(-2);

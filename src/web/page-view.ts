@@ -1,20 +1,23 @@
 import type { RepositoryView } from "../agent/repository-view.ts";
-import { asRelightError, type RelightError } from "../errors.ts";
+import type { RelightError } from "../errors.ts";
 import { newestTime } from "../newest-time.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { OverviewDocument, SessionDocument } from "./api.ts";
 import { overviewDocument } from "./documents/overview-document.ts";
+import { PastAlarms } from "./documents/past-alarms.ts";
 import { PastDrills } from "./documents/past-drills.ts";
 import { StreamHistories } from "./stream-histories.ts";
 
 /** Requests that come together read the repository once. */
 const freshMs = 3_000;
+const patienceMs = 20_000;
 
 /** What the page shows of a repository. It is read again when somebody asks. */
 export class PageView {
   readonly repository: Repository;
   readonly histories: StreamHistories;
   readonly drills: PastDrills;
+  readonly alarms: PastAlarms;
   readonly #view: RepositoryView;
   readonly #signal: AbortSignal;
   #readAt = Number.NEGATIVE_INFINITY;
@@ -29,6 +32,7 @@ export class PageView {
     this.#view = view;
     this.#signal = signal;
     this.histories = new StreamHistories(repository);
+    this.alarms = new PastAlarms(repository);
     this.drills = new PastDrills(repository);
   }
 
@@ -63,12 +67,10 @@ export class PageView {
 
   async #read(): Promise<void> {
     const before = this.#state;
-    try {
-      await this.#view.refresh({ atOnce: true });
-      this.#trouble = undefined;
-    } catch (error) {
-      this.#trouble = asRelightError(error);
-    }
+    // The first read may take long. After that, old facts with a warning are better than a page that hangs.
+    if (this.#view.isRead) await this.#view.tryRefresh(patienceMs);
+    else await this.#view.refresh({ atOnce: true }).catch(() => {});
+    this.#trouble = this.#view.trouble;
     this.#readAt = performance.now();
     if (this.#state !== before) this.onChange();
     // How streams have grown takes longer to read, and the page can wait for it.

@@ -54,7 +54,7 @@ async function stream({ words: [account = "", name = ""], view }: Ask): Promise<
   return streamDocument({
     ...{ row, points: histories.pointsOf(key), unexpected: histories.unexpected, drills: await drills.list() },
     record: await repository.readRecord(entry.record),
-    alarms: facts.newest.alarms?.content.lasting ?? [],
+    alarms: [...(await view.alarms.list()), ...(facts.newest.alarms?.content.lasting ?? [])],
   });
 }
 
@@ -78,8 +78,8 @@ async function drills({ view }: Ask): Promise<DrillsDocument> {
   return { drills: (await view.drills.list()).map(drillRow) };
 }
 
-async function drill({ words: [id], view }: Ask): Promise<DrillDocument> {
-  const found = (await view.drills.list()).find((one) => one.id === id);
+async function drill({ words: [id = ""], view }: Ask): Promise<DrillDocument> {
+  const found = await view.drills.find(id);
   if (!found) throw new RelightError("OBJECT_MISSING", `the repository has no report of a drill ${id}`);
   return { ...drillDocument(found), signature: signatureOf(view.repository, found) };
 }

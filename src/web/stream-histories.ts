@@ -9,12 +9,15 @@ import type { BackupPoint } from "./api.ts";
 
 interface StreamHistory {
   /** Backups that differ from the one before, oldest first. */
-  readonly points: BackupPoint[];
+  points: BackupPoint[];
+  /** The newest snapshot that has the stream. */
+  lastSeenIn: string;
   record: PiecePlace | undefined;
   /** What its messages take in the repository; null: not known. */
   bytes: number | null;
 }
 
+const mostUnexpected = 10_000;
 const hourMs = 3_600_000;
 /** The older snapshots are, the fewer of them are read: one of each such span. Each is a multiple of the one below it. */
 const spans = [
@@ -69,6 +72,7 @@ export class StreamHistories {
       signal.throwIfAborted();
       this.#add(snapshot);
     }
+    this.#thinOut(names);
     await this.#measure(signal);
     return true;
   }
@@ -76,7 +80,8 @@ export class StreamHistories {
   #add({ id, finished, streams, unexpected }: Snapshot): void {
     for (const entry of streams) {
       const key = keyOf(entry);
-      const known = this.#streams.get(key) ?? { points: [], record: undefined, bytes: null };
+      const known = this.#streams.get(key) ?? { points: [], record: undefined, bytes: null, lastSeenIn: id };
+      known.lastSeenIn = id;
       this.#streams.set(key, known);
       const { record, messages, lastSequence, takenAt } = entry;
       if (known.record?.pack === record.pack && known.record.offset === record.offset) continue;
@@ -88,6 +93,24 @@ export class StreamHistories {
     this.since ||= finished;
     this.#read.add(id);
     this.#newest = id;
+  }
+
+  /** Keeps what a new process would read: memory must not grow for months, and deleted backups must not be offered. */
+  #thinOut(names: readonly SnapshotName[]): void {
+    if (this.#read.size === names.length) return;
+    this.#read = new Set(names.map(({ id }) => id));
+    for (const [key, stream] of this.#streams) {
+      let next = 0;
+      stream.points = stream.points.flatMap((point, index, all) => {
+        // A later snapshot holds the same state if the stream did not change until then.
+        while (next < names.length && (names[next] as SnapshotName).id < point.snapshot) next++;
+        const kept = names[next];
+        if (!kept || kept.id > stream.lastSeenIn || kept.id >= (all[index + 1]?.snapshot ?? "~")) return [];
+        return kept.id === point.snapshot ? point : { ...point, snapshot: kept.id, at: kept.time.toISOString() };
+      });
+      if (stream.points.length === 0) this.#streams.delete(key);
+    }
+    this.#unexpected = this.#unexpected.slice(-mostUnexpected);
   }
 
   async #measure(signal: AbortSignal): Promise<void> {

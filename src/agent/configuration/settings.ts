@@ -136,6 +136,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): AgentSetting
       ...{ loseAtMostMs, backWithinMs: given["back within"] ?? null, exceptions },
       verifiedWithinMs: twice(verified),
       provenWithinMs: twice(drilled),
+      retainedWithinMs: twice(retained.when),
       copies: copies.map(({ name, repository, when }) => {
         return { name, place: repository.repository, withinMs: twice(when) };
       }),

@@ -1,5 +1,6 @@
 import { Counter, collectDefaultMetrics, Gauge, Registry } from "prom-client";
 import { copyReport } from "../../operations/repository-overview/facts.ts";
+import { streamsWithoutBackup } from "../../operations/repository-overview/new-streams.ts";
 import type { RepositoryView } from "../repository-view.ts";
 import type { JobName } from "../shift-context.ts";
 
@@ -53,6 +54,9 @@ export class Metrics {
     });
     streamGauge("stream_proven_timestamp_seconds", "When a drill last restored the stream", ({ provenAt }) => {
       return provenAt === null ? null : Date.parse(provenAt) / 1_000;
+    });
+    gauge("streams_without_backup", "Streams that wait for their first backup", [], (one) => {
+      one.set(streamsWithoutBackup(view.facts).length);
     });
     gauge("verified_timestamp_seconds", "When the repository was last verified", [], (one) => {
       const { verifiedAt } = view.overview;

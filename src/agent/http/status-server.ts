@@ -27,7 +27,8 @@ export async function serveStatus(
     response.writeHead(fault === undefined ? 200 : 503, { "content-type": "text/plain" }).end(`${fault ?? "ok"}\n`);
   };
   const answer: RequestListener = async (request, response) => {
-    const { pathname } = new URL(request.url ?? "/", "http://localhost");
+    // `new URL` throws for a path such as "//", which would end the agent.
+    const [pathname] = (request.url ?? "/").split("?");
     if (pathname === "/healthz") say(response, health());
     else if (pathname === "/readyz") say(response, readiness());
     else if (pathname === "/metrics") {

@@ -1,17 +1,19 @@
-import type { AlarmChanges } from "../../operations/repository-overview/alarm.ts";
+import type { AlarmChanges, AlarmNews, UnsentAlarms } from "../../operations/repository-overview/alarm.ts";
 import type { Report } from "../agent-event.ts";
 import type { AgentSettings } from "../configuration/settings.ts";
 import { alertmanagerAlerts, plainMessage, slackMessage } from "./messages.ts";
 import { request } from "./request.ts";
 
 interface Channel {
+  /** Stays the same when a person corrects the address. */
+  readonly key: string;
   /** For people, without secrets. */
   readonly name: string;
-  readonly send: (changes: AlarmChanges) => Promise<void>;
+  readonly send: (news: AlarmNews) => Promise<void>;
   /** It forgets alarms that are not repeated. */
   readonly repeats?: true;
   /** What has not arrived yet. */
-  readonly waiting: AlarmChanges[];
+  readonly waiting: AlarmNews[];
   /** What is being sent now. */
   sending: Promise<void> | undefined;
   /** When it failed last; undefined: it works. */
@@ -21,11 +23,16 @@ interface Channel {
 /** Of alarms that last. */
 const repeatEveryMs = 10 * 60_000;
 const retryMs = 10_000;
+/** A receiver that has missed more messages gets a summary instead. */
+const mostWaiting = 50;
+/** This many alarms fit well into the default `max_payload` of NATS. */
+const alarmsInMessage = 500;
 
 /** Tells all who want to know, and keeps nobody waiting meanwhile. What does not arrive is sent again. */
 export class AlarmDesk {
   readonly #channels: readonly Channel[];
   readonly #report: Report;
+  #lasting: AlarmChanges["lasting"] = [];
   #repeatedAt = Number.NEGATIVE_INFINITY;
 
   /** `publish`: sends to a subject of NATS. */
@@ -35,34 +42,64 @@ export class AlarmDesk {
     report: Report,
   ) {
     this.#report = report;
-    const channel = (name: string, send: Channel["send"]): Channel => ({
-      ...{ name, send, waiting: [], sending: undefined, failedAt: undefined },
+    const channel = (key: string, name: string, send: Channel["send"]): Channel => ({
+      ...{ key, name, send, waiting: [], sending: undefined, failedAt: undefined },
     });
+    const hooks = (kind: string, urls: readonly string[], body: (news: AlarmNews) => object): readonly Channel[] =>
+      urls.map((url, index) => channel(`${kind} ${index}`, nameOf(kind, url), (news) => post(url, body(news))));
+    const alertUrls = alertmanager.map((url) => `${url.replace(/\/$/, "")}/api/v2/alerts`);
+    const alerts = (news: AlarmNews): object => alertmanagerAlerts({ ...news, lasting: this.#lasting }, new Date());
+    const publishParts = async (to: string, { began, ended }: AlarmNews): Promise<void> => {
+      for (let from = 0; from < Math.max(began.length, ended.length); from += alarmsInMessage) {
+        const end = from + alarmsInMessage;
+        await publish(
+          to,
+          JSON.stringify(plainMessage({ began: began.slice(from, end), ended: ended.slice(from, end) })),
+        );
+      }
+    };
     this.#channels = [
-      ...slack.map((url) => channel(nameOf("Slack", url), (changes) => post(url, slackMessage(changes)))),
-      ...alertmanager.map((url): Channel => {
-        const alerts = `${url.replace(/\/$/, "")}/api/v2/alerts`;
-        const send: Channel["send"] = (changes) => post(alerts, alertmanagerAlerts(changes, new Date()));
-        return { ...channel(nameOf("Alertmanager", url), send), repeats: true };
-      }),
-      ...webhook.map((url) => channel(nameOf("webhook", url), (changes) => post(url, plainMessage(changes)))),
+      ...hooks("Slack", slack, slackMessage),
+      ...hooks("Alertmanager", alertUrls, alerts).map((one): Channel => ({ ...one, repeats: true })),
+      ...hooks("webhook", webhook, plainMessage),
       ...(subject === undefined
         ? []
-        : [channel(`subject ${subject}`, (changes) => publish(subject, JSON.stringify(plainMessage(changes))))]),
+        : [channel("subject", `subject ${subject}`, (news) => publishParts(subject, news))]),
     ];
   }
 
-  tell(changes: AlarmChanges): void {
-    for (const { waiting } of this.#channels) waiting.push(changes);
+  /** What the next agent has to send if this one ends now. */
+  get unsent(): UnsentAlarms {
+    return Object.fromEntries(
+      this.#channels.flatMap(({ key, waiting }) => {
+        const news = waiting.filter(({ began, ended }) => began.length + ended.length > 0);
+        return news.length > 0 ? [[key, news]] : [];
+      }),
+    );
+  }
+
+  /** Queues what the last agent could not deliver. */
+  takeOver(unsent: UnsentAlarms): void {
+    for (const { key, waiting } of this.#channels) waiting.push(...(unsent[key] ?? []));
+  }
+
+  tell({ lasting, ...news }: AlarmChanges): void {
+    this.#lasting = lasting;
+    for (const { waiting } of this.#channels) {
+      waiting.push(news);
+      // The first message stays, because it may be on its way.
+      if (waiting.length > mostWaiting) waiting.push(summaryOf(waiting.splice(1)));
+    }
     this.#send();
   }
 
   /** To be called now and then: sends again what has not arrived, and what some forget. */
   repeat({ lasting }: Pick<AlarmChanges, "lasting">): void {
+    this.#lasting = lasting;
     if (performance.now() - this.#repeatedAt > repeatEveryMs) {
       this.#repeatedAt = performance.now();
       for (const { repeats, waiting } of this.#channels) {
-        if (repeats && lasting.length > 0) waiting.push({ lasting, began: [], ended: [] });
+        if (repeats && lasting.length > 0 && waiting.length === 0) waiting.push({ began: [], ended: [] });
       }
     }
     this.#send();
@@ -98,6 +135,17 @@ export class AlarmDesk {
       channel.failedAt = performance.now();
     }
   }
+}
+
+/** Keeps the last news of each alarm, and only the newest of the alarms that have ended. */
+function summaryOf(messages: readonly AlarmNews[]): AlarmNews {
+  return messages.reduce((earlier, { began, ended }) => {
+    const changed = new Set([...began, ...ended].map(({ id }) => id));
+    return {
+      began: [...earlier.began.filter(({ id }) => !changed.has(id)), ...began],
+      ended: [...earlier.ended.filter(({ id }) => !changed.has(id)), ...ended].slice(-alarmsInMessage),
+    };
+  });
 }
 
 const nameOf = (kind: string, url: string): string => `${kind} (${new URL(url).host})`;

@@ -1,11 +1,18 @@
+import { isDeepStrictEqual } from "node:util";
 import { isRelightError } from "../../errors.ts";
-import type { AlarmChanges, RaisedAlarm } from "../../operations/repository-overview/alarm.ts";
+import type { Alarm, AlarmChanges, RaisedAlarm } from "../../operations/repository-overview/alarm.ts";
 import { alarmChanges } from "../../operations/repository-overview/alarms.ts";
 import { type AgentReports, reportOf } from "../../operations/repository-overview/facts.ts";
+import { strictestLossMs } from "../../operations/repository-overview/targets.ts";
 import type { AccountLine } from "../account-line.ts";
 import type { ClusterWatch } from "../cluster-watch.ts";
+import { endsWithin } from "../ends-within.ts";
 import type { ShiftContext } from "../shift-context.ts";
 import { AlarmDesk } from "./alarm-desk.ts";
+import { publishAlarms } from "./request.ts";
+
+/** An alarm waits this long for the store to confirm it. */
+const patienceMs = 4_000;
 
 /** Finds what is wrong, again and again. Each alarm is told once, and so is its end. */
 export class AlarmRound {
@@ -15,30 +22,52 @@ export class AlarmRound {
   readonly #desk: AlarmDesk;
   /** The alarms that last, as they were told; undefined: as the repository has them. */
   #lasting: readonly RaisedAlarm[] | undefined;
-  /** What the repository does not know yet. */
-  #unwritten: AgentReports["alarms"] | undefined;
+  /** Alarms that have ended since the last report. */
+  readonly #ended: RaisedAlarm[] = [];
+  /** What the repository has; undefined: it has not been read yet. */
+  #written: Omit<AgentReports["alarms"], "ended"> | undefined;
+  #writing: Promise<void> | undefined;
+  readonly #began = performance.now();
 
   constructor(context: ShiftContext, watch: ClusterWatch | undefined, signal: AbortSignal) {
     this.#context = context;
     this.#watch = watch;
     this.#signal = signal;
     const publish = async (subject: string, message: string): Promise<void> => {
-      const { connection } = (await (context.lines[0] as AccountLine).session(signal)).api;
-      connection.publish(subject, message);
-      await connection.flush();
+      await publishAlarms(await (context.lines[0] as AccountLine).session(signal), subject, message);
     };
     this.#desk = new AlarmDesk(context.settings.alarms, publish, context.report);
+  }
+
+  /** Sends and records alarms until the shift ends. Never throws. */
+  async run(pause: () => Promise<void>): Promise<void> {
+    while (!this.#signal.aborted) {
+      await this.tell();
+      // Most messages arrive at once, and then one report is enough.
+      await endsWithin(this.#desk.settled(), 500);
+      // The shift also calls `write`, and logs its failures.
+      if (!this.#writing) this.write().catch(() => {});
+      await pause();
+    }
+    await Promise.allSettled([this.#desk.settled(), this.#writing]);
+    await this.write().catch(() => {});
   }
 
   /** Never throws: alarms matter most while the repository does not answer. */
   async tell(): Promise<void> {
     const { view, report, confirm } = this.#context;
+    if (this.#written === undefined && view.isRead) {
+      const { lasting = [], unsent = {} } = view.facts.newest.alarms?.content ?? {};
+      this.#written = { lasting, unsent };
+      this.#lasting = [...new Map([...lasting, ...(this.#lasting ?? [])].map((one) => [one.id, one])).values()];
+      this.#desk.takeOver(unsent);
+    }
     const seen = this.#changes();
     if (seen.began.length + seen.ended.length === 0) return this.#desk.repeat(seen);
     try {
       // Somebody else may have backed up since the repository was read, or may have the lease.
-      await view.refresh({ atOnce: true });
-      await confirm();
+      await view.tryRefresh(patienceMs);
+      await endsWithin(confirm(), patienceMs);
     } catch (error) {
       if (this.#signal.aborted || isRelightError(error, "LEASE_LOST")) return;
     }
@@ -46,7 +75,7 @@ export class AlarmRound {
     const { lasting, began, ended } = changes;
     if (began.length + ended.length === 0) return;
     this.#lasting = lasting;
-    this.#unwritten = { lasting, ended: [...(this.#unwritten?.ended ?? []), ...ended] };
+    this.#ended.push(...ended);
     for (const { text, cure } of began) report("alarm", text, cure);
     for (const { text } of ended) report("alarm-ended", `over: ${text}`);
     this.#desk.tell(changes);
@@ -54,22 +83,38 @@ export class AlarmRound {
 
   /** Has the repository keep what was told. Throws what the repository throws. */
   async write(): Promise<void> {
-    if (this.#unwritten === undefined) return;
-    await reportOf(this.#context.repository, "alarms", this.#unwritten);
-    this.#unwritten = undefined;
+    this.#writing ??= this.#write().finally(() => {
+      this.#writing = undefined;
+    });
+    await this.#writing;
   }
 
-  /** Resolves when nothing is being sent any more. */
-  settled(): Promise<void> {
-    return this.#desk.settled();
+  async #write(): Promise<void> {
+    const { repository, view } = this.#context;
+    const state = { lasting: this.#lasting ?? [], unsent: this.#desk.unsent };
+    const ended = [...this.#ended];
+    if (this.#written === undefined || (ended.length === 0 && isDeepStrictEqual(state, this.#written))) return;
+    await reportOf(repository, "alarms", { ...state, ended });
+    this.#written = state;
+    this.#ended.splice(0, ended.length);
+    view.outdate();
   }
 
   #changes(): AlarmChanges {
     const { view } = this.#context;
-    const before = this.#lasting ?? view.facts.newest.alarms?.content.lasting ?? [];
-    // What the repository says of the cluster is what an agent saw before.
-    const ofCluster = this.#watch ? this.#watch.alarms() : [];
-    const alarms = view.alarms.filter(({ kind }) => ofCluster === undefined || kind !== "cluster");
-    return alarmChanges(before, [...alarms, ...(ofCluster ?? [])], view.now.toISOString());
+    const before = this.#lasting ?? [];
+    // The repository only knows what an agent saw of the cluster earlier.
+    const ofCluster = this.#watch?.alarms(before.filter(({ kind }) => kind === "cluster")) ?? [];
+    const others = view.facts.newest.targets ? view.alarms.filter(({ kind }) => kind !== "cluster") : this.#unusable();
+    return alarmChanges(before, [...others, ...ofCluster], view.now.toISOString());
+  }
+
+  /** Other alarms need the stored targets. This one is for an agent that can neither read nor store them. */
+  #unusable(): readonly Alarm[] {
+    const { view, settings } = this.#context;
+    if (performance.now() - this.#began <= strictestLossMs(settings.targets)) return [];
+    const text = `no backups are made, because the repository cannot be used: ${view.trouble?.message ?? "writes fail"}`;
+    const cure = view.trouble?.hint ?? "Check the agent's log.";
+    return [{ id: "no-backup", kind: "no-backup", account: null, stream: null, until: null, text, cure }];
   }
 }

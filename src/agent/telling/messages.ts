@@ -1,10 +1,10 @@
-import type { AlarmChanges, AlarmKind, RaisedAlarm } from "../../operations/repository-overview/alarm.ts";
+import type { AlarmChanges, AlarmKind, AlarmNews, RaisedAlarm } from "../../operations/repository-overview/alarm.ts";
 
 /** Longer messages are cut by Slack, and read by nobody. */
 const linesShown = 20;
 
 /** For an incoming webhook of Slack, and of what understands the same, such as Mattermost. */
-export function slackMessage({ began, ended }: AlarmChanges): object {
+export function slackMessage({ began, ended }: AlarmNews): object {
   const lines = [
     ...began.map(({ text, cure }) => `:red_circle: ${escaped(text)}\n      ${escaped(cure)}`),
     ...ended.map(({ text }) => `:white_check_mark: over: ${escaped(text)}`),
@@ -17,27 +17,30 @@ export function slackMessage({ began, ended }: AlarmChanges): object {
 const escaped = (text: string): string => text.replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;");
 
 /** These can wait until the morning; deploy/prometheus says the same. */
-export const lesser: readonly AlarmKind[] = ["slow-restore", "no-drill", "no-verification", "no-copy"];
+export const lesser: readonly AlarmKind[] = ["slow-restore", "no-drill", "no-verification", "no-copy", "no-retention"];
 
 /** An alert that is not repeated ends by itself, so this is longer than the agent's pause between two repetitions. */
 const alertMs = 3_600_000;
 
 /** For `/api/v2/alerts` of Prometheus' Alertmanager: all alarms that last, and those that ended. */
 export function alertmanagerAlerts({ lasting, ended }: AlarmChanges, now: Date): readonly object[] {
-  const alert = ({ kind, account, stream, text, cure, since }: RaisedAlarm, endsAt: string): object => ({
+  const alert = ({ id, kind, account, stream, text, cure, since }: RaisedAlarm, endsAt: string): object => ({
     labels: {
       ...{ alertname: `Relight ${kind}`, severity: lesser.includes(kind) ? "warning" : "critical" },
+      // Alertmanager treats equal labels as one alert, so the end of one alarm would end the others.
+      alarm: id,
       ...(account === null ? {} : { account }),
       ...(stream === null ? {} : { stream }),
     },
     annotations: { summary: text, description: cure },
     ...{ startsAt: since, endsAt },
   });
+  const open = new Set(lasting.map(({ id }) => id));
   return [
     ...lasting.map((alarm) => alert(alarm, new Date(now.getTime() + alertMs).toISOString())),
-    ...ended.map((alarm) => alert(alarm, now.toISOString())),
+    ...ended.filter(({ id }) => !open.has(id)).map((alarm) => alert(alarm, now.toISOString())),
   ];
 }
 
 /** For other webhooks, and for NATS. */
-export const plainMessage = ({ began, ended }: AlarmChanges): object => ({ type: "alarms", began, ended });
+export const plainMessage = ({ began, ended }: AlarmNews): object => ({ type: "alarms", began, ended });

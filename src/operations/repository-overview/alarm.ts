@@ -6,6 +6,8 @@ export type AlarmKind =
   | "slow-restore"
   | "damaged"
   | "no-verification"
+  /** Old backups are not being deleted, so the repository grows. */
+  | "no-retention"
   /** The last drill of a stream did not bring everything back. */
   | "failed-drill"
   /** Streams were not restored by a drill for long. */
@@ -40,3 +42,9 @@ export interface AlarmChanges {
   readonly began: readonly RaisedAlarm[];
   readonly ended: readonly RaisedAlarm[];
 }
+
+/** One message to a receiver of alarms. */
+export type AlarmNews = Omit<AlarmChanges, "lasting">;
+
+/** Messages that have not arrived, oldest first. The key is the receiver's place in the configuration: "webhook 0". */
+export type UnsentAlarms = Readonly<Record<string, readonly AlarmNews[]>>;

@@ -1,12 +1,13 @@
-import { shortNameList } from "../../cluster/name-list.ts";
 import { spanText } from "../../cluster/span-text.ts";
 import { timeText } from "../../cluster/time-text.ts";
-import { countText } from "../../count-text.ts";
 import { newestTime } from "../../newest-time.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import type { Alarm, AlarmChanges, RaisedAlarm } from "./alarm.ts";
-import { copyReport, type RepositoryFacts } from "./facts.ts";
+import type { RepositoryFacts } from "./facts.ts";
+import { streamsWithoutBackup } from "./new-streams.ts";
 import type { RepositoryOverview, StreamOverview } from "./overview.ts";
+import { type Targets, targetFinder } from "./targets.ts";
+import { upkeepAlarms } from "./upkeep-alarms.ts";
 
 /** How long an alarm about something that happened lasts. */
 const eventMs = 24 * 3_600_000;
@@ -26,11 +27,13 @@ export function alarmsOf(facts: RepositoryFacts, overview: RepositoryOverview): 
     });
     return accountAlarms({ label, name, streams, reason, facts, now });
   });
+  // If a whole account is late, one alarm is enough.
+  const late = new Set(ofAccounts.filter(({ kind }) => kind === "no-backup").map(({ account }) => account));
+  const told = new Set(facts.newest.alarms?.content.lasting.map(({ id }) => id));
   return [
     ...ofAccounts,
-    ...verificationAlarms(facts, now),
-    ...copyAlarms(facts, now),
-    ...drillAlarms(facts, overview, now),
+    ...neverBackedUp(facts, targets.content, now).filter(({ id, account }) => told.has(id) || !late.has(account)),
+    ...upkeepAlarms(facts, overview),
     ...historyAlarms(facts, overview, now),
     // Only the agent sees the cluster.
     ...(facts.newest.alarms?.content.lasting ?? []).filter(({ kind }) => kind === "cluster"),
@@ -86,104 +89,26 @@ function accountAlarms({ label, name, streams, reason, facts, now }: AccountStat
       });
     }
   }
-  return [...alarms, ...neverBackedUp(facts, name)];
-}
-
-/** So many backups fit into the time that may be lost. */
-const failuresToTell = 3;
-
-/** Streams that the repository does not have, as each backup of them has failed. */
-function neverBackedUp({ streams, unexpected, newest }: RepositoryFacts, name: string | null): readonly Alarm[] {
-  const known = new Set(streams.map(keyOf));
-  const failures = unexpected.filter((one) => {
-    return one.code === "failed" && one.account === name && one.stream !== "*" && !known.has(keyOf(one));
-  });
-  const told = new Set(newest.alarms?.content.lasting.map(({ id }) => id));
-  return [...Map.groupBy(failures, keyOf)].flatMap(([key, own]): readonly Alarm[] => {
-    const id = `stream-not-backed-up ${key}`;
-    if (own.length < failuresToTell && !told.has(id)) return [];
-    return [
-      {
-        ...{ id, kind: "stream-not-backed-up", account: name, stream: own[0]?.stream ?? null, until: null },
-        text: `${key} has never been backed up: ${own.at(-1)?.text}`,
-        cure: "See what is wrong with the stream: relight cluster status",
-      },
-    ];
-  });
-}
-
-const general = { account: null, stream: null, until: null } as const;
-
-function verificationAlarms({ newest }: RepositoryFacts, now: number): readonly Alarm[] {
-  const { targets, verification } = newest;
-  const alarms: Alarm[] = [];
-  const damages = verification?.content.damages ?? [];
-  if (damages.length > 0) {
-    const streams = [...new Set(damages.flatMap((one) => one.streams))];
-    alarms.push({
-      ...{ id: "damaged", kind: "damaged", ...general },
-      text: `the repository is damaged; these streams need what is missing: ${shortNameList(streams) || "none"}`,
-      cure: "New backups store again what the streams still have. See which snapshots lack something: relight verify",
-    });
-  }
-  const last = verification?.at ?? targets?.at ?? "";
-  if (now - Date.parse(last) > (targets?.content.verifiedWithinMs ?? Number.POSITIVE_INFINITY)) {
-    alarms.push({
-      ...{ id: "no-verification", kind: "no-verification", ...general },
-      text: `the repository has not been verified since ${timeText(last)}`,
-      cure: "See whether an agent runs, and what it prints.",
-    });
-  }
   return alarms;
 }
 
-function copyAlarms({ newest }: RepositoryFacts, now: number): readonly Alarm[] {
-  const { targets } = newest;
-  return (targets?.content.copies ?? []).flatMap((copy) => {
-    const { name, withinMs } = copy;
-    const { doneAt, failure, damaged } = copyReport(newest, copy);
-    const alarms: Alarm[] = [];
-    if (failure || now - Date.parse(doneAt ?? targets?.at ?? "") > (withinMs ?? Number.POSITIVE_INFINITY)) {
-      const since = doneAt === null ? `was ever copied to ${name}` : `was copied to ${name} since ${timeText(doneAt)}`;
-      alarms.push({
-        ...{ id: `no-copy ${name}`, kind: "no-copy", ...general },
-        text: `nothing ${since}${failure ? `: ${failure.text}` : ""}`,
-        cure: failure?.hint ?? "See whether an agent runs, and what it prints.",
-      });
-    }
-    if (damaged.length > 0) {
-      alarms.push({
-        ...{ id: `damaged copy ${name}`, kind: "damaged", ...general },
-        text: `${countText(damaged.length, "snapshot")} cannot be copied to ${name}, as something in the repository is damaged`,
-        cure: "See what is affected with: relight verify --read-data",
-      });
-    }
-    return alarms;
-  });
-}
-
-function drillAlarms({ newest }: RepositoryFacts, { streams }: RepositoryOverview, now: number): readonly Alarm[] {
-  const { targets } = newest;
-  const present = streams.filter(({ vanishedAt }) => vanishedAt === null);
-  const failed = present.filter(({ hasFailedDrill }) => hasFailedDrill);
-  const alarms = failed.map(
-    ({ account, stream }): Alarm => ({
-      ...{ id: `failed-drill ${account}/${stream}`, kind: "failed-drill", account, stream, until: null },
-      text: `the last drill of ${account}/${stream} did not bring everything back`,
-      cure: `See what differs with: relight drill restore latest ${stream}`,
-    }),
-  );
-  const withinMs = targets?.content.provenWithinMs ?? Number.POSITIVE_INFINITY;
-  const unproven = present.filter((one) => now - Date.parse(one.provenAt ?? targets?.at ?? "") > withinMs);
-  if (unproven.length > failed.length) {
-    const names = shortNameList(unproven.map(keyOf));
-    alarms.push({
-      ...{ id: "no-drill", kind: "no-drill", ...general },
-      text: `no drill has restored ${names} for more than ${spanText(withinMs)}`,
-      cure: "See why with: relight drill restore",
+/** Streams that have waited too long for their first backup, whether it failed, still runs or never began. */
+function neverBackedUp(facts: RepositoryFacts, targets: Targets, now: number): readonly Alarm[] {
+  const targetOf = targetFinder(targets);
+  const failures = new Map(facts.unexpected.filter(({ code }) => code === "failed").map((one) => [keyOf(one), one]));
+  return streamsWithoutBackup(facts)
+    .filter((one) => now - Date.parse(one.since) > targetOf(one).loseAtMostMs)
+    .map(({ account, stream }) => {
+      const key = keyOf({ account, stream });
+      const failure = failures.get(key);
+      return {
+        ...{ id: `stream-not-backed-up ${key}`, kind: "stream-not-backed-up", account, stream, until: null },
+        text: `${key} has never been backed up: ${failure?.text ?? "its first backup has not finished"}`,
+        cure: failure
+          ? "See what is wrong with the stream: relight cluster status"
+          : "A large stream takes a while. Check the agent's log for errors.",
+      };
     });
-  }
-  return alarms;
 }
 
 /** What happened in the last day, as the last runs and the alarms of before tell. */

@@ -1,3 +1,4 @@
+import { isRelightError } from "../../errors.ts";
 import { keyOf, mergeEntries, newestRuns } from "../../repository/latest-entries.ts";
 import { listReports, type ReportName, readReport, writeReport } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -6,8 +7,8 @@ import type { VerifiedRepository } from "../repository-verify/verify-repository.
 import { restoreDrill } from "../restore-drill/drill-restore.ts";
 import { type FoundDrills, findDrills } from "../restore-drill/last-drills.ts";
 import type { RestoreDrillReport } from "../restore-drill/restore-drill-report.ts";
-import type { RaisedAlarm } from "./alarm.ts";
-import type { CopyTarget, Targets } from "./targets.ts";
+import type { RaisedAlarm, UnsentAlarms } from "./alarm.ts";
+import { type CopyTarget, coverage, type Targets } from "./targets.ts";
 
 /** The reports that an agent writes, by their kind. */
 export interface AgentReports {
@@ -15,10 +16,23 @@ export interface AgentReports {
   readonly targets: Targets;
   readonly verification: VerifiedRepository;
   readonly retention: { readonly forgotten: number; readonly kept: number; readonly freedBytes: number };
-  /** All alarms that last, whenever one begins or ends. */
-  readonly alarms: { readonly lasting: readonly RaisedAlarm[]; readonly ended: readonly RaisedAlarm[] };
+  /** All open alarms. The agent writes a new report whenever an alarm begins, ends or is delivered late. */
+  readonly alarms: {
+    readonly lasting: readonly RaisedAlarm[];
+    readonly ended: readonly RaisedAlarm[];
+    readonly unsent?: UnsentAlarms | undefined;
+  };
+  readonly "new-streams": { readonly streams: readonly NewStream[] };
   /** Of the further repository of that name. */
   readonly [copy: `copy-${string}`]: CopyReport;
+}
+
+/** A stream that waits for its first backup or its first drill. */
+export interface NewStream {
+  readonly account: string;
+  readonly stream: string;
+  /** When the agent first saw it. Its targets count from then on. */
+  readonly since: string;
 }
 
 /** What the last run copied to a further repository, and what is there since the last one that succeeded. */
@@ -79,11 +93,11 @@ export interface RepositoryFacts {
 
 export const noFacts: RepositoryFacts = { streams: [], unexpected: [], drills: new Map(), newest: {} };
 
-/** A stream whose last proof is older counts as never proven. */
+/** The search for proofs reads this many reports, or more if the targets accept older proofs. */
 const drillsRead = 500;
 
 const isOfAgent = (kind: string): kind is keyof AgentReports =>
-  ["targets", "verification", "retention", "alarms"].includes(kind) || kind.startsWith("copy-");
+  ["targets", "verification", "retention", "alarms", "new-streams"].includes(kind) || kind.startsWith("copy-");
 
 /** Reads the facts again and again. What was read before is not read again, as no object changes. */
 export class FactReader {
@@ -109,25 +123,42 @@ export class FactReader {
     );
     const streams = [...mergeEntries(snapshots).values()];
     const reports = await listReports(repository);
-    const reported = async <Content>(report: ReportName): Promise<Reported<Content>> => ({
-      at: report.time.toISOString(),
-      content: await once<Content>(report.name, () => readReport(repository, report)),
-    });
-    const newest: Record<string, unknown> = {};
-    for (const [kind, last] of new Map(reports.map((report) => [report.kind, report]))) {
-      if (isOfAgent(kind)) newest[kind] = await reported(last);
+    const contentOf = <Content>(report: ReportName): Promise<Content | undefined> =>
+      once(report.name, () => readIntactReport(repository, report));
+    const read: Record<string, Reported<unknown>> = {};
+    for (const report of reports.toReversed()) {
+      if (!isOfAgent(report.kind) || report.kind in read) continue;
+      const content = await contentOf(report);
+      if (content !== undefined) read[report.kind] = { at: report.time.toISOString(), content };
     }
-    const present = streams.filter(({ vanishedAt }) => vanishedAt === null).map(keyOf);
-    const ofDrills = reports.filter(({ kind }) => kind === restoreDrill).slice(-drillsRead);
-    const found = await findDrills(ofDrills, present, async (report) => {
-      return (await reported<RestoreDrillReport>(report)).content;
-    });
+    const newest = read as RepositoryFacts["newest"];
+    const targets = newest.targets?.content;
+    const isCovered = targets ? coverage(targets) : () => true;
+    const present = streams.filter((entry) => entry.vanishedAt === null && isCovered(entry)).map(keyOf);
+    const validFrom = (reports.at(-1)?.time.getTime() ?? 0) - (targets?.provenWithinMs ?? 0);
+    const ofDrills = reports
+      .filter(({ kind }) => kind === restoreDrill)
+      .filter(({ time }, index, all) => index >= all.length - drillsRead || time.getTime() > validFrom);
+    const found = await findDrills(ofDrills, present, contentOf<RestoreDrillReport>);
     const drills = new Map([...found].map(([key, own]) => [key, streamDrills(own)]));
     this.#known = needed;
     return {
-      ...{ streams, drills, newest: newest as RepositoryFacts["newest"] },
+      ...{ streams, drills, newest },
       unexpected: snapshots.flatMap(({ finished, unexpected }) => unexpected.map((one) => ({ ...one, at: finished }))),
     };
+  }
+}
+
+/** Returns undefined for a damaged or deleted report, which must not stop backups. Verification reports the damage. */
+export async function readIntactReport<Content>(
+  repository: Repository,
+  report: ReportName,
+): Promise<Content | undefined> {
+  try {
+    return (await readReport(repository, report)) as Content;
+  } catch (error) {
+    if (isRelightError(error, "REPOSITORY_DAMAGED") || isRelightError(error, "OBJECT_MISSING")) return undefined;
+    throw error;
   }
 }
 

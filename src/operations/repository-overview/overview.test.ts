@@ -89,15 +89,33 @@ describe("alarms", () => {
     assert.deepEqual(alarms(facts(late), "10:02"), ["stream-not-backed-up APP/VITAL"]);
   });
 
-  it("are raised for a new stream when three backups of it have failed, until one succeeds", () => {
-    const fail = (time: string) =>
-      ({ account: "APP", stream: "NEW", code: "failed", text: "no leader", at: at(time) }) as const;
-    const others = [entry("ORDERS", "10:10")];
-    const twice = [fail("10:00"), fail("10:05")];
-    assert.deepEqual(alarms(facts(others, { unexpected: twice }), "10:11"), []);
-    const unexpected = [...twice, fail("10:10")];
-    assert.deepEqual(alarms(facts(others, { unexpected }), "10:11"), ["stream-not-backed-up APP/NEW"]);
-    assert.deepEqual(alarms(facts([entry("NEW", "10:11"), ...others], { unexpected }), "10:11"), []);
+  /** An agent that has worked for months saw the stream NEW at 10:00. */
+  const withNew: RepositoryFacts["newest"] = {
+    targets: { at: "2026-06-01T00:00:00.000Z", content: { ...targets, verifiedWithinMs: null } },
+    "new-streams": { at: at("10:00"), content: { streams: [{ account: "APP", stream: "NEW", since: at("10:00") }] } },
+  };
+
+  it("are raised for a new stream whose first backup misses its target, until one succeeds", () => {
+    const known = (...more: StreamEntry[]): RepositoryFacts =>
+      facts([entry("ORDERS", "10:10"), ...more], { newest: withNew, drills: drilled(1, 1) });
+    assert.deepEqual(alarms(known(), "10:14"), []);
+    assert.deepEqual(alarms(known(), "10:16"), ["stream-not-backed-up APP/NEW"]);
+    const namesake = entry("NEW", "07:00", { vanishedAt: at("08:00") });
+    assert.deepEqual(alarms(known(namesake), "10:16"), ["stream-not-backed-up APP/NEW"]);
+    assert.deepEqual(alarms(known(entry("NEW", "10:11")), "10:16"), []);
+  });
+
+  it("give a new stream the full time for its first drill, however long the agent has worked", () => {
+    const known = facts([entry("NEW", "10:00"), entry("NEWER", "10:00")], { newest: withNew });
+    assert.deepEqual(alarms(known, "10:01"), []);
+    const later = overviewOf(known, new Date(Date.parse(at("10:01")) + 14 * day));
+    assert.ok(alarmsOf(known, later).some(({ id }) => id === "no-drill"));
+  });
+
+  it("are raised when retention has not run", () => {
+    const newest = { targets: { at: at("09:00"), content: { ...targets, retainedWithinMs: 60 * minute } } };
+    assert.deepEqual(alarms(facts([entry("ORDERS", "09:59")], { newest }), "09:59"), []);
+    assert.deepEqual(alarms(facts([entry("ORDERS", "09:59")], { newest }), "10:01"), ["no-retention"]);
   });
 
   it("are raised for slow restores, failed drills, damages, and what was not verified or drilled for long", () => {

@@ -13,6 +13,8 @@ export interface Targets {
   /** How old the last verification, and the last drill of each stream, may be; null: this agent holds none. */
   readonly verifiedWithinMs: number | null;
   readonly provenWithinMs: number | null;
+  /** The same for the last run of retention. */
+  readonly retainedWithinMs?: number | null;
   /** The further repositories that get copies. */
   readonly copies?: readonly CopyTarget[];
 }

@@ -44,13 +44,13 @@ export interface FoundDrills {
 export async function findDrills(
   reports: readonly ReportName[],
   keys: readonly string[],
-  read: (report: ReportName) => Promise<RestoreDrillReport>,
+  read: (report: ReportName) => Promise<RestoreDrillReport | undefined>,
 ): Promise<ReadonlyMap<string, FoundDrills>> {
   const open = new Set(keys);
   const found = new Map<string, FoundDrills>();
   for (const report of reports.toReversed()) {
     if (open.size === 0) break;
-    const { serverVersion, streams } = await read(report);
+    const { serverVersion = "", streams = [] } = (await read(report)) ?? {};
     for (const stream of streams) {
       const key = keyOf(stream);
       if (!open.has(key)) continue;

@@ -176,7 +176,7 @@ const wishesOf = ({ as, replace }: RestoreWish): RestoreWishes => ({
 function stepsOf({ stream, action, config, expected }: RestorePlan, account: string): readonly string[] {
   const { messages, consumers } = expected;
   const replicas = config.num_replicas ?? 1;
-  const where = `${stream} in account ${account}${replicas > 1 ? `, with ${replicas} replicas` : ""}`;
+  const where = `${stream}${account && ` in account ${account}`}${replicas > 1 ? `, with ${replicas} replicas` : ""}`;
   const also = consumers.length > 0 ? ` and ${countText(consumers.length, "consumer")}` : "";
   return [
     ...(action === "replace" ? [`Back up the ${stream} that is there, and delete it`] : []),

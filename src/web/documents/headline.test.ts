@@ -38,6 +38,18 @@ describe("the headline", () => {
     );
   });
 
+  it("promises no small loss while a stream has no backup, or a backup does not restore", () => {
+    assert.equal(
+      text({ now, alarms: [], total, safe: 38, withoutBackup: ["APP/HUGE"] }),
+      "1 stream has no backup yet and would be lost completely: APP/HUGE. 38 streams are safe.",
+    );
+    assert.doesNotMatch(text({ now, alarms: [late], total, safe: 37, mayNotRestore: true }), /proven|would be back/);
+  });
+
+  it("says so when all streams have been deleted", () => {
+    assert.match(text({ now, alarms: [], total: null, safe: 0, deleted: 3 }), /^The servers no longer have/);
+  });
+
   it("calls nothing safe where there is no backup", () => {
     assert.match(text({ now, alarms: [], total: null, safe: 0 }), /^Nothing is backed up here yet/);
     assert.equal(text({ now, alarms: [slow], total: null, safe: 0 }).includes("safe"), false);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import { RelightError } from "../../errors.ts";
 import type { RaisedAlarm } from "../../operations/repository-overview/alarm.ts";
 import { noFacts } from "../../operations/repository-overview/facts.ts";
 import type { Targets } from "../../operations/repository-overview/targets.ts";
@@ -22,4 +23,19 @@ it("shows each alarm once, also one about the cluster", () => {
   });
   assert.deepEqual(alarms, [{ ...alarm, state: "wrong" }]);
   assert.equal(state, "wrong");
+});
+
+it("calls no stream safe while the repository cannot be read", () => {
+  const now = new Date();
+  const entry = {
+    ...{ account: "APP", stream: "ORDERS", record: { pack: "", offset: 0, length: 0 }, packs: [] },
+    ...{ messages: 1, lastSequence: 1, takenAt: now.toISOString(), vanishedAt: null },
+  };
+  const { headline, streams } = overviewDocument({
+    ...{ facts: { ...noFacts, streams: [entry] }, now, address: "/backups/nats" },
+    trouble: new RelightError("REPOSITORY_NOT_FOUND", "it is gone"),
+    histories: { since: "", pointsOf: () => [], bytesOf: () => null },
+  });
+  assert.doesNotMatch(headline.join(" "), /safe|would be gone/);
+  assert.equal(streams[0]?.state, "wrong");
 });

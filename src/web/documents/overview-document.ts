@@ -2,6 +2,7 @@ import type { RelightError } from "../../errors.ts";
 import type { AlarmKind, RaisedAlarm } from "../../operations/repository-overview/alarm.ts";
 import { alarmChanges, alarmsOf } from "../../operations/repository-overview/alarms.ts";
 import type { RepositoryFacts } from "../../operations/repository-overview/facts.ts";
+import { streamsWithoutBackup } from "../../operations/repository-overview/new-streams.ts";
 import { overviewOf, type StreamOverview } from "../../operations/repository-overview/overview.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import type { AlarmRow, BackupPoint, OverviewDocument, PageState, SessionDocument, StreamRow } from "../api.ts";
@@ -19,8 +20,10 @@ const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly no
   "slow-restore": { state: "late", note: "takes too long to restore" },
   "no-copy": { state: "late", note: "" },
   "no-verification": { state: "late", note: "" },
+  "no-retention": { state: "late", note: "" },
   "no-drill": { state: "late", note: "" },
 };
+const unreadable = { state: "wrong", note: "its backup cannot be read" } as const;
 const order = Object.keys(kinds);
 const rankOf = ({ kind }: Pick<RaisedAlarm, "kind">): number => order.indexOf(kind);
 
@@ -55,18 +58,29 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
   const streams = overview.streams.map((stream): StreamRow => {
     const key = keyOf(stream);
     const fault = faults.get(key);
-    const { state, note } = fault
-      ? kinds[fault]
-      : { state: "safe" as const, note: stream.vanishedAt === null ? "" : "deleted" };
+    // A backup that cannot be read is not safe, however new it is.
+    const usual = trouble ? unreadable : { state: "safe" as const, note: stream.vanishedAt === null ? "" : "deleted" };
+    const { state, note } = fault ? kinds[fault] : usual;
     return { ...stream, state, note, bytes: histories.bytesOf(key), trend: trendOf(histories.pointsOf(key), times) };
   });
   const safe = streams.filter(({ state, vanishedAt }) => state === "safe" && vanishedAt === null).length;
   const unread = trouble ? [{ text: `the repository cannot be read: ${trouble.message}`, cure: trouble.hint }] : [];
   const [worst] = alarms;
+  const mayNotRestore = alarms.some(({ kind }) => kind === "damaged" || kind === "failed-drill");
+  const withoutBackup = streamsWithoutBackup(facts).map(keyOf);
+  const deleted = streams.length - (total?.streams ?? 0);
   return {
     ...{ at, repository: address, alarms, total, verifiedAt, streams },
-    headline: headline({ now, alarms: [...unread, ...alarms], total, safe }),
-    state: trouble ? "wrong" : (worst?.state ?? (streams.length > 0 ? "safe" : "late")),
+    headline: headline({
+      now,
+      alarms: [...unread, ...alarms],
+      total: trouble ? null : total,
+      safe,
+      withoutBackup,
+      deleted,
+      mayNotRestore,
+    }),
+    state: trouble ? "wrong" : (worst?.state ?? (total && withoutBackup.length === 0 ? "safe" : "late")),
   };
 }
 

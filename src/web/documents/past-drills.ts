@@ -1,7 +1,8 @@
+import { readIntactReport } from "../../operations/repository-overview/facts.ts";
 import { restoreDrill } from "../../operations/restore-drill/drill-restore.ts";
 import type { RestoreDrillReport } from "../../operations/restore-drill/restore-drill-report.ts";
 import type { PastDrillReport } from "../../operations/restore-drill/sign-report.ts";
-import { listReports, readReport } from "../../repository/reports.ts";
+import { listReports, type ReportName } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 
 /** Older ones are not shown. */
@@ -19,15 +20,20 @@ export class PastDrills {
   /** Newest first. Throws what the repository throws. */
   async list(): Promise<readonly PastDrillReport[]> {
     const reports = (await listReports(this.#repository, restoreDrill)).slice(-mostDrills).reverse();
-    const drills = await Promise.all(
-      reports.map(async (name): Promise<PastDrillReport> => {
-        const { id, time } = name;
-        const known = this.#known.get(id);
-        if (known) return known;
-        return { id, at: time.toISOString(), report: (await readReport(this.#repository, name)) as RestoreDrillReport };
-      }),
-    );
+    const drills = (await Promise.all(reports.map((name) => this.#read(name)))).filter((one) => one !== undefined);
     this.#known = new Map(drills.map((drill) => [drill.id, drill]));
     return drills;
+  }
+
+  /** Also finds a drill that is too old for the list, so that the link to its report keeps working. */
+  async find(id: string): Promise<PastDrillReport | undefined> {
+    const name = (await listReports(this.#repository, restoreDrill)).find((one) => one.id === id);
+    return name && (await this.#read(name));
+  }
+
+  async #read(name: ReportName): Promise<PastDrillReport | undefined> {
+    const { id, time } = name;
+    const report = this.#known.get(id)?.report ?? (await readIntactReport<RestoreDrillReport>(this.#repository, name));
+    return report && { id, at: time.toISOString(), report };
   }
 }

@@ -1,10 +1,12 @@
+import { countText } from "../../count-text.ts";
 import { bucketKind } from "../../operations/archive-read/bucket-content.ts";
-import type { RepositoryFacts } from "../../operations/repository-overview/facts.ts";
 import type { PastDrillReport } from "../../operations/restore-drill/sign-report.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import type { Unexpected } from "../../repository/snapshot.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
 import type { BackupPoint, StreamDocument, StreamEvent, StreamRow } from "../api.ts";
+import type { PastAlarm } from "./past-alarms.ts";
+import { spanWords } from "./span-words.ts";
 
 export interface StreamSource {
   readonly row: StreamRow;
@@ -13,7 +15,7 @@ export interface StreamSource {
   readonly points: readonly BackupPoint[];
   readonly unexpected: readonly (Unexpected & { readonly at: string })[];
   readonly drills: readonly PastDrillReport[];
-  readonly alarms: NonNullable<RepositoryFacts["newest"]["alarms"]>["content"]["lasting"];
+  readonly alarms: readonly PastAlarm[];
 }
 
 const kinds: Readonly<Record<Unexpected["code"], StreamEvent["kind"]>> = {
@@ -27,17 +29,21 @@ export function streamDocument({ row, record, points, unexpected, drills, alarms
   const kind = bucketKind(record.config);
   const isOwn = (one: { readonly account: string | null; readonly stream: string | null }): boolean =>
     one.account === row.account && one.stream === row.stream;
+  const own = unexpected.filter(isOwn);
+  // Retention deletes the snapshot that reported an event. Then its alarm is the only trace of it.
+  const reported = new Set(own.map(({ code, at }) => `${code} ${key} ${at}`));
+  const [first] = points;
+  const concerns = (alarm: PastAlarm): boolean =>
+    isOwn(alarm) || (alarm.stream === null && alarm.account === row.account && alarm.since > (first?.at ?? ""));
   const events: StreamEvent[] = [
-    ...unexpected.filter(isOwn).map(({ at, code, text }) => ({ at, kind: kinds[code], text })),
-    ...(record.config.retention === "limits" ? purgesIn(points) : []),
-    ...alarms.flatMap(({ since, kind, text, ...one }): readonly StreamEvent[] => {
-      return isOwn(one) && kind !== "history" ? [{ at: since, kind: "alarm", text }] : [];
-    }),
+    ...own.map(({ at, code, text }) => ({ at, kind: kinds[code], text })),
+    ...(record.config.retention === "limits" ? removalsIn(points, record.config) : []),
+    ...alarms.filter((alarm) => concerns(alarm) && !reported.has(alarm.id)).map(alarmEvent),
     ...drills.flatMap(({ at, report }): readonly StreamEvent[] => {
       const drilled = report.streams.find((one) => keyOf(one) === key);
       if (!drilled) return [];
       const [difference = "everything came back"] = drilled.differences;
-      return [{ at, kind: "drill", text: difference }];
+      return [{ at, kind: drilled.differences.length > 0 ? "failed-drill" : "drill", text: difference }];
     }),
   ];
   return {
@@ -46,11 +52,25 @@ export function streamDocument({ row, record, points, unexpected, drills, alarms
   };
 }
 
-/** Limits remove messages little by little: where more than half are gone at once, somebody has purged. */
-function purgesIn(points: readonly BackupPoint[]): readonly StreamEvent[] {
+function alarmEvent({ since, endedAt, until, text }: PastAlarm): StreamEvent {
+  const end = endedAt && !until ? ` (ended after ${spanWords(Date.parse(endedAt) - Date.parse(since))})` : "";
+  return { at: since, kind: "alarm", text: text + end };
+}
+
+/** Finds purges and deletions by comparing each backup with the one before it. */
+function removalsIn(points: readonly BackupPoint[], config: StreamRecord["config"]): readonly StreamEvent[] {
+  const limits = [config.max_msgs, config.max_bytes, config.max_age, config.max_msgs_per_subject];
+  // A mirror may skip sequences, which looks like a removal.
+  const keepsAll =
+    !limits.some((limit) => Number(limit) > 0) && !config.allow_msg_ttl && !config.allow_rollup_hdrs && !config.mirror;
   return points.flatMap(({ at, messages, lastSequence }, index): readonly StreamEvent[] => {
     const before = points[index - 1];
-    if (!before || lastSequence < before.lastSequence || messages >= before.messages / 2) return [];
-    return [{ at, kind: "purge", text: `${before.messages - messages} messages fewer than at the backup before` }];
+    if (!before || lastSequence < before.lastSequence) return [];
+    // Limits remove messages all the time. With limits, only a sharp drop shows that a person removed some.
+    const removed = before.messages - messages + (keepsAll ? lastSequence - before.lastSequence : 0);
+    const isPurge = removed > before.messages / 2;
+    if (removed <= 0 || !(isPurge || keepsAll)) return [];
+    const text = `${countText(removed, "message")} removed since the backup before`;
+    return [{ at, kind: isPurge ? "purge" : "deleted", text }];
   });
 }

@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { ClusterAlarms } from "./cluster-alarms.ts";
+
+const dead = { subject: "server", name: "n2", light: "red", reason: "it does not answer" } as const;
+
+describe("an alarm about the cluster", () => {
+  it("begins after a minute, survives a change of agents, and ends only when the cause is seen to be gone", () => {
+    const first = new ClusterAlarms();
+    first.see([dead], 0);
+    assert.deepEqual(first.open([], 59_000), []);
+    const raised = first.open([], 60_000);
+    assert.equal(raised[0]?.text, "server n2: it does not answer");
+
+    const second = new ClusterAlarms();
+    assert.deepEqual(second.open(raised, 0), raised);
+    second.see([dead], 0);
+    assert.deepEqual(second.open(raised, 1), raised);
+    second.loseSight("no connection", 2);
+    assert.deepEqual(second.open(raised, 3), raised);
+    second.see([{ ...dead, light: "unknown" }], 4);
+    assert.deepEqual(second.open(raised, 5), raised);
+    second.see([{ ...dead, light: "green" }], 6);
+    assert.deepEqual(second.open(raised, 7), []);
+  });
+});

@@ -1,0 +1,139 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { RelightError } from "../errors.ts";
+import { streamsWithoutBackup } from "../operations/repository-overview/new-streams.ts";
+import { listReports, writeReport } from "../repository/reports.ts";
+import { eventually } from "../testing/eventually.ts";
+import { startHooks } from "../testing/hook-server.ts";
+import { RepositoryStory } from "../testing/repository-story.ts";
+import { createStream } from "../testing/stream-setup.ts";
+import { type Watch, watchedStore } from "../testing/watched-store.ts";
+import { AccountLine } from "./account-line.ts";
+import { Backups } from "./backups.ts";
+import { readSettings } from "./configuration/settings.ts";
+import { RepositoryView } from "./repository-view.ts";
+import { Shift } from "./shift.ts";
+import type { ShiftContext } from "./shift-context.ts";
+
+async function startStory(): Promise<RepositoryStory> {
+  const story = await RepositoryStory.start("2.15");
+  await createStream(story.server.nc, { name: "ORDERS", subjects: ["ORDERS.>"] });
+  await story.publish("ORDERS", 5);
+  return story;
+}
+
+/** A shift in this process, so that a test can disturb its store. */
+async function prepareShift(story: RepositoryStory, more: string, watch: Watch = (_, work) => work()) {
+  const text = `server: ${story.server.server.url}\nrepository: /b\ndrill: {every: never}\n${more}`;
+  const settings = readSettings(text, "/relight.yaml");
+  const repository = await story.open(watchedStore(story.store, watch));
+  const log: string[] = [];
+  const context: ShiftContext = {
+    ...{ settings, repository, view: new RepositoryView(repository), tool: "test", onDone: () => {} },
+    ...{ confirm: async () => {}, openRepository: async () => repository },
+    lines: settings.accounts.map((account) => new AccountLine(account)),
+    report: (kind, said) => log.push(`${kind}: ${said}`),
+  };
+  const end = new AbortController();
+  let running: Promise<void> | undefined;
+  return {
+    context,
+    /** Starts the shift if needed, and waits for a line of its log. */
+    async runUntil(line: RegExp): Promise<void> {
+      running ??= new Shift(context, end.signal).run();
+      await eventually(() => assert.match(log.join("\n"), line));
+    },
+    async [Symbol.asyncDispose](): Promise<void> {
+      end.abort();
+      await running;
+      for (const line of context.lines) await line[Symbol.asyncDispose]();
+    },
+  };
+}
+
+describe("a shift of the agent", { concurrency: true }, () => {
+  it("raises an alarm while the store hangs", async () => {
+    await using story = await startStory();
+    const { promise: released, resolve: release } = Promise.withResolvers<void>();
+    let hangs = false;
+    await using shift = await prepareShift(story, "lose at most: 10s", (_, work) =>
+      hangs ? released.then(work) : work(),
+    );
+    await shift.runUntil(/retention: /);
+    hangs = true;
+    await shift.runUntil(/alarm: .* been backed up/).finally(release);
+  });
+
+  it("raises an alarm if it could never read the repository", async () => {
+    await using story = await startStory();
+    await using shift = await prepareShift(story, "lose at most: 10s", async ({ name }, work) => {
+      if (name.startsWith("snapshots/")) throw new RelightError("STORE_DENIED", "denied");
+      return await work();
+    });
+    await shift.runUntil(/alarm: no backups are made, .*: denied/);
+  });
+
+  it("backs up despite a damaged report, and verifies although retention fails", async () => {
+    await using story = await startStory();
+    const damaged = await writeReport(story.repository, "alarms", { lasting: [], ended: [] });
+    await story.store.delete(damaged.name);
+    await story.store.put(damaged.name, Buffer.alloc(300, 7));
+    await using shift = await prepareShift(story, "", async ({ kind, name }, work) => {
+      if (kind === "put" && name.endsWith("-retention")) throw new RelightError("STORE_DENIED", "denied");
+      return await work();
+    });
+    await shift.runUntil(/backup: backed up.*retention failed.*verification: verified/s);
+    shift.context.view.outdate();
+    assert.ok(shift.context.view.isRead, "/readyz would fail after each job");
+  });
+
+  it("delivers an alarm that the last shift could not deliver", async () => {
+    await using story = await startStory();
+    await using hooks = await startHooks();
+    await story.backUp();
+    await story.server.session.api.deleteStream("ORDERS");
+    await story.backUp();
+    hooks.status = 500;
+    {
+      await using first = await prepareShift(story, `alarms: {webhook: ${hooks.url}/wrong}`);
+      await first.runUntil(/status 500/);
+      await eventually(async () => assert.ok((await listReports(story.repository, "alarms")).length > 0));
+    }
+    hooks.status = 200;
+    await using second = await prepareShift(story, `alarms: {webhook: ${hooks.url}/right}`);
+    await second.runUntil(/^/);
+    await eventually(() => assert.match(hooks.calls[0]?.body ?? "", /vanished/));
+  });
+
+  it("knows a stream whose first backup has not finished", async () => {
+    await using story = await startStory();
+    const { promise: released, resolve: release } = Promise.withResolvers<void>();
+    await using shift = await prepareShift(story, "", ({ kind, name }, work) =>
+      kind === "put" && name.startsWith("packs/") ? released.then(work) : work(),
+    );
+    await shift.runUntil(/^/);
+    const other = new RepositoryView(story.repository);
+    const waiting = (count: number): Promise<void> =>
+      eventually(async () => {
+        await other.refresh({ atOnce: true });
+        assert.equal(streamsWithoutBackup(other.facts).length, count);
+      }, 200);
+    await waiting(1).finally(release);
+    await waiting(0);
+  });
+
+  it("calls no heartbeat after a run that backed up nothing, or found a stream gone", async () => {
+    await using story = await startStory();
+    await using hooks = await startHooks();
+    const beatsAfter = async (more: string): Promise<number> => {
+      await using shift = await prepareShift(story, `heartbeat: ${hooks.url}\n${more}`);
+      await new Backups(shift.context, new AbortController().signal, () => {}).run(shift.context.lines);
+      return hooks.calls.length;
+    };
+    assert.equal(await beatsAfter("streams: ODRERS"), 0);
+    assert.equal(await beatsAfter(""), 1);
+    await createStream(story.server.nc, { name: "OTHER" });
+    await story.server.session.api.deleteStream("ORDERS");
+    assert.equal(await beatsAfter(""), 1);
+  });
+});
