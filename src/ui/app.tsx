@@ -25,7 +25,9 @@ export function App() {
     <>
       <PageHeader view={view} overview={overview} />
       <main id="main" tabIndex={-1} aria-labelledby="title">
-        {view === undefined && (overview ? <Overview overview={overview} /> : <Pending trouble={trouble} />)}
+        {/* An old overview would go on saying "safe" after the agent has died. */}
+        {view === undefined &&
+          (overview && !trouble ? <Overview overview={overview} /> : <Pending trouble={trouble} />)}
         {view === "streams" && (
           <StreamPage
             {...{ account: first, stream: second, alarms: overview?.alarms ?? [] }}

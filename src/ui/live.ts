@@ -28,14 +28,16 @@ function connect(): void {
     jobs.value = new Map(jobs.value).set(job.id, job);
   });
   events.addEventListener("open", () => {
+    const wasLost = losing !== 0;
     clearTimeout(losing);
     losing = 0;
-    if (!isConnected.value) changes.value++;
+    if (wasLost) changes.value++;
     isConnected.value = true;
   });
   events.addEventListener("error", () => {
     losing ||= window.setTimeout(() => {
       isConnected.value = false;
+      changes.value++;
     }, patienceMs);
     if (events?.readyState === EventSource.CLOSED) setTimeout(connect, retryMs);
   });

@@ -25,7 +25,13 @@ export async function ask<Document>(path: string, { method = "GET", body, signal
     body === undefined ? {} : { body: JSON.stringify(body), headers: { "content-type": "application/json" } };
   const response = await fetch(`api/${path}`, { method, ...content, signal: signal ?? null }).catch(() => {
     signal?.throwIfAborted();
-    throw new Trouble({ message: "the server does not answer", hint: "See whether it still runs." }, 0);
+    throw new Trouble(
+      {
+        message: "Relight does not answer, so the state of the backups is unknown",
+        hint: "Check that the agent or `relight web` still runs. This page keeps trying.",
+      },
+      0,
+    );
   });
   const answer = (await response.json().catch(() => undefined)) as unknown;
   signal?.throwIfAborted();

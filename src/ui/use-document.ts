@@ -1,7 +1,10 @@
 import { signal } from "@preact/signals";
 import { useEffect, useState } from "preact/hooks";
 import { changes } from "./live.ts";
-import { ask, type Trouble } from "./server.ts";
+import { ask, Trouble } from "./server.ts";
+
+/** Shorter than the time between two refreshes, which cancel the request. */
+const silenceMs = 45_000;
 
 export const mustSignIn = signal(false);
 
@@ -18,14 +21,19 @@ export function useDocument<Document>(path: string, turn = changes.value): Loade
   const [loaded, setLoaded] = useState<Omit<Loaded<Document>, "isLoading"> & { path: string; turn: number }>();
   useEffect(() => {
     const left = new AbortController();
-    ask<Document>(path, { signal: left.signal }).then(
-      (document) => setLoaded({ path, turn, document }),
-      (trouble: Trouble) => {
-        if (left.signal.aborted) return;
-        if (trouble.status === 401) mustSignIn.value = true;
-        setLoaded((last) => ({ path, turn, document: last?.path === path ? last.document : undefined, trouble }));
-      },
-    );
+    // A frozen server keeps its connections open, so no request fails.
+    const silence = setTimeout(() => {
+      const hint = "What this page showed before may no longer be true. It keeps waiting.";
+      fail(new Trouble({ message: "Relight has not answered for 45 seconds", hint }, 0));
+    }, silenceMs);
+    const fail = (trouble: Trouble): void => {
+      if (left.signal.aborted) return;
+      if (trouble.status === 401) mustSignIn.value = true;
+      setLoaded((last) => ({ path, turn, document: last?.path === path ? last.document : undefined, trouble }));
+    };
+    ask<Document>(path, { signal: left.signal })
+      .then((document) => setLoaded({ path, turn, document }), fail)
+      .finally(() => clearTimeout(silence));
     return () => left.abort();
   }, [path, turn]);
   if (loaded?.path !== path) return { isLoading: true };

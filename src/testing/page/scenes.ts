@@ -27,7 +27,7 @@ export const many: Answers = { ...shop, "GET overview": made.overviewDocument(ma
 export const empty: Answers = {
   "GET overview": made.overviewDocument([], {
     headline: ["Nothing is backed up here yet. Begin with: relight backup"],
-    ...{ total: null, verifiedAt: null },
+    ...{ state: "late", total: null, verifiedAt: null },
   }),
   "GET drills": { drills: [] },
 };

@@ -34,14 +34,20 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
   if (!shown) return <Pending trouble={trouble} text={`Looking at the cluster, twice. ${duration}`} />;
   const { summary, findings, servers } = shown;
   const healthy = servers.filter((server) => server.state === "safe").length;
+  const isWhole = healthy === servers.length && healthy > 0;
+  // Healthy servers can hold streams that are in danger.
+  const worst = findings.find(({ severity }) => severity !== "safe");
   const setGone = (name: string, isGone: boolean): void =>
     choose({ gone: [...gone.filter((one) => one !== name), ...(isGone ? [name] : [])].join(",") });
   return (
     <>
       <div class="headline">
         <h1 id="title">
-          <Mark state={healthy === servers.length ? "safe" : "wrong"} />
-          {healthy === servers.length ? "All" : `${healthy} of`} {servers.length} servers are healthy.
+          <Mark state={isWhole ? (worst?.severity ?? "safe") : "wrong"} />
+          {isWhole && servers.length === 1
+            ? "The server is healthy."
+            : `${isWhole ? "All" : `${healthy} of`} ${servers.length} servers are healthy.`}
+          {isWhole && worst && " Some findings need your attention."}
         </h1>
         <button type="button" disabled={isLoading} onClick={() => setLooks(looks + 1)}>
           Look again
@@ -67,7 +73,7 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
         {document && !isLoading ? (
           <RecoveryPlan cluster={document} mayRecover={mayRecover && state !== "running"} />
         ) : (
-          <p class="soft">{trouble ? summary : "It follows."}</p>
+          <p class="soft">{trouble ? summary : "Making the plan …"}</p>
         )}
       </section>
     </>

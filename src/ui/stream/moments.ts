@@ -22,6 +22,7 @@ export const eventKinds = {
   vanished: { name: "Vanished", state: "wrong" },
   failed: { name: "Not backed up", state: "wrong" },
   alarm: { name: "Alarm", state: "wrong" },
+  "failed-drill": { name: "Failed drill", state: "wrong" },
   drill: { name: "Drill", state: "safe" },
 } as const satisfies Readonly<Record<StreamEvent["kind"], unknown>>;
 

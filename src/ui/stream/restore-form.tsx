@@ -17,11 +17,12 @@ export function RestoreForm({ row: { account, stream, vanishedAt }, at, mayResto
   const isGone = vanishedAt !== null;
   const [isRenamed, setRenamed] = useState(!isGone);
   const [name, setName] = useState(`${stream}_RESTORED`);
-  const [plan, setPlan] = useState<RestorePlanDocument>();
+  // A plan keeps its moment, even if a newer backup arrives while the person reads it.
+  const [plan, setPlan] = useState<RestorePlanDocument & { readonly at: string }>();
   const { run, isRunning, trouble } = useAction();
   const makePlan = async (): Promise<void> => {
     const wish: RestoreWish = { account, stream, at, as: isRenamed ? name : null, replace: !isRenamed && !isGone };
-    setPlan(await ask<RestorePlanDocument>("restore/plan", { method: "POST", body: wish }));
+    setPlan({ ...(await ask<RestorePlanDocument>("restore/plan", { method: "POST", body: wish })), at });
   };
   return (
     <section aria-labelledby="restore">
@@ -35,7 +36,7 @@ export function RestoreForm({ row: { account, stream, vanishedAt }, at, mayResto
         }}
       >
         <p>
-          {stream} as it was at <Time at={at} isFull />
+          {stream} as it was at <Time at={plan?.at ?? at} isFull />
         </p>
         <fieldset>
           <legend class="unseen">Name</legend>

@@ -8,6 +8,7 @@ import { Mark } from "../parts/mark.tsx";
 import { Pending } from "../parts/pending.tsx";
 import { Target } from "../parts/target.tsx";
 import { Time } from "../parts/time.tsx";
+import { TroubleNote } from "../parts/trouble-note.tsx";
 import { choose, place } from "../place.ts";
 import { useDocument } from "../use-document.ts";
 import { EventList } from "./event-list.tsx";
@@ -42,14 +43,14 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
           {account} / {{ stream: "stream", bucket: "key-value bucket", objects: "object store" }[kind]}
         </p>
         <h1 id="title">
-          <Mark state={row.state} />
+          <Mark state={trouble ? "wrong" : row.state} />
           {stream}
         </h1>
       </div>
-      <Facts row={row} />
+      {trouble ? <TroubleNote trouble={trouble} /> : <Facts row={row} />}
       <Findings
         findings={alarms
-          .filter((alarm) => alarm.account === account && alarm.stream === stream)
+          .filter((alarm) => alarm.account === account && (alarm.stream ?? stream) === stream)
           .map(({ state, text, cure, since }) => ({ state, text, cure, since }))}
       />
       {job && <JobProgress id={job} />}
@@ -61,7 +62,7 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
       </section>
       <div class="sides">
         <MessageList key={`${path} ${chosen}`} {...{ path, kind, at }} isNewest={chosen === null} />
-        <RestoreForm key={`${path} ${at}`} {...{ row, at, mayRestore }} />
+        <RestoreForm key={`${path} ${chosen}`} {...{ row, at, mayRestore }} />
       </div>
     </>
   );
