@@ -26,7 +26,7 @@ tests:
           - exp_labels: { job: nats, severity: critical }
             exp_annotations: &nobody
               summary: No Relight agent works
-              description: Nothing is backed up, and the agent tells no alarms. See whether it runs, and what it prints.
+              description: No backups are made and no alarms are sent. Check that the agent is running, and read its log.
 
   - name: nobody ever saw an agent
     interval: 1m

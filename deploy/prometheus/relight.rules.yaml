@@ -11,7 +11,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: No Relight agent works
-          description: Nothing is backed up, and the agent tells no alarms. See whether it runs, and what it prints.
+          description: No backups are made and no alarms are sent. Check that the agent is running, and read its log.
 
       # These are the agent's own alarms. Leave the two rules out if it tells them itself, with `alarms` in its configuration.
       - alert: RelightAlarm

@@ -6,9 +6,14 @@ import type { RepositoryView } from "./repository-view.ts";
 
 /** What the agent needs of the command line. */
 export interface AgentHost {
-  /** Asks for a password where none is given and somebody is there to type it. `wrap` sees all requests to the store. */
+  /**
+   * Asks for a password where none is given and somebody is there to type it. `wrap` sees all requests to the store.
+   */
   readonly openRepository: (settings: RepositorySettings, wrap?: (store: Store) => Store) => Promise<Repository>;
-  /** Reads what the page needs. Throws USAGE where others could use it without signing in, and what reading the files throws. */
+  /**
+   * Reads what the page needs. Throws USAGE where others could use it without signing in, and what reading the files
+   * throws.
+   */
   readonly preparePage: (settings: AgentSettings) => Promise<PreparedPage>;
   readonly tool: string;
 }

@@ -42,8 +42,8 @@ export interface RoundResult {
 const atOnce = 16;
 
 /**
- * Backs up accounts in one run. Of those that cannot be reached the snapshot says so. Accounts whose cluster is in trouble wait. Throws what
- * the repository throws, and CANCELLED.
+ * Backs up accounts in one run. The snapshot records the accounts that cannot be reached. Accounts whose cluster is in
+ * trouble wait. Throws what the repository throws, and CANCELLED.
  */
 export async function backUpRound(lines: readonly AccountLine[], round: BackupRound): Promise<RoundResult> {
   const { repository, facts, targets, tool, signal } = round;
@@ -86,7 +86,7 @@ export async function backUpRound(lines: readonly AccountLine[], round: BackupRo
     signal.throwIfAborted();
     const failed = failureOfAccount(error);
     if (failed === undefined) throw error;
-    // With one account only there is no snapshot that could say it.
+    // A run with a single account throws and writes no snapshot, so a second run records the failure.
     const account = looks[0]?.account ?? "";
     const backup = await backupToRepository(repository, [], {
       tool,
@@ -106,11 +106,11 @@ const ofServers = [
   "API_ERROR",
 ];
 
-/** Two accounts without a name cannot be told from each other, either. */
+/** Two unnamed accounts also count as the same, because nothing distinguishes them. */
 function sameAccount(line: AccountLine, account: string): RelightError {
   line.name = null;
-  const message = account ? `it is the account ${account}, like another one` : "its server does not name its accounts";
-  return new RelightError("USAGE", message, { hint: "Name each account once. Back up those without a name alone." });
+  const message = account ? `the account ${account} is configured twice` : "its server does not name its accounts";
+  return new RelightError("USAGE", message, { hint: "Name each account once. Give an unnamed account its own agent." });
 }
 
 /** Undefined for failures of the repository. */

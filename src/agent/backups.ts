@@ -107,7 +107,7 @@ export class Backups {
     return lost < (2 / 3) * strictest;
   }
 
-  /** A replica may be behind for a moment, so only the second look is worth a word. */
+  /** A replica may lag for a moment, so trouble is logged only when it is seen twice. */
   #sayTrouble(lines: readonly AccountLine[], obstacles: ReadonlyMap<AccountLine, readonly string[]>): void {
     const { report, view } = this.#context;
     for (const line of lines) {

@@ -9,7 +9,7 @@ export interface ChosenStreams {
   /** What one run backs up; undefined: everything but `exclude`. */
   readonly streams: readonly string[] | undefined;
   readonly exclude: readonly string[] | undefined;
-  /** How many that are. */
+  /** The number of streams in that run. */
   readonly count: number;
   /** Large streams that the repository does not have yet. */
   readonly large: readonly string[];
@@ -36,7 +36,7 @@ export function chooseStreams(
       (isCovered({ account, stream }) ? others : excluded).push(keyOf({ account, stream }));
   }
   const left = [...excluded, ...large];
-  // Whichever list is shorter, as every stream is compared with all of it.
+  // Use the shorter list, because every stream is compared with each name in it.
   const isShort = others.length < left.length;
   return {
     streams: isShort ? others : undefined,

@@ -85,7 +85,7 @@ export class ClusterWatch {
     } catch (error) {
       const { message, hint } = asRelightError(error);
       if (message !== this.#unwritten) {
-        report("trouble", `what the servers of the cluster have is not remembered: ${message}`, hint);
+        report("trouble", `cannot record which streams each server holds: ${message}`, hint);
       }
       this.#unwritten = message;
     }

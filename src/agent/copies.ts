@@ -8,7 +8,7 @@ import type { CopySettings, RepositorySettings } from "./configuration/settings.
 import type { ShiftContext } from "./shift-context.ts";
 import { thinOut } from "./upkeep.ts";
 
-/** Copies can be made every few minutes, and a policy needs less. */
+/** Copies may run every few minutes, but retention is needed only once a day. */
 const retainEveryMs = 24 * 3_600_000;
 
 type CopyContext = Pick<ShiftContext, "repository" | "view" | "tool" | "report" | "openRepository">;
@@ -17,7 +17,7 @@ type CopyContext = Pick<ShiftContext, "repository" | "view" | "tool" | "report" 
 export class Copies {
   readonly #context: CopyContext;
   readonly #signal: AbortSignal;
-  /** By name, as a password takes a while to open one. */
+  /** Open repositories by name. They are kept, because deriving a key from a password is slow. */
   readonly #opened = new Map<string, Repository>();
 
   constructor(context: CopyContext, signal: AbortSignal) {
@@ -67,7 +67,10 @@ export class Copies {
   }
 }
 
-/** Throws what opening the repository throws, WRONG_KEY where the source's key reads no messages, and USAGE where both are the same. */
+/**
+ * Throws what opening the repository throws, WRONG_KEY where the source's key reads no messages, and USAGE where both
+ * are the same.
+ */
 export async function openCopy(
   source: Repository,
   settings: RepositorySettings,

@@ -5,17 +5,17 @@ import { type AgentSettings, loadSettings } from "./configuration/settings.ts";
 import { openConfigured } from "./open-repository.ts";
 import { type RunOptions, runAgent } from "./run-agent.ts";
 
-/** What fails so soon would fail again. */
+/** An agent that fails this soon after its start is not restarted, because it would fail again. */
 const soonMs = 10_000;
 
 export interface KeepOptions extends RunOptions {
-  /** Its function is set here; whoever calls it has the configuration read again. */
+  /** `keepAgent` sets this function. Call it to reload the configuration. */
   readonly reload: { now: () => void };
 }
 
 /**
- * Runs the agent, and starts it anew with each new configuration. A bad one is reported, and the old one stays. Throws what reading the first
- * one and `runAgent` throw.
+ * Runs the agent, and starts it anew with each new configuration. A bad one is reported, and the old one stays. Throws
+ * what reading the first one and `runAgent` throw.
  */
 export async function keepAgent(
   path: string,
@@ -39,7 +39,7 @@ export async function keepAgent(
         renewal.abort();
       } catch (error) {
         const { message, hint } = asRelightError(error);
-        say("trouble", `the configuration stays as it was, as the new one has errors:\n${message}`, hint);
+        say("trouble", `the agent keeps the old configuration, because the new one has errors:\n${message}`, hint);
       }
     };
     const began = performance.now();

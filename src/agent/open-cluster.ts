@@ -6,8 +6,8 @@ import { type AgentSettings, accountEnvironment } from "./configuration/settings
 import { openAccount } from "./open-account.ts";
 
 /**
- * Connects to the cluster with a user of the system account, if there is one, and with all accounts that can be reached. `told`: servers that an
- * earlier connection was told of. Throws what connecting throws.
+ * Connects to the cluster with a user of the system account, if there is one, and with all accounts that can be
+ * reached. `told`: servers that an earlier connection was told of. Throws what connecting throws.
  */
 export async function openCluster(
   { accounts, systemContext }: Pick<AgentSettings, "accounts" | "systemContext">,

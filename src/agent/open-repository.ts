@@ -10,7 +10,10 @@ const hints: Partial<Record<ErrorCode, (address: string) => string>> = {
   WRONG_KEY: () => "Correct its `password file`, `password command` or `identity`, or $RELIGHT_PASSWORD.",
 };
 
-/** Opens a repository that the configuration names. `wrap` sees all requests to the store. Throws what opening it throws. */
+/**
+ * Opens a repository that the configuration names. `wrap` sees all requests to the store. Throws what opening it
+ * throws.
+ */
 export async function openConfigured(
   host: AgentHost,
   settings: RepositorySettings,

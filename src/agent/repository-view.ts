@@ -8,7 +8,7 @@ import type { Repository } from "../repository/repository.ts";
 import type { Snapshot } from "../repository/snapshot.ts";
 import { endsWithin } from "./ends-within.ts";
 
-/** Somebody else may have backed up. */
+/** The repository is read again after this time, because other processes may write to it. */
 const oldMs = 60_000;
 const promptMs = 2_000;
 
@@ -47,7 +47,7 @@ export class RepositoryView {
     this.#changedAt = performance.now();
   }
 
-  /** A backup of this process, also where the repository cannot be read any more. */
+  /** Adds a backup that this process made, in case the next read of the repository fails. */
   learn({ streams }: Snapshot): void {
     const known = new Map(this.facts.streams.map((entry) => [keyOf(entry), entry]));
     for (const entry of streams) {
@@ -80,7 +80,7 @@ export class RepositoryView {
     }
   }
 
-  /** Reads the repository now, for callers that must go on even if the store hangs. It sets `trouble` and never throws. */
+  /** Reads the repository, but gives up waiting if the store hangs. It sets `trouble` and never throws. */
   async tryRefresh(patienceMs: number): Promise<void> {
     const reading = this.#overdue ?? this.refresh({ atOnce: true }).catch(() => {});
     const isAnswered = await endsWithin(reading, patienceMs);

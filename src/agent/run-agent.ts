@@ -28,8 +28,8 @@ const standByMs = 30_000;
 const hangingMs = 15 * 60_000;
 
 /**
- * Does the agent's work until the signal ends it. Of several agents on one repository one works. Throws what opening the repository throws, and
- * USAGE if the port is taken. Later errors are events.
+ * Does the agent's work until the signal ends it. Of several agents on one repository one works. Throws what opening
+ * the repository throws, and USAGE if the port is taken. Later errors are events.
  */
 export async function runAgent(settings: AgentSettings, host: AgentHost, options: RunOptions): Promise<void> {
   const { signal, onEvent } = options;

@@ -14,9 +14,9 @@ import { AlarmRound } from "./telling/alarm-round.ts";
 import { drill, retain, verify } from "./upkeep.ts";
 
 const lookEveryMs = 2_000;
-/** After a failure of the repository. Where little may be lost, the agent tries again sooner. */
+/** The pause after a failure of the repository. A strict `lose at most` shortens it. */
 const againAfterMs = 30_000;
-/** For jobs to clean up. */
+/** How long jobs may take to clean up when the shift ends. */
 const endMs = 6_000;
 
 /** Does all work while this process has the lease. */
@@ -28,7 +28,7 @@ export class Shift {
   readonly #copies: Copies;
   /** Undefined without a user of the system account. */
   readonly #watch: ClusterWatch | undefined;
-  /** By what they are called. */
+  /** Running jobs, by their names in the log. */
   readonly #running = new Map<string, Promise<void>>();
   readonly #notBefore = new Map<string, number>();
   readonly #againAfterMs: number;
@@ -99,7 +99,7 @@ export class Shift {
     if (isFree() && due.drills.length > 0 && repository.readsMessages) {
       this.#begin("drill", () => this.#upkeep("drill", drill(upkeep, due.drills)));
     }
-    // Beside everything else, as they wait for places far away.
+    // Copies run beside the other jobs, because they mostly wait for the network.
     for (const copy of settings.copies.filter(({ name }) => due.copies.includes(name))) {
       this.#begin("copy", () => this.#copies.run(copy), `copy to ${copy.name}`);
     }
@@ -143,7 +143,7 @@ export class Shift {
       .then((ok) => {
         this.#running.delete(called);
         view.outdate();
-        // Else what a job leaves piles up until the next ones.
+        // Collect garbage now. Otherwise the buffers of several jobs pile up.
         new GarbageNudge({ everyBytes: 1 }).used(1);
         if (!this.#signal.aborted) onDone(job, (performance.now() - began) / 1_000, ok);
       });

@@ -76,12 +76,12 @@ export async function trySettings(
 }
 
 async function tryRepository(repository: Repository): Promise<string> {
-  // Tells the time by writing something.
+  // Reading the store's clock writes an object, so this also tests the permission to write.
   await repository.store.now();
   const snapshots = (await repository.snapshots()).length;
   const blind = repository.readsMessages
     ? ""
-    : "; this key reads no messages, so no drill is held, and `verify` reads none";
+    : "; this key reads no messages, so the agent runs no drills and verifies no message data";
   return `${repository.store.address}, ${countText(snapshots, "snapshot")}${blind}`;
 }
 
@@ -121,7 +121,9 @@ async function tryAccount(
   const covered = streams.filter((stream) => coverage(targets)({ account: name, stream })).length;
   if (covered > 0) return `account ${name}, backs up ${covered} of ${countText(streams.length, "stream")}`;
   const hint =
-    streams.length > 0 ? "Correct `streams` and `exclude`." : "Check the credentials: wrong ones look the same.";
+    streams.length > 0
+      ? "Correct `streams` and `exclude`."
+      : "Check the credentials: they may belong to another account.";
   throw new RelightError(
     "NO_STREAMS",
     `account ${name} has ${countText(streams.length, "stream")}, and none is backed up`,
@@ -142,7 +144,7 @@ async function trySystem(context: string, signal: AbortSignal): Promise<string> 
   }
 }
 
-/** Any answer shows that somebody is there. This method does nothing anywhere. */
+/** Sends OPTIONS, which has no side effects. Any answer below 500 shows that the receiver is reachable. */
 async function tryAddress(address: string, signal: AbortSignal): Promise<string> {
   const { host } = new URL(address);
   try {
@@ -152,7 +154,7 @@ async function tryAddress(address: string, signal: AbortSignal): Promise<string>
     throw new Error(`status ${status}`);
   } catch (error) {
     throw new RelightError("CONNECT_FAILED", `${host} cannot be reached: ${reasonOf(error)}`, {
-      hint: "Check the address, and the way from this host to it.",
+      hint: "Check the address, and that this host can reach it.",
     });
   }
 }
@@ -164,7 +166,7 @@ async function tryPort({ host, port }: AgentSettings["listen"]): Promise<string>
     return `${host}:${port} is free`;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "EADDRINUSE")
-      return `${host}:${port} is in use; by this agent, if it runs`;
+      return `${host}:${port} is in use, which is fine if this agent is already running`;
     throw new RelightError("USAGE", `cannot listen on ${host}:${port}: ${(error as Error).message}`);
   } finally {
     server.close();

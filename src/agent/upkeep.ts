@@ -9,7 +9,7 @@ import { listReports } from "../repository/reports.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 
-/** A report that a person has no use for any more. The newest of each kind says what holds now. */
+/** Older reports are deleted, except the newest one of each kind. */
 const reportsMs = 400 * 24 * 3_600_000;
 /** Some kinds may be written every few minutes, and only the newest report of them is ever read. */
 const supersededMs = 24 * 3_600_000;

@@ -18,8 +18,8 @@ const timer = async (ms: number, signal: AbortSignal): Promise<void> => {
 };
 
 /**
- * Begins the work whenever this process has the lease, and renews the lease meanwhile. When another one takes over, the signal of the work is
- * aborted, and this process waits for its next turn. Throws what the work throws.
+ * Begins the work whenever this process has the lease, and renews the lease meanwhile. When another one takes over, the
+ * signal of the work is aborted, and this process waits for its next turn. Throws what the work throws.
  */
 export async function workUnderLease(
   lease: Lease,

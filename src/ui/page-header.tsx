@@ -31,7 +31,7 @@ export function PageHeader({ view, overview }: Props) {
           </a>
         ))}
       </nav>
-      <p role="status">{!isConnected.value && "Not connected: this may be old"}</p>
+      <p role="status">{!isConnected.value && "Not connected: this page may be out of date"}</p>
       {overview?.user && (
         <button type="button" onClick={signOut}>
           Sign out<span class="wide"> {overview.user}</span>

@@ -36,6 +36,6 @@ export async function ask<Document>(path: string, { method = "GET", body, signal
   const answer = (await response.json().catch(() => undefined)) as unknown;
   signal?.throwIfAborted();
   if (response.ok) return answer as Document;
-  const unknown = { message: `the server answered with status ${response.status}`, hint: "See what it prints." };
+  const unknown = { message: `the server answered with status ${response.status}`, hint: "Read its log." };
   throw new Trouble((answer as ErrorDocument | undefined) ?? unknown, response.status);
 }

@@ -16,7 +16,10 @@ export interface Loaded<Document> {
   readonly isLoading: boolean;
 }
 
-/** A document of the server. It is asked for again at each turn: whenever something may have changed, unless told otherwise. */
+/**
+ * A document of the server. It is asked for again at each turn: whenever something may have changed, unless told
+ * otherwise.
+ */
 export function useDocument<Document>(path: string, turn = changes.value): Loaded<Document> {
   const [loaded, setLoaded] = useState<Omit<Loaded<Document>, "isLoading"> & { path: string; turn: number }>();
   useEffect(() => {

@@ -6,8 +6,8 @@ import { addressOf } from "./serve-page.ts";
 import { WebPage } from "./web-page.ts";
 
 /**
- * The page as the agent serves it. Without users it answers only those who come from the agent's own host, wherever the agent listens. Throws
- * USAGE, FILE_SYSTEM and CREDENTIALS_INVALID.
+ * The page as the agent serves it. Without users it answers only those who come from the agent's own host, wherever the
+ * agent listens. Throws USAGE, FILE_SYSTEM and CREDENTIALS_INVALID.
  */
 export async function prepareAgentPage(settings: AgentSettings, commandLine: CommandLine): Promise<PreparedPage> {
   const { listen, page } = settings;

@@ -1,18 +1,18 @@
 /**
- * What the page and its server say to each other, as JSON. Times are RFC 3339, durations are in ms. `account` and `stream` in addresses are
- * encoded as URI components.
+ * What the page and its server say to each other, as JSON. Times are RFC 3339, durations are in ms. `account` and
+ * `stream` in addresses are encoded as URI components.
  *
  * GET  /api/overview                                 OverviewDocument
  * GET  /api/streams/:account/:stream                 StreamDocument
  * GET  /api/streams/:account/:stream/messages?...    MessagesDocument   (MessagesQuery)
- * GET  /api/cluster?gone=n1&gone=n2                  ClusterDocument   gone: plan as if these servers will not come back
+ * GET  /api/cluster?gone=n1&gone=n2                  ClusterDocument   gone: servers that will not come back
  * GET  /api/drills                                   DrillsDocument
  * GET  /api/drills/:id                               DrillDocument
  * POST /api/restore/plan    RestoreWish              RestorePlanDocument
  * POST /api/restore         RestoreOrder             JobDocument
  * POST /api/recover         RecoverOrder             JobDocument
  * GET  /api/jobs/:id                                 JobDocument
- * GET  /api/events                                   server-sent events: "overview" (something changed), "job" (JobDocument)
+ * GET  /api/events                                   server-sent events: "overview", "job" (JobDocument)
  * GET  /api/session                                  SessionDocument
  * POST /api/session         { user, password }       SessionDocument; DELETE ends it
  *
@@ -32,7 +32,10 @@ export interface OverviewDocument extends SessionDocument {
   readonly at: string;
   /** Address of the repository. */
   readonly repository: string;
-  /** The answer to "how bad would it be?", a sentence each. The page shows the first one big, and the others smaller below. */
+  /**
+   * The answer to "how bad would it be?", a sentence each. The page shows the first one big, and the others smaller
+   * below.
+   */
   readonly headline: readonly string[];
   readonly state: PageState;
   /** Worst first. */

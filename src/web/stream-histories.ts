@@ -19,7 +19,9 @@ interface StreamHistory {
 
 const mostUnexpected = 10_000;
 const hourMs = 3_600_000;
-/** The older snapshots are, the fewer of them are read: one of each such span. Each is a multiple of the one below it. */
+/**
+ * The older snapshots are, the fewer of them are read: one of each such span. Each is a multiple of the one below it.
+ */
 const spans = [
   { olderThanMs: 30 * 24 * hourMs, everyMs: 7 * 24 * hourMs },
   { olderThanMs: 2 * 24 * hourMs, everyMs: 6 * hourMs },

@@ -18,7 +18,7 @@ const repositoryKeys = {
 
 /** Which backups stay. */
 const keepKeys = {
-  "keep within": optional(of.duration, "48h", "Keeps all that are no older."),
+  "keep within": optional(of.duration, "48h", "Keeps all backups younger than this."),
   "keep last": optional(of.count, "10", "Keeps the last ones."),
   "keep hourly": optional(of.count, "168", "Keeps the last one of each hour."),
   "keep daily": optional(of.count, "3650", "The same for days."),
@@ -65,7 +65,7 @@ export const keys = {
   targets: optional(
     named("ORDERS", section(targetKeys)),
     "",
-    "Streams that matter more, or less. If several fit, the last one counts.",
+    "Targets for single streams or patterns. If several match, the last one counts.",
   ),
 
   backup: usual(section(whenKeys), "", "When to back up, if not by `lose at most`."),
@@ -123,19 +123,19 @@ export const keys = {
   heartbeat: optional(
     of.webAddress,
     "https://example.com/ping",
-    "Is called after each backup in which all went well. Its silence is an alarm, too.",
+    "The agent calls this address after each fully successful backup. Have it alert you when the calls stop.",
   ),
   listen: usual(of.address, "127.0.0.1:8420", "Address of the page, /metrics, /healthz and /readyz."),
   page: usual(
     section({
       "sign in": optional(of.path, "users", "The people who may see it: relight web user alice >> users"),
       allow: optional(list(of.change), "[restore, recover]", "What they may do besides looking; default: nothing."),
-      certificate: optional(of.path, "tls.crt", "Speaks TLS, which other hosts need."),
+      certificate: optional(of.path, "tls.crt", "Turns on TLS, which access from other hosts requires."),
       "certificate key": optional(of.path, "tls.key", ""),
       "behind proxy": optional(
         of.webAddress,
         "https://relight.example.com",
-        "Its address, if a proxy speaks TLS for it.",
+        "The page's public address, if a proxy provides TLS.",
       ),
     }),
     "",

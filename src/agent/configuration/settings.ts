@@ -94,7 +94,7 @@ const leastLossMs = 10_000;
 /** So many backups fit into the time that may be lost: one may fail, and the next one may be late. */
 const backupsInTarget = 3;
 const dayMs = 24 * 3_600_000;
-/** Thins out, and gives up no day. */
+/** The default policy keeps at least one backup of each day. */
 const usualPolicy: ForgetPolicy = { withinMs: 2 * dayMs, hourly: 168, daily: 3650 };
 
 function settingsOf(given: Configuration, text: ConfigurationText): AgentSettings {
@@ -110,7 +110,10 @@ function settingsOf(given: Configuration, text: ConfigurationText): AgentSetting
     text.wrong(["lose at most"], "a backup takes a few seconds, so `lose at most` cannot be less than 10s");
   }
   if (gap !== undefined && gap > strictest) {
-    text.wrong(["backup"], "these backups are too rare for `lose at most`; leave them out, and it decides itself");
+    text.wrong(
+      ["backup"],
+      "these backups are too rare for `lose at most`; remove `backup`, and the agent picks a schedule",
+    );
   }
   const verified = scheduleOf(verify, ["verify"], text) ?? { everyMs: dayMs };
   const drilled = scheduleOf(drill, ["drill"], text) ?? { everyMs: 7 * dayMs };
@@ -170,7 +173,7 @@ const unlockOf = (given: RepositoryKeys): Omit<RepositorySettings, "repository">
   ...(given.identity ? { identity: given.identity } : {}),
 });
 
-/** Undefined where nothing is said. */
+/** Returns undefined if the file sets none of these keys. */
 function policyOf(given: Omit<Configuration["retention"], keyof When>): ForgetPolicy | undefined {
   const policy = {
     ...{ withinMs: given["keep within"], last: given["keep last"], hourly: given["keep hourly"] },
@@ -179,13 +182,13 @@ function policyOf(given: Omit<Configuration["retention"], keyof When>): ForgetPo
   return Object.values(policy).every((rule) => rule === undefined) ? undefined : policy;
 }
 
-/** One time may be missed. null: never. */
+/** The time after which work is overdue, allowing for one missed run; null: the work never runs. */
 function twice(schedule: Schedule): number | null {
   const ms = 2 * longestGap(schedule, new Date());
   return Number.isFinite(ms) ? ms : null;
 }
 
-/** Undefined where nothing is said. */
+/** Returns undefined if the file sets none of these keys. */
 function scheduleOf(when: When, at: readonly string[], text: ConfigurationText): Schedule | undefined {
   const { every, cron, "time zone": timeZone } = when;
   if (every !== undefined && cron !== undefined) text.wrong([...at, "cron"], "give either `every` or `cron`");

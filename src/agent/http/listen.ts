@@ -10,7 +10,10 @@ export interface ListenAddress {
   readonly port: number;
 }
 
-/** Of a port, or an address and a port: "8420", "127.0.0.1:8420", "[::1]:8420". Undefined for anything else, as a name may change its address. */
+/**
+ * Parses a port, or an address and a port: "8420", "127.0.0.1:8420", "[::1]:8420". Returns undefined for host names,
+ * because their addresses can change.
+ */
 export function parseListenAddress(typed: string): ListenAddress | undefined {
   const [, brackets, plain, port = ""] = /^(?:(?:\[([^\]]*)\]|([^:]*)):)?(\d{1,5})$/.exec(typed) ?? [];
   const named = brackets ?? plain ?? "";

@@ -20,7 +20,7 @@ interface Channel {
   failedAt: number | undefined;
 }
 
-/** Of alarms that last. */
+/** How often open alarms are sent again to receivers that forget them. */
 const repeatEveryMs = 10 * 60_000;
 const retryMs = 10_000;
 /** A receiver that has missed more messages gets a summary instead. */
@@ -28,7 +28,7 @@ const mostWaiting = 50;
 /** This many alarms fit well into the default `max_payload` of NATS. */
 const alarmsInMessage = 500;
 
-/** Tells all who want to know, and keeps nobody waiting meanwhile. What does not arrive is sent again. */
+/** Sends alarms to all receivers in the background, and retries until they arrive. */
 export class AlarmDesk {
   readonly #channels: readonly Channel[];
   readonly #report: Report;
@@ -93,7 +93,7 @@ export class AlarmDesk {
     this.#send();
   }
 
-  /** To be called now and then: sends again what has not arrived, and what some forget. */
+  /** Call this regularly. It retries failed messages, and repeats open alarms for Alertmanager. */
   repeat({ lasting }: Pick<AlarmChanges, "lasting">): void {
     this.#lasting = lasting;
     if (performance.now() - this.#repeatedAt > repeatEveryMs) {

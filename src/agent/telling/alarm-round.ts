@@ -20,7 +20,7 @@ export class AlarmRound {
   readonly #watch: ClusterWatch | undefined;
   readonly #signal: AbortSignal;
   readonly #desk: AlarmDesk;
-  /** The alarms that last, as they were told; undefined: as the repository has them. */
+  /** The open alarms; undefined: the repository has not been read yet. */
   #lasting: readonly RaisedAlarm[] | undefined;
   /** Alarms that have ended since the last report. */
   readonly #ended: RaisedAlarm[] = [];
@@ -81,7 +81,7 @@ export class AlarmRound {
     this.#desk.tell(changes);
   }
 
-  /** Has the repository keep what was told. Throws what the repository throws. */
+  /** Records open, ended and undelivered alarms in the repository. Throws what the repository throws. */
   async write(): Promise<void> {
     this.#writing ??= this.#write().finally(() => {
       this.#writing = undefined;

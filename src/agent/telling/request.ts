@@ -14,7 +14,7 @@ export async function request(url: string, options: RequestInit = {}): Promise<v
     if (!response.ok) throw new Error(`status ${response.status}`);
   } catch (error) {
     throw new RelightError("CONNECT_FAILED", reasonOf(error), {
-      hint: "Check the address, and the way from this host to it.",
+      hint: "Check the address, and that this host can reach it.",
     });
   }
 }

@@ -72,7 +72,8 @@ async function run(
   signal: AbortSignal,
   reload: { now: () => void },
 ): Promise<ExitCode> {
-  // V8 would double its space for new objects at the first burst of work, and never give it back: that is a fourth of all memory.
+  // V8 would double its space for new objects at the first burst of work, and never give it back: that is a fourth of
+  // all memory.
   setFlagsFromString("--semi-space-growth-factor=1");
   const { keepAgent } = await import("../../agent/keep-agent.ts");
   // Neither a store that does not answer nor work that was left behind may hold up the end.

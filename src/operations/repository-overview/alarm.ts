@@ -14,7 +14,10 @@ export type AlarmKind =
   | "no-drill"
   /** A further repository has no new copies for long, or the last run failed. */
   | "no-copy"
-  /** A server, a stream's group or the whole cluster has been in trouble for a while. Only the agent that watches it knows. */
+  /**
+   * A server, a stream's group or the whole cluster has been in trouble for a while. Only the agent that watches it
+   * knows.
+   */
   | "cluster"
   /** A stream vanished, was created anew, or lost messages that it had. */
   | "history";

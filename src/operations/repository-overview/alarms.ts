@@ -12,7 +12,9 @@ import { upkeepAlarms } from "./upkeep-alarms.ts";
 /** How long an alarm about something that happened lasts. */
 const eventMs = 24 * 3_600_000;
 
-/** All that is wrong now, from what the repository says. Work that did not happen counts like work that failed. Pure. */
+/**
+ * All that is wrong now, from what the repository says. Work that did not happen counts like work that failed. Pure.
+ */
 export function alarmsOf(facts: RepositoryFacts, overview: RepositoryOverview): readonly Alarm[] {
   const { targets } = facts.newest;
   if (targets === undefined) return [];
@@ -52,7 +54,7 @@ interface AccountState {
 
 function accountAlarms({ label, name, streams, reason, facts, now }: AccountState): readonly Alarm[] {
   const { targets } = facts.newest;
-  // Before its first backup the account has the time from the moment on that it was promised one.
+  // Before the first backup, the time counts from when the targets were stored.
   const last = newestTime(streams.map(({ safeUntil }) => safeUntil));
   const lossMs = now - Date.parse(last === "" ? (targets?.at ?? "") : last);
   const strictest = Math.min(
@@ -67,7 +69,7 @@ function accountAlarms({ label, name, streams, reason, facts, now }: AccountStat
     alarms.push({
       ...{ id: `no-backup ${label}`, kind: "no-backup", account: name, stream: null, until: null },
       text: `${who} ${since}; ${spanText(strictest)} may be lost at most${why}`,
-      cure: why ? "Try it with: relight agent --check" : "See whether an agent runs, and what it prints.",
+      cure: why ? "Try it with: relight agent --check" : "Check that an agent is running, and read its log.",
     });
   }
   for (const { account, stream, target, lossMs: own, safeUntil, restoreMs } of streams) {
@@ -111,7 +113,7 @@ function neverBackedUp(facts: RepositoryFacts, targets: Targets, now: number): r
     });
 }
 
-/** What happened in the last day, as the last runs and the alarms of before tell. */
+/** Alarms about events of the last day. They come from the newest runs and from earlier alarms. */
 function historyAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview, now: number): readonly Alarm[] {
   const covered = new Map(streams.map((one) => [keyOf(one), one]));
   const alarms = new Map<string, Alarm>();

@@ -44,7 +44,10 @@ export interface OverviewTotal {
   readonly provenAt: string | null;
 }
 
-/** Answers what would be lost, how long it would take to be back, and when that was last proven. Pure. `now`: by the store's clock. */
+/**
+ * Answers what would be lost, how long it would take to be back, and when that was last proven. Pure. `now`: by the
+ * store's clock.
+ */
 export function overviewOf(facts: RepositoryFacts, now: Date): RepositoryOverview {
   const targets = facts.newest.targets?.content;
   const isCovered = targets && coverage(targets);
@@ -63,7 +66,7 @@ export function overviewOf(facts: RepositoryFacts, now: Date): RepositoryOvervie
   };
 }
 
-/** A restore of fewer takes its time for other things than messages. */
+/** Below this number of messages, fixed costs dominate the time of a restore. */
 const fewMessages = 10_000;
 
 interface StreamContext {

@@ -1,4 +1,7 @@
-/** What the agent promises. It is stored as a report, so that others who have the repository can judge it as the agent does. */
+/**
+ * What the agent promises. It is stored as a report, so that others who have the repository can judge it as the agent
+ * does.
+ */
 export interface Targets {
   /** The accounts that are backed up. */
   readonly accounts: readonly TargetAccount[];

@@ -37,7 +37,7 @@ function verificationAlarms({ newest }: RepositoryFacts, now: number): readonly 
     alarms.push({
       ...{ id: "no-verification", kind: "no-verification", ...general },
       text: `the repository has not been verified since ${timeText(last)}`,
-      cure: "See whether an agent runs, and what it prints.",
+      cure: "Check that an agent is running, and read its log.",
     });
   }
   return alarms;
@@ -62,7 +62,7 @@ function copyAlarms({ newest }: RepositoryFacts, now: number): readonly Alarm[] 
       alarms.push({
         ...{ id: `no-copy ${name}`, kind: "no-copy", ...general },
         text: `nothing ${since}${failure ? `: ${failure.text}` : ""}`,
-        cure: failure?.hint ?? "See whether an agent runs, and what it prints.",
+        cure: failure?.hint ?? "Check that an agent is running, and read its log.",
       });
     }
     if (damaged.length > 0) {

@@ -49,7 +49,10 @@ export async function compareRestored(
 /** An ephemeral consumer ends with its client, and one in memory with the server. */
 const outlivesRestart = ({ config }: ConsumerInfo): boolean => Boolean(config.durable_name) && !config.mem_storage;
 
-/** Whether the server only dropped messages that every consumer had acknowledged, as it does with the retention "interest" and "workqueue". */
+/**
+ * Whether the server only dropped messages that every consumer had acknowledged, as it does with the retention
+ * "interest" and "workqueue".
+ */
 function isAcknowledged({ outline, mayDrop }: RestoredStream, after: Outline, notes: string[]): boolean {
   const dropped = outline.sequences.difference(after.sequences).count;
   if (dropped === 0 || dropped > mayDrop || after.sequences.difference(outline.sequences).count > 0) return false;

@@ -24,16 +24,16 @@ export interface RestoreDrillOptions extends StreamSelection {
 export const restoreDrill = "drill-restore";
 
 /**
- * Proves that streams restore: restores them into a server of its own on loopback, kills and restarts that, and compares every message and
- * consumer with the repository, which keeps the report.
+ * Proves that streams restore: restores them into a server of its own on loopback, kills and restarts that, and
+ * compares every message and consumer with the repository, which keeps the report.
  *
- * Always cleans up. Differences are part of the report. Throws WRONG_KEY with a key that reads no messages, FILE_SYSTEM where the disk is too
- * small, SERVER_NOT_FOUND, SERVER_START_FAILED, CANCELLED, and what selecting the streams throws.
+ * Always cleans up. Differences are part of the report. Throws WRONG_KEY with a key that reads no messages, FILE_SYSTEM
+ * where the disk is too small, SERVER_NOT_FOUND, SERVER_START_FAILED, CANCELLED, and what selecting the streams throws.
  */
 export async function drillRestore(repository: Repository, options: RestoreDrillOptions): Promise<RestoreDrillReport> {
   if (!repository.readsMessages) {
     throw new RelightError("WRONG_KEY", "this key can write and list backups, but a drill has to read their messages", {
-      hint: "Hold the drill where a key is that reads messages. relight key list shows the keys.",
+      hint: "Run the drill with a key that can read messages. relight key list shows the keys.",
     });
   }
   try {

@@ -29,8 +29,8 @@ export async function openDrillSession(server: LocalServer, account: number, sig
 }
 
 /**
- * Finds the server that the backup came from, or another patch of it where that exact one is not to be had. `wanted`: this one instead.
- * Throws USAGE, SERVER_NOT_FOUND.
+ * Finds the server that the backup came from, or another patch of it where that exact one is not to be had. `wanted`:
+ * this one instead. Throws USAGE, SERVER_NOT_FOUND.
  */
 export async function findDrillServer(
   backedUpFrom: string | undefined,

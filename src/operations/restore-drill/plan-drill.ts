@@ -11,7 +11,9 @@ export interface PlannedStream {
 }
 
 export interface DrillPlan {
-  /** Streams that are restored together. Those that copy from others come last, as a restore continues them from there. */
+  /**
+   * Streams that are restored together. Those that copy from others come last, as a restore continues them from there.
+   */
   readonly batches: readonly (readonly PlannedStream[])[];
   /** The most disk space that the drill takes. */
   readonly bytes: number;

@@ -32,8 +32,8 @@ export interface RestoreBatchOptions {
 }
 
 /**
- * Restores streams into an empty account. Nothing in them expires, and all of them are kept in files, so that they can be compared after a
- * restart. Throws CANCELLED.
+ * Restores streams into an empty account. Nothing in them expires, and all of them are kept in files, so that they can
+ * be compared after a restart. Throws CANCELLED.
  */
 export async function restoreBatch(
   repository: Repository,
@@ -90,7 +90,10 @@ export async function restoreBatch(
   }
 }
 
-/** Removes the lifetimes of single messages, and the placement. `restoreStreams` lifts the lifetimes of the stream and its consumers. */
+/**
+ * Removes the lifetimes of single messages, and the placement. `restoreStreams` lifts the lifetimes of the stream and
+ * its consumers.
+ */
 function forDrill(stored: StoredStream): StoredStream {
   const {
     allow_msg_ttl: _ttl,

@@ -21,7 +21,9 @@ export function signatureOf({ hash }: Pick<Repository, "hash">, { id, report }: 
 /** The random part of a report's id. */
 const markOf = (id: string): string => id.split("-")[1] ?? "";
 
-/** The report that has this signature. Throws OBJECT_MISSING, SIGNATURE_WRONG, and what reading the repository throws. */
+/**
+ * The report that has this signature. Throws OBJECT_MISSING, SIGNATURE_WRONG, and what reading the repository throws.
+ */
 export async function signedReport(repository: Repository, typed: string): Promise<PastDrillReport> {
   const signature = typed.trim().toLowerCase();
   const reports = await listReports(repository, restoreDrill);

@@ -11,7 +11,7 @@ import type { Dice } from "../trials/dice.ts";
 import { AlarmLog } from "./alarm-log.ts";
 import { BusyStreams, streamNames } from "./busy-streams.ts";
 
-/** The least that agents take. */
+/** The smallest target that an agent accepts. */
 export const loseAtMostMs = 10_000;
 
 /** A server that is written to, a store that can fail, and two agents that can be killed. */

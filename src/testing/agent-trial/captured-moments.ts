@@ -13,7 +13,7 @@ import { StoryServer } from "../story-server.ts";
 import type { AgentScene } from "./agent-scene.ts";
 import { streamNames } from "./busy-streams.ts";
 
-/** Those that read a stream for a backup come and go. */
+/** Consumers are not compared, because backups create temporary ones. */
 const noConsumers = { consumers: false };
 
 /** What all streams had when an agent backed them up. */

@@ -28,7 +28,7 @@ export interface AgentTrialResult {
 /** Two agents work while everything around them fails now and then. Throws where the trial cannot go on. */
 export async function playAgentTrial({ seed, minutes, version, say }: AgentTrialOptions): Promise<AgentTrialResult> {
   const dice = new Dice(seed);
-  // The writers take theirs at moments that no seed decides.
+  // The writers get their own dice, because their timing is not repeatable.
   await using scene = await AgentScene.start(version, new Dice(`${seed} streams`));
   const moments: CapturedMoment[] = [await captureMoment(scene)];
   const replaced: { readonly stream: string; readonly at: number }[] = [];

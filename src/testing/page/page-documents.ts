@@ -116,7 +116,7 @@ export function troubledOverview(): OverviewDocument {
   const own: Readonly<Record<string, Partial<StreamRow>>> = {
     ORDERS: {
       state: "wrong",
-      note: "is not what it was",
+      note: "lost messages",
       messages: 312,
       trend: [38, 40, 41, 43, 44, 46, 47, 48, 48, 0, 0, 1],
     },

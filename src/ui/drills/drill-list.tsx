@@ -16,11 +16,11 @@ export function DrillList() {
     <>
       <div class="headline">
         <h1 id="title">Drills</h1>
-        <p class="lead">Each restored streams into an empty server, and compared every message and consumer.</p>
+        <p class="lead">A drill restores streams into an empty server, and compares every message and consumer.</p>
       </div>
       {drills.length === 0 ? (
         <>
-          <p>There was none yet. Hold one:</p>
+          <p>No drill has run yet. To run one:</p>
           <Command text="relight drill restore" />
         </>
       ) : (

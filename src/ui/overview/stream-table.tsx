@@ -26,7 +26,7 @@ export function StreamTable({ streams }: { readonly streams: readonly StreamRow[
   const body = useRef<HTMLTableSectionElement>(null);
   const { first, end, height } = useVisibleRows(body, rows.length);
   const hasAccounts = useMemo(() => new Set(streams.map(({ account }) => account)).size > 1, [streams]);
-  // In one direction, in the other, and as it was.
+  // Clicks cycle through one direction, the other direction, and the default order.
   const sortBy = (order: Order): void =>
     choose({ sort: choice.order !== order ? order : choice.isReversed ? null : `-${order}` });
   return (

@@ -62,7 +62,7 @@ export function MessageList({ path, kind, at, isNewest }: Props) {
         ))}
       </ul>
       <p role="status" class="soft">
-        {isRunning ? "Loading …" : messages.length === 0 && !trouble && "There is nothing."}
+        {isRunning ? "Loading …" : messages.length === 0 && !trouble && "Nothing was found."}
       </p>
       {next !== null && (
         <button type="button" disabled={isRunning} onClick={() => load(next)}>

@@ -26,7 +26,7 @@ export function RestorePlan({ plan, mayRestore }: Props) {
   return (
     <div class="plan">
       <h3 ref={title} tabIndex={-1}>
-        {refusals.length > 0 ? "This cannot be restored so" : "What will happen"}
+        {refusals.length > 0 ? "This restore is not possible" : "What will happen"}
       </h3>
       {refusals.map(({ text, hint }) => (
         <div key={text} class="note wrong">

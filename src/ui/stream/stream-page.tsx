@@ -31,7 +31,7 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
   if (!document) return <Pending trouble={trouble} />;
   const { row, kind, backups, events } = document;
   const { query } = place.value;
-  // Without one, the newest backup is meant, also when there is a newer one.
+  // Without a chosen moment, the page follows the newest backup.
   const chosen = query.get("at");
   const at = chosen ?? row.safeUntil;
   const job = query.get("job");

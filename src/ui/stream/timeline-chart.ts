@@ -107,7 +107,7 @@ export class TimelineChart {
     matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => this.#chart.redraw(), { signal });
   }
 
-  /** Somebody who sees a part of it still does afterwards. */
+  /** Replaces the data, and keeps the zoom. */
   show(shown: Shown): void {
     const [times] = this.#chart.data;
     const { min, max } = this.#chart.scales.x ?? {};

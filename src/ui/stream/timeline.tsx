@@ -15,7 +15,10 @@ interface Props {
   readonly onPick: (time: string | null) => void;
 }
 
-/** Messages over time, and what happened to the stream. A click picks a moment; the controls below it do the same by keyboard. */
+/**
+ * Messages over time, and what happened to the stream. A click picks a moment; the controls below it do the same by
+ * keyboard.
+ */
 export function Timeline({ row, backups, events, at, onPick }: Props) {
   const holder = useRef<HTMLDivElement>(null);
   const chart = useRef<TimelineChart>(null);
@@ -40,7 +43,7 @@ export function Timeline({ row, backups, events, at, onPick }: Props) {
       <figcaption class="soft" aria-hidden="true">
         {hovered
           ? `${fullTimeText(hovered.at)}: ${groupDigits(hovered.messages)} messages`
-          : "Click to look at a moment. Drag to see a part of it, double-click to see all."}
+          : "Click to look at a moment. Drag to zoom in, and double-click to zoom out."}
         {event && ` · ${eventKinds[event.kind].name}: ${event.text}`}
       </figcaption>
     </figure>

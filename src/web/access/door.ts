@@ -5,7 +5,7 @@ import { type AccessSettings, isLoopback } from "./access-settings.ts";
 import { refuseOtherSites } from "./refuse-other-sites.ts";
 import { Sessions } from "./sessions.ts";
 
-/** Lets people in, and nobody else. */
+/** Decides who may use the page. */
 export class Door {
   readonly settings: AccessSettings;
   readonly #sessions: Sessions;

@@ -30,7 +30,7 @@ export function readUsers(text: string, path: string): ReadonlyMap<string, strin
   throw new RelightError("USAGE", `${path} has no user`, { hint: "Make one with: relight web user <name>" });
 }
 
-/** Takes as long for a user that there is not. */
+/** Takes just as long for an unknown user, so that timing does not reveal names. */
 export async function isPassword(
   password: string,
   hash = `scrypt:${"A".repeat(22)}:${"A".repeat(43)}`,

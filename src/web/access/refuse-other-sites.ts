@@ -4,8 +4,8 @@ import { RelightError } from "../../errors.ts";
 import type { AccessSettings } from "./access-settings.ts";
 
 /**
- * Throws NOT_ALLOWED for requests that another web site makes in somebody's browser. Such a site may have a name that leads to this host, so
- * only names that are known to be the page's count.
+ * Throws NOT_ALLOWED for requests that another web site makes in somebody's browser. Such a site may have a name that
+ * leads to this host, so only names that are known to be the page's count.
  */
 export function refuseOtherSites({ headers, method }: IncomingMessage, { tls, proxy }: AccessSettings): void {
   const { hostname, host } = URL.parse(`http://${headers.host}`) ?? { hostname: "", host: "" };

@@ -16,7 +16,7 @@ export interface JobsOptions {
   readonly note: (change: Change) => Promise<void>;
 }
 
-/** Many things happen in a second, and nobody reads faster. */
+/** Progress is sent to the browser at most this often. */
 const tellEveryMs = 250;
 /** Ended jobs that are remembered. */
 const mostJobs = 50;
@@ -25,7 +25,7 @@ const mostJobs = 50;
 export class Jobs {
   readonly #options: JobsOptions;
   readonly #jobs = new Map<string, RunningJob>();
-  /** From the request on, so that two that come together do not both begin. */
+  /** Set as soon as a request arrives, so that two simultaneous requests cannot both start a job. */
   #running: Promise<void> | undefined;
   /** Writes down how the last job ended. */
   #noting: Promise<void> = Promise.resolve();
@@ -39,7 +39,7 @@ export class Jobs {
     const job = this.#jobs.get(id);
     if (job) return job.document;
     throw new RelightError("OBJECT_MISSING", `there is no job ${id}`, {
-      hint: "It ended long ago, or the page was started anew.",
+      hint: "It ended long ago, or the agent was restarted.",
     });
   }
 
@@ -76,7 +76,7 @@ export class Jobs {
       const { state, text, hint } = end;
       // The work is done, whether this can be written or not.
       this.#noting = note({ id, ...about, state, text }).catch(() => {});
-      // Who reads that it is done may begin the next job.
+      // Clear this first, because a client that sees "done" may start the next job at once.
       this.#running = undefined;
       job.end(state, text, hint);
       begun.resolve();

@@ -30,12 +30,14 @@ interface OpenPlan {
   readonly lost: readonly StreamEntry[];
 }
 
-/** Plans the recovery of a cluster as `relight cluster plan` does, with the repository's backups, and carries it out. */
+/**
+ * Plans the recovery of a cluster as `relight cluster plan` does, with the repository's backups, and carries it out.
+ */
 export class RecoveryDesk {
   readonly #repository: Repository;
   readonly #servers: Servers;
   readonly #jobs: Jobs;
-  /** The last one: a new plan makes it void. */
+  /** The newest plan. Only this one can be carried out. */
   #open: OpenPlan | undefined;
 
   constructor(repository: Repository, servers: Servers, jobs: Jobs) {

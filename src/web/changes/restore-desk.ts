@@ -29,7 +29,7 @@ interface OpenPlan {
   readonly until: number;
 }
 
-/** Then the servers may have changed. */
+/** A plan expires after this time, because the servers may have changed. */
 const planMs = 15 * 60_000;
 
 /** Plans restores as `relight restore --dry-run` does, and carries them out. */
@@ -37,7 +37,7 @@ export class RestoreDesk implements AsyncDisposable {
   readonly #repository: Repository;
   readonly #servers: Servers;
   readonly #jobs: Jobs;
-  /** The last one: a new plan makes it void. */
+  /** The newest plan. Only this one can be carried out. */
   #open: OpenPlan | undefined;
   #planning: Promise<unknown> = Promise.resolve();
 
@@ -115,7 +115,7 @@ export class RestoreDesk implements AsyncDisposable {
       }
     } catch (error) {
       if (!isRelightError(error) || signal.aborted) throw error;
-      const warnings = [`No server was asked whether this is possible: ${error.message}. The command asks it.`];
+      const warnings = [`No server was asked whether this is possible: ${error.message}. The command will check it.`];
       return { ...about, plan: "", warnings, refusals: [], steps: [`Restore ${key} as it was at ${at}`] };
     }
     if (!plan)

@@ -34,7 +34,7 @@ describe("the headline", () => {
     assert.equal(
       text({ now, alarms: [], total: unproven, safe: 38 }),
       "38 streams are safe. If everything were lost now, 20 seconds of messages would be gone. " +
-        "How long a restore takes is not known before each stream had a drill.",
+        "The time to restore is unknown until every stream has had a drill.",
     );
   });
 

@@ -19,7 +19,10 @@ export interface HeadlineFacts {
   readonly mayNotRestore?: boolean;
 }
 
-/** The page's first words: what is wrong and what to do, or that nothing is, and what a disaster would cost now. A sentence each. Pure. */
+/**
+ * The page's first words: what is wrong and what to do, or that nothing is, and what a disaster would cost now. A
+ * sentence each. Pure.
+ */
 export function headline(facts: HeadlineFacts): readonly string[] {
   const { now, alarms, total, safe, withoutBackup = [], deleted = 0, mayNotRestore = false } = facts;
   const [worst, ...others] = alarms;
@@ -42,7 +45,7 @@ export function headline(facts: HeadlineFacts): readonly string[] {
 
 function costOf({ lossMs, restoreMs, provenAt }: OverviewTotal, now: Date): readonly string[] {
   const lost = `If everything were lost now, ${spanWords(lossMs)} of messages would be gone`;
-  if (restoreMs === null) return [`${lost}.`, "How long a restore takes is not known before each stream had a drill."];
+  if (restoreMs === null) return [`${lost}.`, "The time to restore is unknown until every stream has had a drill."];
   const proof = provenAt === null ? "" : ` (proven ${dayWords(new Date(provenAt), now)})`;
   return [`${lost}, and you would be back in about ${spanWords(restoreMs)}${proof}.`];
 }

@@ -24,7 +24,10 @@ export interface WantedMessages {
 /** So many of the last messages are searched for a subject first, and then more and more. */
 const firstSearched = 10_000;
 
-/** The newest messages of one moment. Of a bucket: its keys or objects. Throws STREAM_NOT_FOUND, and what reading throws. */
+/**
+ * The newest messages of one moment. Of a bucket: its keys or objects. Throws STREAM_NOT_FOUND, and what reading
+ * throws.
+ */
 export async function messagesDocument(repository: Repository, wanted: WantedMessages): Promise<MessagesDocument> {
   const { stream, at, before, subject, limit, signal } = wanted;
   const [state] = await findStreams(repository, { snapshot: "latest", at, streams: [stream] });

@@ -11,7 +11,7 @@ import { judgedFacts } from "./judged-facts.ts";
 
 /** Worst first: what is lost already, then what could be, then what is only due. */
 const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly note: string }>> = {
-  history: { state: "wrong", note: "is not what it was" },
+  history: { state: "wrong", note: "lost messages" },
   cluster: { state: "wrong", note: "" },
   damaged: { state: "wrong", note: "its backup is damaged" },
   "no-backup": { state: "wrong", note: "not backed up in time" },

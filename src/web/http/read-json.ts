@@ -1,7 +1,7 @@
 import type { IncomingMessage } from "node:http";
 import { RelightError } from "../../errors.ts";
 
-/** No order is longer. */
+/** The limit for request bodies. Valid requests are much smaller. */
 const mostBytes = 64 * 1024;
 
 /** The object that a request carries. Throws USAGE. */

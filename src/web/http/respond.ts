@@ -21,7 +21,7 @@ export interface Answer {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** Smaller answers do not get smaller. */
+/** Compression does not pay for smaller answers. */
 const worthCompressing = 1024;
 
 export async function respond(
