@@ -1,11 +1,13 @@
-// npm run bench:page [-- --streams 10000]: backs up real streams, opens `relight web` in Chromium, and prints the time
+// npm run bench:page [-- --streams 10000]: fills a repository, opens `relight web` in Chromium, and prints the time
 // to the first view, the frames a second while scrolling, and the compressed size of the page.
 import { once } from "node:events";
 import { readdirSync, readFileSync } from "node:fs";
 import type { Readable } from "node:stream";
 import { parseArgs } from "node:util";
 import { gzipSync } from "node:zlib";
-import { fillAccount } from "../src/testing/fill-account.ts";
+import { Run } from "../src/repository/run.ts";
+import type { StreamEntry } from "../src/repository/snapshot.ts";
+import { fillAccount, smallStream } from "../src/testing/fill-account.ts";
 import { openBrowser } from "../src/testing/page/open-browser.ts";
 import { startRelight } from "../src/testing/relight-process.ts";
 import { RepositoryStory } from "../src/testing/repository-story.ts";
@@ -49,11 +51,19 @@ const sizes = readdirSync(directory).map(
 const kilobytes = sizes.reduce((sum, size) => sum + size, 0) / 1_000;
 print("compressed size as served, KB", kilobytes, "less than 150", kilobytes < 150);
 
-console.log(`backing up ${streams} streams ...`);
+// A server needs minutes to create 10,000 streams, so the snapshots list a few real backups under many names.
 await using story = await RepositoryStory.start("2.15", { encrypted: false });
-await fillAccount(story.server.nc, { to: streams });
+await fillAccount(story.server.nc, { to: Math.min(streams, 200) });
+const { snapshot } = await story.backUp();
+const entries = Array.from({ length: streams }, (_, index) => ({
+  ...(snapshot.streams[index % snapshot.streams.length] as StreamEntry),
+  stream: smallStream(index),
+}));
 // The page reads the last four snapshots.
-for (let run = 0; run < 4; run++) await story.backUp();
+for (let count = 0; count < 4; count++) {
+  await using run = await Run.begin(story.repository);
+  await run.commit({ tool: snapshot.tool, server: snapshot.server, streams: entries, unexpected: [] });
+}
 await story.server.server.kill();
 
 await using browser = await openBrowser();
@@ -67,6 +77,7 @@ try {
     await page.goto(address);
     const ms = (await page.evaluate("window.firstView")) as number;
     print(`visitor ${visitor}: first view, ms`, ms, "at most 1000", ms <= 1_000);
+    await page.getByText(new RegExp(`${streams.toLocaleString("en")} streams? (is|are) safe`)).waitFor();
     const frames = (await page.evaluate(scrolling)) as number;
     print("  frames a second", frames, "60", frames >= 60);
   }
