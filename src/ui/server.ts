@@ -28,7 +28,7 @@ export async function ask<Document>(path: string, { method = "GET", body, signal
     throw new Trouble(
       {
         message: "Relight does not answer, so the state of the backups is unknown",
-        hint: "Check that the agent or `relight web` still runs. This page keeps trying.",
+        hint: "Check that it is still running. This page keeps trying.",
       },
       0,
     );

@@ -126,7 +126,8 @@ export interface MessageDocument {
 export interface RestoreWish {
   readonly account: string;
   readonly stream: string;
-  readonly at: string;
+  /** null: all of the newest backup, including the messages that arrived while it ran. */
+  readonly at: string | null;
   /** Another name; null: its own. */
   readonly as: string | null;
   /** Replace the stream that is there. */

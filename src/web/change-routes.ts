@@ -44,9 +44,9 @@ function permittedUser({ user, allow }: Ask["session"], change: Change): string 
 }
 
 function restoreWish(body: Ask["body"]): RestoreWish {
-  const at = text(body, "at");
+  const at = body.at === null ? null : text(body, "at");
   const { as = null, replace = false } = body;
-  if (!timeIn(at)) throw new RelightError("USAGE", `"${at}" is not a time such as 2026-12-18T03:10:00Z`);
+  if (at !== null && !timeIn(at)) throw new RelightError("USAGE", `"${at}" is not a time such as 2026-12-18T03:10:00Z`);
   if (as !== null && !(typeof as === "string" && isStreamName(as))) {
     throw new RelightError("USAGE", `"${as}" cannot be the name of a stream`, {
       hint: "Names have no blanks, dots, stars, slashes or >.",

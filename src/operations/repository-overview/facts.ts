@@ -134,12 +134,13 @@ export class FactReader {
     const newest = read as RepositoryFacts["newest"];
     const targets = newest.targets?.content;
     const isCovered = targets ? coverage(targets) : () => true;
-    const present = streams.filter((entry) => entry.vanishedAt === null && isCovered(entry)).map(keyOf);
+    // Deleted streams count too: they are the ones that a person is about to restore.
+    const covered = streams.filter(isCovered).map(keyOf);
     const validFrom = (reports.at(-1)?.time.getTime() ?? 0) - (targets?.provenWithinMs ?? 0);
     const ofDrills = reports
       .filter(({ kind }) => kind === restoreDrill)
       .filter(({ time }, index, all) => index >= all.length - drillsRead || time.getTime() > validFrom);
-    const found = await findDrills(ofDrills, present, contentOf<RestoreDrillReport>);
+    const found = await findDrills(ofDrills, covered, contentOf<RestoreDrillReport>);
     const drills = new Map([...found].map(([key, own]) => [key, streamDrills(own)]));
     this.#known = needed;
     return {

@@ -3,7 +3,7 @@ import { groupDigits } from "../../group-digits.ts";
 import type { StreamRow } from "../../web/api.ts";
 import { dayWords } from "../../web/documents/span-words.ts";
 import { Mark } from "../parts/mark.tsx";
-import { Target } from "../parts/target.tsx";
+import { Loss, Target } from "../parts/target.tsx";
 import { Time } from "../parts/time.tsx";
 import { linkTo } from "../place.ts";
 import { trendLine } from "./trend-line.ts";
@@ -17,7 +17,7 @@ interface Props {
 }
 
 export function StreamLine({ row, hasAccounts, index }: Props) {
-  const { account, stream, state, safeUntil, lossMs, target, restoreMs, provenAt, messages, bytes, trend, note } = row;
+  const { account, stream, state, safeUntil, target, restoreMs, provenAt, messages, bytes, trend, note } = row;
   return (
     <tr aria-rowindex={index}>
       <th scope="row" class="stream">
@@ -33,7 +33,7 @@ export function StreamLine({ row, hasAccounts, index }: Props) {
         <Time at={safeUntil} />
       </td>
       <td class="loss number">
-        <Target ms={lossMs} atMostMs={target.loseAtMostMs} />
+        <Loss row={row} />
       </td>
       <td class="restore number">
         <Target ms={restoreMs} atMostMs={target.backWithinMs} />

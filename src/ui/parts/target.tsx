@@ -1,3 +1,4 @@
+import type { StreamRow } from "../../web/api.ts";
 import { spanText } from "../texts.ts";
 
 interface Props {
@@ -17,4 +18,9 @@ export function Target({ ms, atMostMs }: Props) {
       {atMostMs !== null && ms > 0 && <small> of {spanText(atMostMs)}</small>}
     </>
   );
+}
+
+/** What would be lost now. A deleted stream has already lost whatever came after its last backup. */
+export function Loss({ row: { vanishedAt, lossMs, target } }: { readonly row: StreamRow }) {
+  return vanishedAt === null ? <Target ms={lossMs} atMostMs={target.loseAtMostMs} /> : <span>deleted</span>;
 }

@@ -9,11 +9,12 @@ import { RestorePlan } from "./restore-plan.tsx";
 interface Props {
   readonly row: StreamRow;
   readonly at: string;
+  readonly isNewest: boolean;
   readonly mayRestore: boolean;
 }
 
 /** Asks for the plan of a restore. Any other wish makes the plan void. */
-export function RestoreForm({ row: { account, stream, vanishedAt }, at, mayRestore }: Props) {
+export function RestoreForm({ row: { account, stream, vanishedAt }, at, isNewest, mayRestore }: Props) {
   const isGone = vanishedAt !== null;
   const [isRenamed, setRenamed] = useState(!isGone);
   const [name, setName] = useState(`${stream}_RESTORED`);
@@ -21,7 +22,13 @@ export function RestoreForm({ row: { account, stream, vanishedAt }, at, mayResto
   const [plan, setPlan] = useState<RestorePlanDocument & { readonly at: string }>();
   const { run, isRunning, trouble } = useAction();
   const makePlan = async (): Promise<void> => {
-    const wish: RestoreWish = { account, stream, at, as: isRenamed ? name : null, replace: !isRenamed && !isGone };
+    const wish: RestoreWish = {
+      account,
+      stream,
+      at: isNewest ? null : at,
+      as: isRenamed ? name : null,
+      replace: !isRenamed && !isGone,
+    };
     setPlan({ ...(await ask<RestorePlanDocument>("restore/plan", { method: "POST", body: wish })), at });
   };
   return (

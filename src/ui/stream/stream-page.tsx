@@ -6,7 +6,7 @@ import { Findings } from "../parts/findings.tsx";
 import { JobProgress } from "../parts/job-progress.tsx";
 import { Mark } from "../parts/mark.tsx";
 import { Pending } from "../parts/pending.tsx";
-import { Target } from "../parts/target.tsx";
+import { Loss, Target } from "../parts/target.tsx";
 import { Time } from "../parts/time.tsx";
 import { TroubleNote } from "../parts/trouble-note.tsx";
 import { choose, place } from "../place.ts";
@@ -62,14 +62,14 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
       </section>
       <div class="sides">
         <MessageList key={`${path} ${chosen}`} {...{ path, kind, at }} isNewest={chosen === null} />
-        <RestoreForm key={`${path} ${chosen}`} {...{ row, at, mayRestore }} />
+        <RestoreForm key={`${path} ${chosen}`} {...{ row, at, mayRestore }} isNewest={chosen === null} />
       </div>
     </>
   );
 }
 
 function Facts({ row }: { readonly row: StreamRow }) {
-  const { safeUntil, lossMs, target, restoreMs, provenAt, messages, bytes } = row;
+  const { safeUntil, target, restoreMs, provenAt, messages, bytes } = row;
   return (
     <dl class="facts">
       <div>
@@ -81,7 +81,7 @@ function Facts({ row }: { readonly row: StreamRow }) {
       <div>
         <dt>Would be lost</dt>
         <dd>
-          <Target ms={lossMs} atMostMs={target.loseAtMostMs} />
+          <Loss row={row} />
         </dd>
       </div>
       <div>

@@ -27,6 +27,9 @@ describe("a restore on the page", () => {
     const refused = await plan({});
     assert.match(refused.refusals[0]?.text ?? "", /^Stream "ORDERS" already exists$/);
     assert.match(refused.refusals[0]?.hint ?? "", /--if-exists/);
+    const newest = await plan({ as: "ALL", at: null });
+    assert.match(newest.steps[0] ?? "", /restore 42 messages$/);
+    assert.doesNotMatch(newest.command, /--at/);
     const copy = await plan({ as: "ORDERS_COPY" });
     assert.deepEqual([copy.refusals, copy.confirm], [[], "ORDERS_COPY"]);
     assert.match(copy.steps[0] ?? "", /^Create ORDERS_COPY in account \$G, and restore 30 messages$/);

@@ -97,7 +97,7 @@ export class RestoreDesk implements AsyncDisposable {
     const { account, stream, at } = wish;
     const key = `${account}/${stream}`;
     this.#open = undefined;
-    const selection = { snapshot: "latest", at: new Date(at), streams: [key] };
+    const selection = { snapshot: "latest", at: at === null ? undefined : new Date(at), streams: [key] };
     const states = await findStreams(this.#repository, selection);
     const about = { command: this.#commandOf(wish), plan: randomBytes(8).toString("hex"), confirm: wish.as ?? stream };
     const wishes = wishesOf(wish);
@@ -116,7 +116,13 @@ export class RestoreDesk implements AsyncDisposable {
     } catch (error) {
       if (!isRelightError(error) || signal.aborted) throw error;
       const warnings = [`No server was asked whether this is possible: ${error.message}. The command will check it.`];
-      return { ...about, plan: "", warnings, refusals: [], steps: [`Restore ${key} as it was at ${at}`] };
+      return {
+        ...about,
+        plan: "",
+        warnings,
+        refusals: [],
+        steps: [`Restore ${key} as it was at ${at ?? "its newest backup"}`],
+      };
     }
     if (!plan)
       throw result && "error" in result ? result.error : new RelightError("INTERNAL", `there is no plan for ${key}`);
@@ -160,7 +166,8 @@ export class RestoreDesk implements AsyncDisposable {
   }
 
   #commandOf({ account, stream, at, as, replace }: RestoreWish): string {
-    const words = ["restore", "latest", `${account}/${stream}`, "--at", at];
+    const words = ["restore", "latest", `${account}/${stream}`];
+    if (at !== null) words.push("--at", at);
     if (as !== null) words.push("--as", as);
     if (replace) words.push("--if-exists", "replace");
     return this.#servers.command([...words, ...this.#servers.repositoryOptions], { account });
