@@ -11,18 +11,18 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: No Relight agent works
-          description: Nothing is backed up, and the agent tells no alarms. See whether it runs, and what it prints.
+          description: No backups are made and no alarms are sent. Check that the agent is running, and read its log.
 
       # These are the agent's own alarms. Leave the two rules out if it tells them itself, with `alarms` in its configuration.
       - alert: RelightAlarm
-        expr: max by (job, kind) (relight_alarms{kind!~"slow-restore|no-drill|no-verification|no-copy"})
+        expr: max by (job, kind) (relight_alarms{kind!~"slow-restore|no-drill|no-verification|no-copy|no-retention"})
         for: 2m
         labels: { severity: critical }
         annotations: &told
           summary: "Relight has an alarm: {{ $labels.kind }}"
           description: The agent's page says what is wrong, and what to do.
       - alert: RelightAlarm
-        expr: max by (job, kind) (relight_alarms{kind=~"slow-restore|no-drill|no-verification|no-copy"})
+        expr: max by (job, kind) (relight_alarms{kind=~"slow-restore|no-drill|no-verification|no-copy|no-retention"})
         for: 2m
         labels: { severity: warning }
         annotations: *told

@@ -6,7 +6,7 @@ import {
   type RepositoryBackup,
 } from "../operations/repository-backup/backup-to-repository.ts";
 import type { RepositoryFacts } from "../operations/repository-overview/facts.ts";
-import type { Targets } from "../operations/repository-overview/targets.ts";
+import { coverage, type Targets } from "../operations/repository-overview/targets.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { AccountLine, AccountLook } from "./account-line.ts";
@@ -22,6 +22,8 @@ export interface BackupRound {
   readonly mayWait: (line: AccountLine) => boolean;
   /** Large streams whose first backup is under way. */
   readonly underWay: ReadonlySet<string>;
+  /** Gets the covered streams of each account that answered, before any of them is backed up. */
+  readonly onListed: (streams: ReadonlyMap<string, readonly string[]>) => Promise<void>;
 }
 
 export interface RoundResult {
@@ -40,8 +42,8 @@ export interface RoundResult {
 const atOnce = 16;
 
 /**
- * Backs up accounts in one run. Of those that cannot be reached the snapshot says so. Accounts whose cluster is in trouble wait. Throws what
- * the repository throws, and CANCELLED.
+ * Backs up accounts in one run. The snapshot records the accounts that cannot be reached. Accounts whose cluster is in
+ * trouble wait. Throws what the repository throws, and CANCELLED.
  */
 export async function backUpRound(lines: readonly AccountLine[], round: BackupRound): Promise<RoundResult> {
   const { repository, facts, targets, tool, signal } = round;
@@ -49,10 +51,17 @@ export async function backUpRound(lines: readonly AccountLine[], round: BackupRo
   const unreachable: FailedAccount[] = [];
   const obstacles = new Map<AccountLine, readonly string[]>();
   const waiting = new Set<AccountLine>();
+  const listed = new Map<string, readonly string[]>();
+  const isCovered = coverage(targets);
   await inParallel(lines, atOnce, async (line) => {
     try {
       const look = await line.look(signal);
       if (looks.some(({ account }) => account === look.account)) throw sameAccount(line, look.account);
+      const names = [...look.list.streams.map(({ config }) => config.name), ...look.list.missing];
+      listed.set(
+        look.account,
+        names.filter((stream) => isCovered({ account: look.account, stream })),
+      );
       if (look.obstacles.length > 0) obstacles.set(line, look.obstacles);
       if (look.obstacles.length > 0 && round.mayWait(line)) waiting.add(line);
       else looks.push(look);
@@ -61,6 +70,7 @@ export async function backUpRound(lines: readonly AccountLine[], round: BackupRo
       unreachable.push({ account: line.name ?? line.settings.label, error: asRelightError(error) });
     }
   });
+  await round.onListed(listed);
   const stored = new Set(facts.streams.map(keyOf));
   const { large, count, ...chosen } = chooseStreams(looks, targets, stored);
   const sessions = looks.map(({ session }) => session);
@@ -76,7 +86,7 @@ export async function backUpRound(lines: readonly AccountLine[], round: BackupRo
     signal.throwIfAborted();
     const failed = failureOfAccount(error);
     if (failed === undefined) throw error;
-    // With one account only there is no snapshot that could say it.
+    // A run with a single account throws and writes no snapshot, so a second run records the failure.
     const account = looks[0]?.account ?? "";
     const backup = await backupToRepository(repository, [], {
       tool,
@@ -96,11 +106,11 @@ const ofServers = [
   "API_ERROR",
 ];
 
-/** Two accounts without a name cannot be told from each other, either. */
+/** Two unnamed accounts also count as the same, because nothing distinguishes them. */
 function sameAccount(line: AccountLine, account: string): RelightError {
   line.name = null;
-  const message = account ? `it is the account ${account}, like another one` : "its server does not name its accounts";
-  return new RelightError("USAGE", message, { hint: "Name each account once. Back up those without a name alone." });
+  const message = account ? `the account ${account} is configured twice` : "its server does not name its accounts";
+  return new RelightError("USAGE", message, { hint: "Name each account once. Give an unnamed account its own agent." });
 }
 
 /** Undefined for failures of the repository. */

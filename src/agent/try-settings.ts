@@ -7,14 +7,15 @@ import { asRelightError, RelightError } from "../errors.ts";
 import { connectedAs } from "../jetstream/connected-as.ts";
 import { connect } from "../jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../jetstream/connection/resolve-connection-settings.ts";
-import { coverage } from "../operations/repository-overview/targets.ts";
+import { coverage, streamMatcher } from "../operations/repository-overview/targets.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { AgentHost } from "./agent-host.ts";
 import { type AgentSettings, accountEnvironment, type RepositorySettings } from "./configuration/settings.ts";
 import { openCopy } from "./copies.ts";
 import { openAccount } from "./open-account.ts";
 import { openConfigured } from "./open-repository.ts";
-import { reasonOf } from "./telling/request.ts";
+import { plainMessage } from "./telling/messages.ts";
+import { publishAlarms, reasonOf } from "./telling/request.ts";
 
 /** Something that the configuration names, and what came of trying it. */
 export interface Tried {
@@ -24,7 +25,7 @@ export interface Tried {
   readonly error: RelightError | undefined;
 }
 
-/** Tries all that the settings name. It changes nothing, tells no alarm, and does not count as a heartbeat. */
+/** Tries all that the settings name. It makes no backup, raises no alarm, and does not count as a heartbeat. */
 export async function trySettings(
   settings: AgentSettings,
   host: AgentHost,
@@ -33,6 +34,9 @@ export async function trySettings(
   const { accounts, systemContext, alarms, heartbeat, listen, copies } = settings;
   const open = (one: RepositorySettings): Promise<Repository> => openConfigured(host, one);
   let source: Repository | undefined;
+  const found: Found[] = [];
+  const patterns = [...(settings.targets.streams ?? []), ...settings.targets.exceptions.map(({ match }) => match)];
+  const { subject } = alarms;
   const attempts: (readonly [what: string, attempt: () => Promise<string>])[] = [
     [
       "repository",
@@ -46,8 +50,10 @@ export async function trySettings(
       return [`copy to ${name}`, async () => await tryRepository(await opened())] as const;
     }),
     ...accounts.map((account) => {
-      return [account.label, () => tryAccount(settings, account, signal)] as const;
+      return [account.label, () => tryAccount(settings, account, found, signal)] as const;
     }),
+    ...(patterns.length === 0 ? [] : [["stream names", async () => tryNames(patterns, found)] as const]),
+    ...(subject === undefined ? [] : [["alarm subject", () => trySubject(settings, subject, signal)] as const]),
     ...(systemContext === undefined ? [] : [["system context", () => trySystem(systemContext, signal)] as const]),
     ...[...(alarms.slack ?? []), ...(alarms.alertmanager ?? []), ...(alarms.webhook ?? [])].map((address, index) => {
       return [`alarms ${index + 1}`, () => tryAddress(address, signal)] as const;
@@ -70,27 +76,54 @@ export async function trySettings(
 }
 
 async function tryRepository(repository: Repository): Promise<string> {
-  // Tells the time by writing something.
+  // Reading the store's clock writes an object, so this also tests the permission to write.
   await repository.store.now();
   const snapshots = (await repository.snapshots()).length;
   const blind = repository.readsMessages
     ? ""
-    : "; this key reads no messages, so no drill is held, and `verify` reads none";
+    : "; this key reads no messages, so the agent runs no drills and verifies no message data";
   return `${repository.store.address}, ${countText(snapshots, "snapshot")}${blind}`;
 }
 
+interface Found {
+  readonly account: string;
+  readonly stream: string;
+}
+
+/** A mistyped name would silently leave a stream without its backup or its target. */
+function tryNames(patterns: readonly string[], found: readonly Found[]): string {
+  const unused = patterns.filter((pattern) => !found.some(streamMatcher([pattern])));
+  if (unused.length === 0) return "each one matches a stream";
+  const message = `no stream matches ${unused.join(", ")}`;
+  // A pattern is often meant for streams that will be created later.
+  if (unused.every((pattern) => pattern.includes("*"))) return `${message} yet`;
+  throw new RelightError("STREAM_NOT_FOUND", message, { hint: "Correct the names in `streams` and `targets`." });
+}
+
+/** Only a publish shows whether the user may publish, so this sends a message that lists no alarms. */
+async function trySubject({ accounts }: AgentSettings, subject: string, signal: AbortSignal): Promise<string> {
+  await using session = await openAccount(accounts[0] as AgentSettings["accounts"][number], signal);
+  await publishAlarms(session, subject, JSON.stringify(plainMessage({ began: [], ended: [] })));
+  return `the agent may publish to ${subject}`;
+}
+
+/** Adds the streams of the account to `found`. */
 async function tryAccount(
   { targets }: AgentSettings,
   account: AgentSettings["accounts"][number],
+  found: Found[],
   signal: AbortSignal,
 ): Promise<string> {
   await using session = await openAccount(account, signal);
   const { account: name = "" } = await connectedAs(session.api);
   const streams = await session.api.streamNames();
+  for (const stream of streams) found.push({ account: name, stream });
   const covered = streams.filter((stream) => coverage(targets)({ account: name, stream })).length;
   if (covered > 0) return `account ${name}, backs up ${covered} of ${countText(streams.length, "stream")}`;
   const hint =
-    streams.length > 0 ? "Correct `streams` and `exclude`." : "Check the credentials: wrong ones look the same.";
+    streams.length > 0
+      ? "Correct `streams` and `exclude`."
+      : "Check the credentials: they may belong to another account.";
   throw new RelightError(
     "NO_STREAMS",
     `account ${name} has ${countText(streams.length, "stream")}, and none is backed up`,
@@ -111,7 +144,7 @@ async function trySystem(context: string, signal: AbortSignal): Promise<string> 
   }
 }
 
-/** Any answer shows that somebody is there. This method does nothing anywhere. */
+/** Sends OPTIONS, which has no side effects. Any answer below 500 shows that the receiver is reachable. */
 async function tryAddress(address: string, signal: AbortSignal): Promise<string> {
   const { host } = new URL(address);
   try {
@@ -121,7 +154,7 @@ async function tryAddress(address: string, signal: AbortSignal): Promise<string>
     throw new Error(`status ${status}`);
   } catch (error) {
     throw new RelightError("CONNECT_FAILED", `${host} cannot be reached: ${reasonOf(error)}`, {
-      hint: "Check the address, and the way from this host to it.",
+      hint: "Check the address, and that this host can reach it.",
     });
   }
 }
@@ -133,7 +166,7 @@ async function tryPort({ host, port }: AgentSettings["listen"]): Promise<string>
     return `${host}:${port} is free`;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "EADDRINUSE")
-      return `${host}:${port} is in use; by this agent, if it runs`;
+      return `${host}:${port} is in use, which is fine if this agent is already running`;
     throw new RelightError("USAGE", `cannot listen on ${host}:${port}: ${(error as Error).message}`);
   } finally {
     server.close();

@@ -25,11 +25,17 @@ export async function ask<Document>(path: string, { method = "GET", body, signal
     body === undefined ? {} : { body: JSON.stringify(body), headers: { "content-type": "application/json" } };
   const response = await fetch(`api/${path}`, { method, ...content, signal: signal ?? null }).catch(() => {
     signal?.throwIfAborted();
-    throw new Trouble({ message: "the server does not answer", hint: "See whether it still runs." }, 0);
+    throw new Trouble(
+      {
+        message: "Relight does not answer, so the state of the backups is unknown",
+        hint: "Check that it is still running. This page keeps trying.",
+      },
+      0,
+    );
   });
   const answer = (await response.json().catch(() => undefined)) as unknown;
   signal?.throwIfAborted();
   if (response.ok) return answer as Document;
-  const unknown = { message: `the server answered with status ${response.status}`, hint: "See what it prints." };
+  const unknown = { message: `the server answered with status ${response.status}`, hint: "Read its log." };
   throw new Trouble((answer as ErrorDocument | undefined) ?? unknown, response.status);
 }

@@ -44,15 +44,17 @@ function permittedUser({ user, allow }: Ask["session"], change: Change): string 
 }
 
 function restoreWish(body: Ask["body"]): RestoreWish {
-  const at = text(body, "at");
+  const at = body.at === null ? null : text(body, "at");
   const { as = null, replace = false } = body;
-  if (!timeIn(at)) throw new RelightError("USAGE", `"${at}" is not a time such as 2026-12-18T03:10:00Z`);
+  if (at !== null && !timeIn(at)) throw new RelightError("USAGE", `"${at}" is not a time such as 2026-12-18T03:10:00Z`);
   if (as !== null && !(typeof as === "string" && isStreamName(as))) {
     throw new RelightError("USAGE", `"${as}" cannot be the name of a stream`, {
       hint: "Names have no blanks, dots, stars, slashes or >.",
     });
   }
-  return { account: text(body, "account"), stream: text(body, "stream"), at, as, replace: replace === true };
+  // nats-server 2.9 does not tell the name of an account, so it may be empty.
+  const account = body.account === "" ? "" : text(body, "account");
+  return { account, stream: text(body, "stream"), at, as, replace: replace === true };
 }
 
 function text(body: Ask["body"], name: string): string {

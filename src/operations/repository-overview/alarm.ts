@@ -6,13 +6,18 @@ export type AlarmKind =
   | "slow-restore"
   | "damaged"
   | "no-verification"
+  /** Old backups are not being deleted, so the repository grows. */
+  | "no-retention"
   /** The last drill of a stream did not bring everything back. */
   | "failed-drill"
   /** Streams were not restored by a drill for long. */
   | "no-drill"
   /** A further repository has no new copies for long, or the last run failed. */
   | "no-copy"
-  /** A server, a stream's group or the whole cluster has been in trouble for a while. Only the agent that watches it knows. */
+  /**
+   * A server, a stream's group or the whole cluster has been in trouble for a while. Only the agent that watches it
+   * knows.
+   */
   | "cluster"
   /** A stream vanished, was created anew, or lost messages that it had. */
   | "history";
@@ -40,3 +45,9 @@ export interface AlarmChanges {
   readonly began: readonly RaisedAlarm[];
   readonly ended: readonly RaisedAlarm[];
 }
+
+/** One message to a receiver of alarms. */
+export type AlarmNews = Omit<AlarmChanges, "lasting">;
+
+/** Messages that have not arrived, oldest first. The key is the receiver's place in the configuration: "webhook 0". */
+export type UnsentAlarms = Readonly<Record<string, readonly AlarmNews[]>>;

@@ -1,4 +1,7 @@
-/** What the agent promises. It is stored as a report, so that others who have the repository can judge it as the agent does. */
+/**
+ * What the agent promises. It is stored as a report, so that others who have the repository can judge it as the agent
+ * does.
+ */
 export interface Targets {
   /** The accounts that are backed up. */
   readonly accounts: readonly TargetAccount[];
@@ -13,6 +16,8 @@ export interface Targets {
   /** How old the last verification, and the last drill of each stream, may be; null: this agent holds none. */
   readonly verifiedWithinMs: number | null;
   readonly provenWithinMs: number | null;
+  /** The same for the last run of retention. */
+  readonly retainedWithinMs?: number | null;
   /** The further repositories that get copies. */
   readonly copies?: readonly CopyTarget[];
 }

@@ -6,8 +6,9 @@ import { Findings } from "../parts/findings.tsx";
 import { JobProgress } from "../parts/job-progress.tsx";
 import { Mark } from "../parts/mark.tsx";
 import { Pending } from "../parts/pending.tsx";
-import { Target } from "../parts/target.tsx";
+import { Loss, Target } from "../parts/target.tsx";
 import { Time } from "../parts/time.tsx";
+import { TroubleNote } from "../parts/trouble-note.tsx";
 import { choose, place } from "../place.ts";
 import { useDocument } from "../use-document.ts";
 import { EventList } from "./event-list.tsx";
@@ -30,7 +31,7 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
   if (!document) return <Pending trouble={trouble} />;
   const { row, kind, backups, events } = document;
   const { query } = place.value;
-  // Without one, the newest backup is meant, also when there is a newer one.
+  // Without a chosen moment, the page follows the newest backup.
   const chosen = query.get("at");
   const at = chosen ?? row.safeUntil;
   const job = query.get("job");
@@ -42,14 +43,14 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
           {account} / {{ stream: "stream", bucket: "key-value bucket", objects: "object store" }[kind]}
         </p>
         <h1 id="title">
-          <Mark state={row.state} />
+          <Mark state={trouble ? "wrong" : row.state} />
           {stream}
         </h1>
       </div>
-      <Facts row={row} />
+      {trouble ? <TroubleNote trouble={trouble} /> : <Facts row={row} />}
       <Findings
         findings={alarms
-          .filter((alarm) => alarm.account === account && alarm.stream === stream)
+          .filter((alarm) => alarm.account === account && (alarm.stream ?? stream) === stream)
           .map(({ state, text, cure, since }) => ({ state, text, cure, since }))}
       />
       {job && <JobProgress id={job} />}
@@ -61,14 +62,14 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
       </section>
       <div class="sides">
         <MessageList key={`${path} ${chosen}`} {...{ path, kind, at }} isNewest={chosen === null} />
-        <RestoreForm key={`${path} ${at}`} {...{ row, at, mayRestore }} />
+        <RestoreForm key={`${path} ${chosen}`} {...{ row, at, mayRestore }} isNewest={chosen === null} />
       </div>
     </>
   );
 }
 
 function Facts({ row }: { readonly row: StreamRow }) {
-  const { safeUntil, lossMs, target, restoreMs, provenAt, messages, bytes } = row;
+  const { safeUntil, target, restoreMs, provenAt, messages, bytes } = row;
   return (
     <dl class="facts">
       <div>
@@ -80,7 +81,7 @@ function Facts({ row }: { readonly row: StreamRow }) {
       <div>
         <dt>Would be lost</dt>
         <dd>
-          <Target ms={lossMs} atMostMs={target.loseAtMostMs} />
+          <Loss row={row} />
         </dd>
       </div>
       <div>

@@ -29,7 +29,7 @@ interface OpenPlan {
   readonly until: number;
 }
 
-/** Then the servers may have changed. */
+/** A plan expires after this time, because the servers may have changed. */
 const planMs = 15 * 60_000;
 
 /** Plans restores as `relight restore --dry-run` does, and carries them out. */
@@ -37,7 +37,7 @@ export class RestoreDesk implements AsyncDisposable {
   readonly #repository: Repository;
   readonly #servers: Servers;
   readonly #jobs: Jobs;
-  /** The last one: a new plan makes it void. */
+  /** The newest plan. Only this one can be carried out. */
   #open: OpenPlan | undefined;
   #planning: Promise<unknown> = Promise.resolve();
 
@@ -97,7 +97,7 @@ export class RestoreDesk implements AsyncDisposable {
     const { account, stream, at } = wish;
     const key = `${account}/${stream}`;
     this.#open = undefined;
-    const selection = { snapshot: "latest", at: new Date(at), streams: [key] };
+    const selection = { snapshot: "latest", at: at === null ? undefined : new Date(at), streams: [key] };
     const states = await findStreams(this.#repository, selection);
     const about = { command: this.#commandOf(wish), plan: randomBytes(8).toString("hex"), confirm: wish.as ?? stream };
     const wishes = wishesOf(wish);
@@ -115,8 +115,14 @@ export class RestoreDesk implements AsyncDisposable {
       }
     } catch (error) {
       if (!isRelightError(error) || signal.aborted) throw error;
-      const warnings = [`No server was asked whether this is possible: ${error.message}. The command asks it.`];
-      return { ...about, plan: "", warnings, refusals: [], steps: [`Restore ${key} as it was at ${at}`] };
+      const warnings = [`No server was asked whether this is possible: ${error.message}. The command will check it.`];
+      return {
+        ...about,
+        plan: "",
+        warnings,
+        refusals: [],
+        steps: [`Restore ${key} as it was at ${at ?? "its newest backup"}`],
+      };
     }
     if (!plan)
       throw result && "error" in result ? result.error : new RelightError("INTERNAL", `there is no plan for ${key}`);
@@ -160,7 +166,8 @@ export class RestoreDesk implements AsyncDisposable {
   }
 
   #commandOf({ account, stream, at, as, replace }: RestoreWish): string {
-    const words = ["restore", "latest", `${account}/${stream}`, "--at", at];
+    const words = ["restore", "latest", `${account}/${stream}`];
+    if (at !== null) words.push("--at", at);
     if (as !== null) words.push("--as", as);
     if (replace) words.push("--if-exists", "replace");
     return this.#servers.command([...words, ...this.#servers.repositoryOptions], { account });
@@ -176,7 +183,7 @@ const wishesOf = ({ as, replace }: RestoreWish): RestoreWishes => ({
 function stepsOf({ stream, action, config, expected }: RestorePlan, account: string): readonly string[] {
   const { messages, consumers } = expected;
   const replicas = config.num_replicas ?? 1;
-  const where = `${stream} in account ${account}${replicas > 1 ? `, with ${replicas} replicas` : ""}`;
+  const where = `${stream}${account && ` in account ${account}`}${replicas > 1 ? `, with ${replicas} replicas` : ""}`;
   const also = consumers.length > 0 ? ` and ${countText(consumers.length, "consumer")}` : "";
   return [
     ...(action === "replace" ? [`Back up the ${stream} that is there, and delete it`] : []),

@@ -34,8 +34,20 @@ describe("the headline", () => {
     assert.equal(
       text({ now, alarms: [], total: unproven, safe: 38 }),
       "38 streams are safe. If everything were lost now, 20 seconds of messages would be gone. " +
-        "How long a restore takes is not known before each stream had a drill.",
+        "The time to restore is unknown until every stream has had a drill.",
     );
+  });
+
+  it("promises no small loss while a stream has no backup, or a backup does not restore", () => {
+    assert.equal(
+      text({ now, alarms: [], total, safe: 38, withoutBackup: ["APP/HUGE"] }),
+      "1 stream has no backup yet and would be lost completely: APP/HUGE. 38 streams are safe.",
+    );
+    assert.doesNotMatch(text({ now, alarms: [late], total, safe: 37, mayNotRestore: true }), /proven|would be back/);
+  });
+
+  it("says so when all streams have been deleted", () => {
+    assert.match(text({ now, alarms: [], total: null, safe: 0, deleted: 3 }), /^The servers no longer have/);
   });
 
   it("calls nothing safe where there is no backup", () => {
