@@ -1,7 +1,7 @@
 import { backupObstacles } from "../cluster/backup-obstacles.ts";
-import { connectedAs } from "../jetstream/connected-as.ts";
 import type { StreamList } from "../jetstream/jetstream-api.ts";
 import type { Session } from "../jetstream/session.ts";
+import { accountName } from "../operations/repository-backup/account-name.ts";
 import type { AccountSettings } from "./configuration/settings.ts";
 import { openAccount } from "./open-account.ts";
 
@@ -31,7 +31,7 @@ export class AccountLine implements AsyncDisposable {
   async session(signal: AbortSignal): Promise<Session> {
     if (this.#session && !this.#session.api.connection.isClosed()) return this.#session;
     this.#session = await openAccount(this.settings, signal);
-    this.name = (await connectedAs(this.#session.api)).account ?? "";
+    this.name = await accountName(this.#session.api);
     return this.#session;
   }
 

@@ -4,9 +4,9 @@ import { lookAsSystem } from "../cluster/observe/system-view.ts";
 import { isSeen } from "../cluster/unseen.ts";
 import { countText } from "../count-text.ts";
 import { asRelightError, RelightError } from "../errors.ts";
-import { connectedAs } from "../jetstream/connected-as.ts";
 import { connect } from "../jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../jetstream/connection/resolve-connection-settings.ts";
+import { accountName } from "../operations/repository-backup/account-name.ts";
 import { coverage, streamMatcher } from "../operations/repository-overview/targets.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { AgentHost } from "./agent-host.ts";
@@ -115,7 +115,7 @@ async function tryAccount(
   signal: AbortSignal,
 ): Promise<string> {
   await using session = await openAccount(account, signal);
-  const { account: name = "" } = await connectedAs(session.api);
+  const name = await accountName(session.api);
   const streams = await session.api.streamNames();
   for (const stream of streams) found.push({ account: name, stream });
   const covered = streams.filter((stream) => coverage(targets)({ account: name, stream })).length;

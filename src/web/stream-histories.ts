@@ -1,7 +1,7 @@
-import { readAhead } from "../in-parallel.ts";
 import type { SnapshotName } from "../repository/catalogue.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import { byPlace, type PiecePlace } from "../repository/pack-writer.ts";
+import { readableSnapshots } from "../repository/read-snapshots.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { Snapshot, Unexpected } from "../repository/snapshot.ts";
 import { decodeRecord } from "../repository/stream-record.ts";
@@ -70,7 +70,7 @@ export class StreamHistories {
       this.since = "";
       return await this.update(signal);
     }
-    for await (const snapshot of readAhead(unread, 4, (name) => this.#repository.readSnapshot(name))) {
+    for await (const snapshot of readableSnapshots(this.#repository, unread, ({ id }) => this.#read.add(id))) {
       signal.throwIfAborted();
       this.#add(snapshot);
     }

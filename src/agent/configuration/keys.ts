@@ -55,6 +55,7 @@ export const keys = {
 
   streams: optional(list(of.text), '[ORDERS, "KV_*"]', "Only these streams; default: all. `*` stands for any letters."),
   exclude: optional(list(of.text), '["TMP_*"]', "Not these streams."),
+  "expect purges": optional(list(of.text), "[JOBS]", "These streams are purged on purpose, which raises no alarm."),
 
   "lose at most": optional(
     of.duration,

@@ -135,7 +135,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): AgentSetting
     systemContext: given["system context"],
     repository: { ...placeOf(given), ...unlockOf(given) },
     targets: {
-      ...{ streams: given.streams ?? null, exclude: given.exclude ?? [] },
+      ...{ streams: given.streams ?? null, exclude: given.exclude ?? [], expectPurges: given["expect purges"] ?? [] },
       ...{ loseAtMostMs, backWithinMs: given["back within"] ?? null, exceptions },
       verifiedWithinMs: twice(verified),
       provenWithinMs: twice(drilled),

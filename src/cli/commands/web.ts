@@ -77,9 +77,9 @@ export function registerWeb(parent: Command): void {
 /** Throws USAGE where the connection leads to another account. */
 async function openAccount(command: Command, account: string, signal: AbortSignal): Promise<Session> {
   const { openSession } = await import("../open-session.ts");
-  const { connectedAs } = await import("../../jetstream/connected-as.ts");
+  const { accountName } = await import("../../operations/repository-backup/account-name.ts");
   const session = await openSession(connectionFlags(command), signal);
-  const { account: found = account } = await connectedAs(session.api);
+  const found = (await accountName(session.api)) || account;
   if (found === account) return session;
   await session[Symbol.asyncDispose]();
   throw new RelightError("USAGE", `the connection leads to account ${found}, and not to ${account}`);

@@ -2,7 +2,7 @@ import { groupDigits } from "../../group-digits.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Unexpected } from "../../repository/snapshot.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
-import { isNamed } from "../repository-restore/select-streams.ts";
+import { streamMatcher } from "../repository-overview/targets.ts";
 import type { ExactState } from "./live-messages.ts";
 import type { StoreContext } from "./store-context.ts";
 
@@ -28,13 +28,16 @@ export function findLoss(
   current: ExactState,
   { expectPurges, now }: Pick<StoreContext, "expectPurges" | "now">,
 ): Loss | undefined {
-  if (expectPurges.some((name) => isNamed(known, name))) return undefined;
+  if (streamMatcher(expectPurges)(known)) return undefined;
   const { info, live } = current;
   const last = Math.max(info.state.last_seq, live.last);
   const expected = known.live.above(Math.max(pushedOut(known, info, last), expired(known, info, now())));
   const lost = expected.difference(live).count - removable(known, info, last - known.through);
   const mayDelete = !(info.config.deny_delete && info.config.deny_purge);
-  if (lost <= 0 || (mayDelete && lost < Math.min(lossMessages, lossShare * expected.count))) return undefined;
+  // `lost` counts only what is certain, which may be little of a purge.
+  const isHalved = lost === expected.count && live.count < known.live.count / 2;
+  const isMany = isHalved || lost >= Math.min(lossMessages, lossShare * known.live.count);
+  if (lost <= 0 || (mayDelete && !isMany)) return undefined;
   const gone = `${groupDigits(known.live.difference(live).count)} of the ${groupDigits(known.live.count)}`;
   return {
     code: "messages-lost",

@@ -78,7 +78,7 @@ export function missingStreams(
 export const vanishedSince = (vanished: readonly StreamEntry[]): readonly Unexpected[] =>
   vanished
     .filter(({ vanishedAt }) => vanishedAt === null)
-    .map(({ account, stream, takenAt }) => {
-      const text = `the stream is no longer in the account; its last backup is from ${takenAt}`;
+    .map(({ account, stream }) => {
+      const text = "the stream is no longer in the account; its last backup is kept";
       return { account, stream, code: "vanished", text };
     });

@@ -55,7 +55,9 @@ export async function storeStream(
     known && (typeof continued === "string" ? newBranch(known, info, continued) : findLoss(known, stored, context));
   const earlier = [...(known?.before ?? [])];
   if (loss && before && known) {
-    const { record, packs } = before;
+    const { record } = before;
+    // The older losses name their own packs.
+    const packs = intact.isWhole ? packsOfRecord({ ...known, before: [] }) : before.packs;
     const { takenAt } = known;
     earlier.unshift({ record, packs, takenAt, isContinued: loss.code === "messages-lost", reason: loss.text });
     unexpected.push({ account, stream: name, ...loss });

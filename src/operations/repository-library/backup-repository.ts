@@ -35,6 +35,8 @@ export interface BackupOptions {
   /** Default: all streams of the account. */
   readonly streams?: readonly string[] | undefined;
   readonly exclude?: readonly string[] | undefined;
+  /** Streams that are purged on purpose: that is not reported as a loss. */
+  readonly expectPurges?: readonly string[] | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 

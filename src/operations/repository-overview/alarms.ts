@@ -2,6 +2,7 @@ import { spanText } from "../../cluster/span-text.ts";
 import { timeText } from "../../cluster/time-text.ts";
 import { newestTime } from "../../newest-time.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
+import { isLoss } from "../../repository/snapshot.ts";
 import type { Alarm, AlarmChanges, RaisedAlarm } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { streamsWithoutBackup } from "./new-streams.ts";
@@ -120,8 +121,7 @@ function historyAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview, 
   for (const alarm of facts.newest.alarms?.content.lasting ?? []) {
     if (alarm.kind === "history") alarms.set(alarm.id, alarm);
   }
-  for (const { account, stream, code, text, at } of facts.unexpected) {
-    if (!["vanished", "created-anew", "went-back"].includes(code)) continue;
+  for (const { account, stream, code, text, at } of facts.unexpected.filter(isLoss)) {
     const id = `${code} ${account}/${stream} ${at}`;
     alarms.set(id, {
       ...{ id, kind: "history", account, stream, text: `${account}/${stream}: ${text}` },

@@ -1,5 +1,6 @@
 import { isRelightError } from "../../errors.ts";
 import { keyOf, mergeEntries, newestRuns } from "../../repository/latest-entries.ts";
+import { readUndamaged } from "../../repository/read-snapshots.ts";
 import { listReports, type ReportName, readReport, writeReport } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshot.ts";
@@ -118,9 +119,8 @@ export class FactReader {
       return content as Content;
     };
     const names = (await repository.snapshots()).slice(-newestRuns);
-    const snapshots = await Promise.all(
-      names.map((name) => once<Snapshot>(name.name, () => repository.readSnapshot(name))),
-    );
+    const listed = names.map((name) => once<Snapshot | undefined>(name.name, () => readUndamaged(repository, name)));
+    const snapshots = (await Promise.all(listed)).filter((one) => one !== undefined);
     const streams = [...mergeEntries(snapshots).values()];
     const reports = await listReports(repository);
     const contentOf = <Content>(report: ReportName): Promise<Content | undefined> =>

@@ -8,6 +8,8 @@ export interface Targets {
   /** Streams that are backed up: names or patterns; null: all. */
   readonly streams: readonly string[] | null;
   readonly exclude: readonly string[];
+  /** Streams whose messages are deleted on purpose. */
+  readonly expectPurges?: readonly string[] | undefined;
   readonly loseAtMostMs: number;
   /** null: nothing is promised. */
   readonly backWithinMs: number | null;

@@ -72,6 +72,8 @@ export class BusyStreams {
   async #change(stream: string): Promise<void> {
     const { api } = this.#session();
     await this.publish(stream, this.#dice.between(1, 200));
+    // Deletions in LOG are accidents, which the trial stages itself.
+    if (stream === "LOG") return;
     if (this.#dice.chance(20)) {
       const { first_seq: first, last_seq: last } = (await api.streamInfo(stream)).state;
       await api.request(`STREAM.MSG.DELETE.${stream}`, { seq: this.#dice.between(first, last) });

@@ -12,7 +12,7 @@ export interface Truth {
   readonly loseAtMostMs: number;
   /** When nobody could read the store. */
   readonly outages: readonly { readonly from: number; readonly to: number }[];
-  /** When streams were replaced by new ones. */
+  /** When streams were replaced by new ones, or purged by accident. */
   readonly replaced: readonly { readonly stream: string; readonly at: number }[];
 }
 

@@ -32,6 +32,22 @@ export async function playAgentTrial({ seed, minutes, version, say }: AgentTrial
   await using scene = await AgentScene.start(version, new Dice(`${seed} streams`));
   const moments: CapturedMoment[] = [await captureMoment(scene)];
   const replaced: { readonly stream: string; readonly at: number }[] = [];
+  const loseStream = async (stream: string, lose: (stream: string) => Promise<unknown>): Promise<void> => {
+    moments.push(await captureMoment(scene));
+    await scene.streams.pause();
+    const at = Date.now();
+    replaced.push({ stream, at });
+    await lose(stream);
+    await scene.streams.publish(stream, 3);
+    await eventually(() => {
+      const told = scene.alarms.began.filter((one) => one.kind === "history" && one.stream === stream);
+      assert.ok(
+        told.some(({ since }) => Date.parse(since) >= at),
+        `nobody was told that ${stream} lost its messages`,
+      );
+    });
+    scene.streams.resume();
+  };
   const acts: Readonly<Record<string, () => Promise<void>>> = {
     "the server restarts": async () => {
       await scene.story.server.terminate(dice.pick(["SIGKILL", "SIGTERM"]));
@@ -56,24 +72,12 @@ export async function playAgentTrial({ seed, minutes, version, say }: AgentTrial
       await untilTold(scene, async () => scene.setStore("fails"));
       scene.setStore("works");
     },
-    "a stream is replaced by a new one": async () => {
-      moments.push(await captureMoment(scene));
-      await scene.streams.pause();
-      const stream = dice.pick(streamNames);
-      const at = Date.now();
-      replaced.push({ stream, at });
-      await scene.session.api.deleteStream(stream);
-      await BusyStreams.create(scene.session, stream);
-      await scene.streams.publish(stream, 3);
-      await eventually(() => {
-        const told = scene.alarms.began.filter((one) => one.kind === "history" && one.stream === stream);
-        assert.ok(
-          told.some(({ since }) => Date.parse(since) >= at),
-          `nobody was told that ${stream} was replaced`,
-        );
-      });
-      scene.streams.resume();
-    },
+    "a stream is replaced by a new one": () =>
+      loseStream(dice.pick(streamNames), async (stream) => {
+        await scene.session.api.deleteStream(stream);
+        await BusyStreams.create(scene.session, stream);
+      }),
+    "a stream is purged by accident": () => loseStream("LOG", () => scene.session.api.request("STREAM.PURGE.LOG")),
   };
   const until = Date.now() + minutes * 60_000;
   while (Date.now() < until) {

@@ -5,8 +5,9 @@ import { isRelightError, RelightError } from "../../errors.ts";
 import { defaultDebtsDirectory } from "../../operations/debts/debt-files.ts";
 import { DebtNotes } from "../../operations/debts/debt-notes.ts";
 import type { StreamState } from "../../operations/repository-restore/choose-state.ts";
-import { type ExportedStreams, exportTemporarily } from "../../operations/repository-restore/export-streams.ts";
+import { exportTemporarily } from "../../operations/repository-restore/export-streams.ts";
 import { foreseeSource } from "../../operations/repository-restore/foresee-source.ts";
+import { restoreStates } from "../../operations/repository-restore/restore-states.ts";
 import { findStreams } from "../../operations/repository-restore/select-streams.ts";
 import type { StreamRestoreEvent } from "../../operations/stream-restore/restore-events.ts";
 import type { RestorePlan, RestoreWishes } from "../../operations/stream-restore/restore-plan.ts";
@@ -62,7 +63,7 @@ export class RestoreDesk implements AsyncDisposable {
         hint: "Make the plan again.",
       });
     }
-    const { wish, document, states } = open;
+    const { wish, document } = open;
     if (confirm !== document.confirm)
       throw new RelightError("USAGE", `"${document.confirm}" has to be typed to confirm it`);
     this.#open = undefined;
@@ -74,11 +75,7 @@ export class RestoreDesk implements AsyncDisposable {
         command: document.command,
         what: `Restore of ${wish.stream}${wish.as ? ` as ${wish.as}` : ""}`,
       },
-      work: async (running, signal) => {
-        const onBytes = (_stream: string, done: number, total: number): void => running.step(0, percent(done, total));
-        await using exported = await exportTemporarily(this.#repository, states, { signal, onBytes });
-        return await this.#restore(open, exported, { job: running, signal });
-      },
+      work: (job, signal) => this.#restore(open, { job, signal }),
     };
     try {
       return await this.#jobs.begin(order);
@@ -138,8 +135,7 @@ export class RestoreDesk implements AsyncDisposable {
   }
 
   async #restore(
-    { wish, document }: OpenPlan,
-    exported: ExportedStreams,
+    { wish, document, states }: OpenPlan,
     { job, signal }: { readonly job: RunningJob; readonly signal: AbortSignal },
   ): Promise<string> {
     const { account } = wish;
@@ -149,8 +145,9 @@ export class RestoreDesk implements AsyncDisposable {
       anew
         ? document.command
         : this.#servers.command(["stream", "restore", directory, "--if-exists", ifExists], { account });
-    const [result] = await restoreStreams(session, {
-      ...{ stored: exported.stored, wishes: wishesOf(wish), safetyDirectory, tool: this.#servers.tool, signal },
+    const [result] = await restoreStates(this.#repository, session, states, {
+      onBytes: (_stream, done, total) => job.step(0, percent(done, total)),
+      ...{ wishes: wishesOf(wish), safetyDirectory, tool: this.#servers.tool, signal },
       debts: await DebtNotes.open(session.api, { registry: defaultDebtsDirectory(), near: [safetyDirectory], command }),
       onEvent: (event) => tell(event, job),
     });

@@ -33,12 +33,18 @@ export function streamDocument({ row, record, points, unexpected, drills, alarms
   const own = unexpected.filter(isOwn);
   // Retention deletes the snapshot that reported an event. Then its alarm is the only trace of it.
   const reported = new Set(own.map(({ code, at }) => `${code} ${key} ${at}`));
+  // A run reports a loss at its end, shortly after the backup that shows the removal.
+  const lossFound = new Set(
+    own.filter(({ code }) => code === "messages-lost").map((loss) => points.findLast(({ at }) => at <= loss.at)?.at),
+  );
   const [first] = points;
   const concerns = (alarm: PastAlarm): boolean =>
     isOwn(alarm) || (alarm.stream === null && alarm.account === row.account && alarm.since > (first?.at ?? ""));
   const events: StreamEvent[] = [
     ...own.map(({ at, code, text }) => ({ at, kind: kinds[code], text })),
-    ...(record.config.retention === "limits" ? removalsIn(points, record.config) : []),
+    ...(record.config.retention === "limits" ? removalsIn(points, record.config) : []).filter(
+      ({ at }) => !lossFound.has(at),
+    ),
     ...alarms.filter((alarm) => concerns(alarm) && !reported.has(alarm.id)).map(alarmEvent),
     ...drills.flatMap(({ at, report }): readonly StreamEvent[] => {
       const drilled = report.streams.find((one) => keyOf(one) === key);
