@@ -4,7 +4,7 @@ import { removeCutObjects } from "./cut-objects.ts";
 import { despiteForgets } from "./despite-forgets.ts";
 import { heldSnapshots } from "./holds.ts";
 import { keyOf } from "./latest-entries.ts";
-import { readUndamaged } from "./read-snapshots.ts";
+import { readableSnapshots, readUndamaged } from "./read-snapshots.ts";
 import { isReleased, readReleases } from "./releases.ts";
 import type { StreamEntry } from "./snapshot.ts";
 
@@ -95,12 +95,33 @@ async function decide(catalogue: Catalogue, policy: ForgetPolicy): Promise<reado
   const planned = planForget(judged, policy, { now: await catalogue.store.now(), held });
   const reasonsOf = new Map(planned.map(({ snapshot, reasons }) => [snapshot, reasons]));
   const releases = await readReleases(catalogue);
-  const last = new Set([...backups.values()].filter(({ entry }) => !isReleased(releases, entry)).map(({ id }) => id));
+  const kept = [...backups.values()].filter(({ entry }) => !isReleased(releases, entry));
+  const needed = new Map(kept.map(({ id }) => [id, "last backup of a stream"]));
+  for (const [id, stream] of await lastBeforeLosses(catalogue, names, kept))
+    needed.set(id, `before a loss of ${stream}`);
   return names.map((snapshot) => {
     const reasons = reasonsOf.get(snapshot) ?? ["damaged"];
-    if (reasons.length > 0 || !last.has(snapshot.id)) return { snapshot, reasons };
-    return { snapshot, reasons: ["last backup of a stream"] };
+    const need = needed.get(snapshot.id);
+    return { snapshot, reasons: reasons.length === 0 && need !== undefined ? [need] : reasons };
   });
+}
+
+/** The snapshots that took the last backup of a stream before it lost something, each with one such stream. */
+async function lastBeforeLosses(
+  catalogue: Catalogue,
+  names: readonly SnapshotName[],
+  last: readonly { readonly entry: StreamEntry }[],
+): Promise<ReadonlyMap<string, string>> {
+  const timesOf = ({ beforeLosses = [], vanishedAt, takenAt }: StreamEntry): readonly string[] =>
+    vanishedAt === null ? beforeLosses : [takenAt, ...beforeLosses];
+  const wanted = new Set(last.flatMap(({ entry }) => timesOf(entry).map((time) => `${keyOf(entry)} ${time}`)));
+  const found = new Map<string, string>();
+  if (wanted.size === 0) return found;
+  for await (const { id, streams } of readableSnapshots(catalogue, names)) {
+    for (const entry of streams) if (wanted.delete(`${keyOf(entry)} ${entry.takenAt}`)) found.set(id, entry.stream);
+    if (wanted.size === 0) break;
+  }
+  return found;
 }
 
 /** The last backup of every stream, and the newest snapshot that has it. */

@@ -15,6 +15,8 @@ export interface StreamEntry {
   readonly takenAt: string;
   /** Since when the account has no such stream; null: it has. The last backup of it is kept until a person releases it. */
   readonly vanishedAt: string | null;
+  /** The `takenAt` of the last backup before each loss that nobody has released. `forget` keeps their snapshots. */
+  readonly beforeLosses?: readonly string[] | undefined;
 }
 
 /** Something that a run did not expect: see `relight backup`. */
@@ -49,7 +51,6 @@ interface StoredSnapshot extends Omit<Snapshot, "id" | "streams"> {
   readonly formatVersion: 1;
   /** Names of packs, which the streams refer to by their index. */
   readonly packs: readonly string[];
-  /** account, stream, [pack, offset, length], packs, messages, last sequence, taken at, vanished at. */
   readonly streams: readonly StoredEntry[];
 }
 
@@ -62,6 +63,7 @@ type StoredEntry = readonly [
   lastSequence: number,
   takenAt: string,
   vanishedAt: string | null,
+  ...beforeLosses: string[],
 ];
 
 /** Short, as a run in which nothing changed still names every stream. */
@@ -83,6 +85,7 @@ export function encodeSnapshot({ id: _id, streams, ...rest }: Snapshot): object 
       one.lastSequence,
       one.takenAt,
       one.vanishedAt,
+      ...(one.beforeLosses ?? []),
     ]),
   };
   return stored;
@@ -95,9 +98,9 @@ export function decodeSnapshot(id: string, stored: unknown): Snapshot {
     id,
     ...rest,
     streams: streams.map(
-      ([account, stream, [pack, offset, length], own, messages, lastSequence, takenAt, vanishedAt]) => ({
+      ([account, stream, [pack, offset, length], own, messages, lastSequence, takenAt, vanishedAt, ...losses]) => ({
         ...{ account, stream, record: { pack: name(pack), offset, length }, packs: own.map(name) },
-        ...{ messages, lastSequence, takenAt, vanishedAt },
+        ...{ messages, lastSequence, takenAt, vanishedAt, beforeLosses: losses.length > 0 ? losses : undefined },
       }),
     ),
   };

@@ -9,7 +9,7 @@ const otherTools = ["stream", "account", "restore", "info", "edit", "lookup", "v
 export function streamInRepository(name: string, previous: readonly string[] | undefined): readonly string[] {
   const parts = name.split("/");
   // The account is empty where the server did not name it. A dot in front is a path.
-  const isName = isStreamName(parts.at(-1) ?? "") || name.endsWith("/*");
+  const isName = isStreamName((parts.at(-1) ?? "").replaceAll("*", "_"));
   if (parts.length > 2 || !isName || name.startsWith(".") || otherTools.includes(name)) {
     throw new InvalidArgumentError(`"${name}" is not the name of a stream.`);
   }

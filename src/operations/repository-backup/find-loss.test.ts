@@ -50,7 +50,7 @@ describe("a stream that has fewer messages than at its last backup", () => {
     await using story = await RepositoryStory.start("2.15");
     await createStream(story.server.nc, { name: "S", subjects: ["S.>"] });
     await story.publish("S", 70);
-    await story.backUp();
+    const { id } = (await story.backUp()).snapshot;
     const snapshot = await story.moment();
     await story.server.session.api.request("STREAM.PURGE.S", { filter: "S.3" });
     const [loss] = (await story.backUp()).snapshot.unexpected;
@@ -59,6 +59,7 @@ describe("a stream that has fewer messages than at its last backup", () => {
     await story.backUp();
     await story.forgetAll();
     assert.equal((await story.restored({ snapshot })).messages.length, 70);
+    assert.equal((await story.restored({ snapshot: id })).messages.length, 70);
     await releaseStream(story.repository, "S", { tool: "relight test" });
     await story.forgetAll();
     assert.equal((await story.restored({ snapshot })).messages.length, 60);

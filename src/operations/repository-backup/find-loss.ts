@@ -1,5 +1,6 @@
 import { groupDigits } from "../../group-digits.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { limitOf } from "../../jetstream/limit-of.ts";
 import type { Unexpected } from "../../repository/snapshot.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
 import { streamMatcher } from "../repository-overview/targets.ts";
@@ -44,9 +45,6 @@ export function findLoss(
     text: `it lost ${gone} messages of its last backup, which its limits do not explain`,
   };
 }
-
-/** A limit of a configuration, where 0 and -1 mean none. */
-const limitOf = (value: unknown): number => (Number(value) > 0 ? Number(value) : Number.POSITIVE_INFINITY);
 
 /** The last sequence that `max_msgs` or `max_bytes` can have removed. */
 function pushedOut(known: StreamRecord, { config, state }: StreamInfo, last: number): number {

@@ -71,6 +71,7 @@ export async function storeStream(
   const entry: StreamEntry = {
     ...{ account, stream: name, takenAt: record.takenAt, vanishedAt: null, packs: packsOfRecord(record) },
     record: await context.run.records.add(encodeRecord(record)),
+    beforeLosses: loss && before ? [before.takenAt, ...(before.beforeLosses ?? [])] : before?.beforeLosses,
     messages: record.live.count,
     lastSequence: record.through,
   };

@@ -96,7 +96,9 @@ export class BackupRepository {
   /** The streams at a moment, also those that had vanished by then. Throws SNAPSHOT_NOT_FOUND. */
   async streams(at: Moment = "latest"): Promise<readonly StreamBackup[]> {
     const states = await statesOf(this.#repository, momentOf(at));
-    return [...states.values()].map(({ entry: { record: _record, packs: _packs, ...entry } }) => entry);
+    return [...states.values()].map(
+      ({ entry: { record: _record, packs: _packs, beforeLosses: _losses, ...entry } }) => entry,
+    );
   }
 
   /** The messages of a stream, in ascending order. Throws STREAM_NOT_FOUND, SNAPSHOT_NOT_FOUND, WRONG_KEY, REPOSITORY_DAMAGED, CANCELLED. */

@@ -37,7 +37,7 @@ describe("the last backup of a stream that is no longer there", () => {
         assert.equal((await story.backUp()).snapshot.unexpected.length, run === 0 ? 1 : 0);
         await story.forgetAll();
       }
-      assert.equal((await story.repository.snapshots()).length, 1);
+      assert.equal((await story.repository.snapshots()).length, 2, "the newest one, and the last one before the loss");
       const plan = await planRelease(story.repository, "S");
       assert.deepEqual(
         plan.kept.map(({ messages }) => messages),

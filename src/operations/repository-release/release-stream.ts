@@ -78,5 +78,10 @@ async function release(repository: Repository, run: Run, { entry, isGone }: Rele
 
 async function withoutEarlier(repository: Repository, run: Run, entry: StreamEntry): Promise<StreamEntry> {
   const record: StreamRecord = { ...(await repository.readRecord(entry.record)), before: [] };
-  return { ...entry, record: await run.records.add(encodeRecord(record)), packs: packsOfRecord(record) };
+  return {
+    ...entry,
+    beforeLosses: undefined,
+    record: await run.records.add(encodeRecord(record)),
+    packs: packsOfRecord(record),
+  };
 }

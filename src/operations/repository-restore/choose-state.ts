@@ -49,6 +49,9 @@ export async function statesAt(repository: Repository, at: Date): Promise<Readon
   // The snapshot that says that a stream vanished may be from a time after the moment.
   const asOfThen = (entry: StreamEntry): StreamEntry =>
     entry.vanishedAt !== null && entry.vanishedAt > moment ? { ...entry, vanishedAt: null } : entry;
+  for (const [key, entry] of later) {
+    if (!earlier.has(key) && !(await existedAt(repository, entry, at))) later.delete(key);
+  }
   const keys = new Set([...earlier.keys(), ...later.keys()]);
   return new Map(
     [...keys].flatMap((key): readonly (readonly [string, StreamState])[] => {
@@ -57,6 +60,13 @@ export async function statesAt(repository: Repository, at: Date): Promise<Readon
       return next ? [[key, { entry: next, until: at }]] : [];
     }),
   );
+}
+
+/** A restored stream has messages that are older than its creation time. */
+async function existedAt(repository: Repository, entry: StreamEntry, at: Date): Promise<boolean> {
+  const { created, state } = await repository.readRecord(entry.record);
+  const times = [created, ...(state.messages > 0 ? [state.first_ts] : [])];
+  return times.some((time) => Date.parse(time) <= at.getTime());
 }
 
 /** The streams that had this name before, oldest first. The snapshots that had them may be forgotten. */

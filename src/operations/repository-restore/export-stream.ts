@@ -4,6 +4,7 @@ import { RelightError } from "../../errors.ts";
 import { SpoolFile } from "../../files/spool-file.ts";
 import { type ReplaceOptions, refuseExisting, StagedDirectory, writeDurably } from "../../files/staged-directory.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import { isoTime } from "../../formats/directory/archive-facts.ts";
 import { archiveName, backupJsonName, formatBackupJson } from "../../formats/directory/backup-json.ts";
 import { describeConsumer } from "../../formats/natsarc/encode-natsarc.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -60,7 +61,11 @@ export async function exportStream(
     await writer.room();
   }
   const last = lastSequenceOf(state, record, content.last);
-  const description = { ...record.state, last_seq: last };
+  const description = {
+    ...record.state,
+    last_seq: last,
+    last_ts: (last === content.last && isoTime(content.lastTime)) || record.state.last_ts,
+  };
   await writer.finish([capturedState(description, content, consumers.length), ...consumers]);
   await file.finish();
   const counted = { ...description, messages: content.messages, first_seq: content.first || last + 1 };
@@ -95,6 +100,7 @@ class Content {
   first = 0;
   last = 0;
   firstTime: bigint | undefined;
+  lastTime: bigint | undefined;
   storedBytes = 0;
 
   add({ rows, count }: EntryBatch): void {
@@ -105,6 +111,7 @@ class Content {
     }
     this.messages += count;
     this.last = rows.sequence[count - 1] as number;
+    this.lastTime = rows.timestamp[count - 1];
     for (const column of [rows.nameLength, rows.headerLength, rows.payloadLength]) {
       for (let row = 0; row < count; row++) this.storedBytes += column[row] as number;
     }

@@ -9,6 +9,7 @@ import {
 } from "../stream-restore/restore-streams.ts";
 import type { StreamState } from "./choose-state.ts";
 import { type ExportStreamsOptions, exportTemporarily } from "./export-streams.ts";
+import { momentWarnings } from "./moment-warnings.ts";
 
 export type RestoreStatesOptions = Omit<RestoreStreamsOptions, "stored"> &
   Pick<ExportStreamsOptions, "onBytes" | "onLost">;
@@ -21,18 +22,28 @@ export async function restoreStates(
   options: RestoreStatesOptions,
 ): Promise<readonly StreamRestoreResult[]> {
   const results: StreamRestoreResult[] = [];
+  const { as, config } = options.wishes;
+  const targetOf = (stream: string): string => as ?? config?.name ?? stream;
   const consumers = new Map<string, StreamRecord["consumers"]>();
+  const warnings = new Map<string, readonly string[]>();
   const onResult = (result: StreamRestoreResult): void => {
-    const told = withRolledBack(result, consumers.get(result.stream) ?? []);
+    const { stream, plan } = result;
+    const warned = plan
+      ? { ...result, plan: { ...plan, warnings: [...(warnings.get(stream) ?? []), ...plan.warnings] } }
+      : result;
+    const told = withRolledBack(warned, consumers.get(stream) ?? []);
     results.push(told);
     options.onResult?.(told);
   };
-  const { as, config } = options.wishes;
   await using exported = await exportTemporarily(repository, states, {
     ...options,
-    onExported: (record) => consumers.set(as ?? config?.name ?? record.stream, record.consumers),
+    onExported: (record) => consumers.set(targetOf(record.stream), record.consumers),
     onDamaged: (stream, error) => onResult({ stream, status: "failed", error }),
   });
+  for (const state of states) {
+    const target = targetOf(state.entry.stream);
+    if (consumers.has(target)) warnings.set(target, await momentWarnings(repository, state));
+  }
   await restoreStreams(session, { ...options, stored: exported.stored, onResult });
   return results;
 }

@@ -2,6 +2,7 @@ import { RelightError } from "../../errors.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
+import { streamMatcher } from "../repository-overview/targets.ts";
 import { type StreamState, statesOf } from "./choose-state.ts";
 
 export interface StreamSelection {
@@ -30,7 +31,7 @@ export async function findStreams(
     });
   }
   const isMeant = (entry: StreamEntry, name: string): boolean =>
-    isNamed(entry, name) && (entry.vanishedAt === null || !name.endsWith("/*"));
+    isNamed(entry, name) && (entry.vanishedAt === null || !name.includes("*"));
   if (streams.length === 0) return states.filter(({ entry }) => entry.vanishedAt === null);
   return states.filter(({ entry }) => streams.some((name) => isMeant(entry, name)));
 }
@@ -53,7 +54,7 @@ export async function selectStreams(
   return [...Map.groupBy(found, ({ entry }) => (isAll ? "*" : entry.stream))].flatMap(([stream, states]) => {
     const byAccount = Map.groupBy(states, ({ entry }) => entry.account);
     if (byAccount.size === 1) return states;
-    const isOpen = account !== undefined && (isAll || selection.streams.includes(stream));
+    const isOpen = account !== undefined && (isAll || !selection.streams.some((name) => name.includes("/")));
     const own = isOpen ? byAccount.get(account) : undefined;
     if (own) return own;
     const names = [...byAccount.keys()].map((one) => `'${one}/${stream}'`).join(" or ");
@@ -67,6 +68,6 @@ export async function selectStreams(
   });
 }
 
-/** `name`: "ORDERS", "APP/ORDERS", or "APP/*" for all streams of an account. */
+/** `name`: "ORDERS", "APP/ORDERS", or a pattern such as "KV_*" or "APP/*". */
 export const isNamed = (entry: Pick<StreamEntry, "account" | "stream">, name: string): boolean =>
-  entry.stream === name || keyOf(entry) === name || name === `${entry.account}/*`;
+  entry.stream === name || keyOf(entry) === name || (name.includes("*") && streamMatcher([name])(entry));

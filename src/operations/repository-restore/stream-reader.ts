@@ -4,10 +4,12 @@ import type { MessageSelection } from "../../formats/edit/message-filter.ts";
 import { moveRow } from "../../formats/edit/move-row.ts";
 import type { Kernels } from "../../formats/kernels/kernels.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { limitOf } from "../../jetstream/limit-of.ts";
 import { isDamage } from "../../repository/read-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { onlySequences, SegmentReader } from "../../repository/segment-reader.ts";
 import { isOtherBranch, type Segment, type StreamRecord } from "../../repository/stream-record.ts";
+import { applyLimits } from "./apply-limits.ts";
 import type { StreamState } from "./choose-state.ts";
 
 export type MessageRange = Pick<MessageSelection, "firstSequence" | "lastSequence">;
@@ -44,7 +46,26 @@ export class StreamReader {
   /** Throws what reading the repository throws. */
   static async open(repository: Repository, state: StreamState): Promise<StreamReader> {
     const record = await repository.readRecord(state.entry.record);
-    return new StreamReader(repository, record, await partsOf(repository, record, state), state.until);
+    const { next, until } = state;
+    const later = next && until && (await repository.readRecord(next.record));
+    if (!later || isOtherBranch(record, later)) return new StreamReader(repository, record, [record], until);
+    const segments = later.segments.filter(({ last }) => last > record.through);
+    const newer = { segments, live: later.live.above(record.through) };
+    const both = new StreamReader(repository, record, [record, newer], until);
+    const all = await both.sequences();
+    const added = all.above(record.through);
+    const config = added.count > 0 ? withHigherLimits(record.config, later.config) : record.config;
+    const live = await applyLimits({
+      ...{ config, added, live: all, gone: record.live.difference(later.live) },
+      read: async (only, take) => {
+        for await (const _segment of both.read(take, {}, only));
+      },
+    });
+    const parts = [
+      { segments: record.segments, live: live.upTo(record.through) },
+      { segments: segments.filter(({ first }) => first <= added.last), live: added },
+    ];
+    return new StreamReader(repository, { ...record, config }, parts, undefined);
   }
 
   /** Made when it is needed: most streams of a comparison are not read. */
@@ -80,7 +101,10 @@ export class StreamReader {
     for (const part of this.#parts) {
       const { segments } = part;
       const live = only ? part.live.intersection(only) : part.live;
-      const wanted = segments.filter(({ first, last }) => last >= firstSequence && first <= lastSequence);
+      const wanted = segments.filter(
+        ({ first, last }) =>
+          last >= firstSequence && first <= lastSequence && live.countUpTo(last) > live.countUpTo(first - 1),
+      );
       yield* this.#readPart({ segments: wanted, live }, take);
     }
   }
@@ -124,6 +148,10 @@ export class StreamReader {
     let found = this.#parts.reduce((all, { live }) => all.union(live), new SequenceRanges());
     if (until === undefined) return found;
     for (const segment of this.#parts.flatMap(({ segments }) => segments).reverse()) {
+      if (segment.firstTime > Number(until / 1_000_000_000n)) {
+        found = found.difference(SequenceRanges.from([[segment.first, segment.last]]));
+        continue;
+      }
       const later = new SequenceRanges();
       this.#reader.read(await this.#repository.readPiece(segment), ({ rows, count }) => {
         for (let row = 0; row < count; row++) {
@@ -168,14 +196,12 @@ export class StreamReader {
   }
 }
 
-/** The segments of the backup before the requested time, and later ones from the next backup. */
-async function partsOf(repository: Repository, record: StreamRecord, { next, until }: StreamState): Promise<Part[]> {
-  const own: Part = { segments: record.segments, live: record.live };
-  if (next === undefined || until === undefined) return [own];
-  const later = await repository.readRecord(next.record);
-  if (isOtherBranch(record, later)) return [own];
-  const segments = later.segments.filter(({ last }) => last > record.through);
-  return [own, { segments, live: later.live.above(record.through) }];
+/** A limit may have been raised between two backups. The messages that came meanwhile must fit. */
+function withHigherLimits(config: StreamRecord["config"], later: StreamRecord["config"]): StreamRecord["config"] {
+  const raised = ["max_msgs", "max_bytes", "max_msgs_per_subject"].filter(
+    (name) => limitOf(later[name]) > limitOf(config[name]),
+  );
+  return { ...config, ...Object.fromEntries(raised.map((name) => [name, later[name]])) };
 }
 
 export function damagedSegment(stream: string, { first, last, pack }: Segment): RelightError {

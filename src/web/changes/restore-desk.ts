@@ -7,6 +7,7 @@ import { DebtNotes } from "../../operations/debts/debt-notes.ts";
 import type { StreamState } from "../../operations/repository-restore/choose-state.ts";
 import { exportTemporarily } from "../../operations/repository-restore/export-streams.ts";
 import { foreseeSource } from "../../operations/repository-restore/foresee-source.ts";
+import { momentWarnings } from "../../operations/repository-restore/moment-warnings.ts";
 import { restoreStates } from "../../operations/repository-restore/restore-states.ts";
 import { findStreams } from "../../operations/repository-restore/select-streams.ts";
 import type { StreamRestoreEvent } from "../../operations/stream-restore/restore-events.ts";
@@ -127,7 +128,12 @@ export class RestoreDesk implements AsyncDisposable {
     const changes = [...(foreseen?.changes ?? []), ...plan.changes]
       .filter((change) => !change.startsWith("renamed "))
       .map((text) => `Not as in the backup: ${text}.`);
-    const document = { ...about, refusals, warnings: [...plan.warnings, ...changes], steps: stepsOf(plan, account) };
+    const warnings = [
+      ...(await momentWarnings(this.#repository, states[0] as StreamState)),
+      ...plan.warnings,
+      ...changes,
+    ];
+    const document = { ...about, refusals, warnings, steps: stepsOf(plan, account) };
     if (refusals.length === 0) {
       this.#open = { wish, document, states, until: performance.now() + planMs };
     }
