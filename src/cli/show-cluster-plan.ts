@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { ExitCode } from "../errors.ts";
+import { openBackupSources } from "./options/backup-sources.ts";
 import { operatorWords, type RecoveryFlags } from "./options/recovery-options.ts";
 import { formatBytes, plural } from "./output/format-values.ts";
 import { printNotice } from "./output/print-notice.ts";
@@ -16,7 +17,7 @@ export async function showClusterPlan(command: Command, flags: RecoveryFlags): P
     const { plan, picture, ledger, file } = await planRecovery({
       connect: () => openClusterSession(command, signal),
       ledger: flags.ledger,
-      backups: flags.backups ?? [],
+      ...(await openBackupSources(flags)),
       accept: flags.accept ?? [],
       words: operatorWords(flags),
       signal,

@@ -109,7 +109,13 @@ export interface OwedRestore {
   readonly lastSeq: number;
   readonly messages: number;
   /** Backups of messages that arrived since, in order. They are added after the restored ones. */
-  readonly meanwhile?: readonly { readonly backup: string; readonly messages: number; readonly lastSeq: number }[];
+  readonly meanwhile?: readonly {
+    readonly backup: string;
+    readonly messages: number;
+    readonly lastSeq: number;
+    /** The time of its first message. */
+    readonly firstTime?: string;
+  }[];
 }
 
 /** One stream of several that had the same name, one after the other. */

@@ -49,9 +49,12 @@ export function withMeanwhile(
   { account, stream }: { readonly account: string | null; readonly stream: string | null },
   aside: NonNullable<OwedRestore["meanwhile"]>[number],
 ): Ledger {
-  return withStream(ledger, `${account}/${stream}`, (one) =>
-    one.owed == null ? one : { ...one, owed: { ...one.owed, meanwhile: [...(one.owed.meanwhile ?? []), aside] } },
-  );
+  return withStream(ledger, `${account}/${stream}`, (one) => {
+    if (one.owed == null) return one;
+    // A run that was killed before the deletion has saved the same messages.
+    const others = (one.owed.meanwhile ?? []).filter(({ firstTime }) => !firstTime || firstTime !== aside.firstTime);
+    return { ...one, owed: { ...one.owed, meanwhile: [...others, aside] } };
+  });
 }
 
 /** The last sequence of the stream after its restore, with the messages that arrived in the meantime. */

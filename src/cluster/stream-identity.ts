@@ -89,6 +89,16 @@ export function isSameHistory(one: HistoryTrace | null, other: HistoryTrace | nu
   return from === null || to === null ? null : from <= first && first <= to;
 }
 
+/**
+ * Whether a stream began again and uses the sequences of a backup for newer messages. It can then end later than the
+ * backup, and still have nothing of it.
+ */
+export function reusesSequences(stream: HistoryTrace | null, backup: HistoryTrace | undefined): boolean {
+  if (!stream?.messages || !backup?.messages || stream.firstSeq > backup.lastSeq) return false;
+  const [first, last] = [timeOf(stream.firstTime), timeOf(backup.lastTime)];
+  return first !== null && last !== null && first > last + sameMomentMs;
+}
+
 /** The time in whole ms, because formats differ in the digits after that. */
 function timeOf(time: string | null | undefined): number | null {
   const ms = time == null ? Number.NaN : Date.parse(time);

@@ -3,6 +3,7 @@ import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
 import type { RecoveryOutcome } from "../../operations/cluster-recovery/recovery-request.ts";
 import { addAccountOptions } from "../options/account-options.ts";
+import { openBackupSources } from "../options/backup-sources.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { durationOption } from "../options/duration.ts";
 import { addLedgerOptions } from "../options/ledger-options.ts";
@@ -17,6 +18,7 @@ import { tool } from "../version.ts";
 interface ApplyFlags extends RecoveryFlags {
   readonly yes?: boolean;
   readonly audit?: string | undefined;
+  readonly liftInactiveThreshold?: boolean;
   readonly wait: number;
   readonly dryRun?: boolean;
   readonly progress: boolean;
@@ -35,6 +37,7 @@ export function registerClusterApply(parent: Command): void {
   addLedgerOptions(addRecoveryOptions(command), { required: true })
     .option("--yes", "do not ask before steps that cannot be undone")
     .option("--dry-run", "show the current plan as `relight cluster plan` does, and do nothing")
+    .option("--lift-inactive-threshold", "keep restored consumers whose programs are still down")
     .option("--audit <file>", "file that records what was done (default: beside the ledger)")
     .addOption(durationOption("--wait <time>", "how long to wait for servers in all", "15m"))
     .option("--no-progress", "log lines instead of a line that is redrawn")
@@ -42,6 +45,7 @@ export function registerClusterApply(parent: Command): void {
     .addHelpText(
       "after",
       "\nExamples:\n" +
+        "  relight cluster apply --system-context sys --gone n3 -r /backups/nats\n" +
         "  relight cluster apply --system-context sys --gone n3 --backups ./all\n" +
         "  relight cluster apply --context orders --account-context shop \\\n" +
         "    --system-context sys --gone n3 --backups ./orders ./shop\n" +
@@ -75,9 +79,10 @@ async function apply(command: Command, path: string | undefined, flags: ApplyFla
       {
         connect: () => openClusterSession(command, signal),
         words: operatorWords(flags),
-        backups: flags.backups ?? [],
+        ...(await openBackupSources(flags)),
         accept: flags.accept ?? [],
         ledger: flags.ledger,
+        liftInactiveThreshold: flags.liftInactiveThreshold,
         maxWaitMs: flags.wait,
         tool,
         audit: flags.audit,

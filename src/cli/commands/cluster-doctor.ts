@@ -3,6 +3,7 @@ import { ExitCode } from "../../errors.ts";
 import { groupDigits } from "../../group-digits.ts";
 import type { LedgerChoice } from "../../operations/cluster-ledger/open-ledger.ts";
 import { addAccountOptions } from "../options/account-options.ts";
+import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/backup-sources.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { addLedgerOptions } from "../options/ledger-options.ts";
 import { addSystemOptions } from "../options/system-options.ts";
@@ -12,9 +13,8 @@ import { useColor } from "../output/use-color.ts";
 import { printJson, runCommand } from "../run-command.ts";
 import { reportReading } from "../show-cluster-plan.ts";
 
-interface DoctorFlags {
+interface DoctorFlags extends BackupSourceFlags {
   readonly once?: boolean;
-  readonly backups?: readonly string[];
   readonly deep?: boolean;
   readonly json?: boolean;
   readonly ledger?: LedgerChoice;
@@ -44,7 +44,7 @@ export function registerClusterDoctor(parent: Command): void {
         "  relight cluster doctor --system-creds sys.creds --json |\n" +
         "    jq '.findings[] | select(.severity == \"critical\")'\n",
     );
-  addLedgerOptions(command);
+  addLedgerOptions(addRepositorySource(command));
   addSystemOptions(command);
   addAccountOptions(command);
   addConnectionOptions(command).action(async (flags: DoctorFlags) => {
@@ -52,11 +52,13 @@ export function registerClusterDoctor(parent: Command): void {
       const { openClusterSession } = await import("../open-cluster-session.ts");
       const { examineCluster } = await import("../../operations/cluster-look/examine-cluster.ts");
       const { whatIsUnseen } = await import("../../cluster/what-is-unseen.ts");
+      const { backups, repository } = await openBackupSources(flags);
       const { examination, picture } = await examineCluster({
         connect: () => openClusterSession(command, signal),
         ledger: flags.ledger,
         once: flags.once ?? false,
-        backups: flags.backups,
+        backups: flags.backups && backups,
+        repository,
         sample: flags.deep ? sample : undefined,
         signal,
         onWait: (ms) => printMessage(`Looking again in ${Math.ceil(ms / 1000)} s (not with --once).\n`),

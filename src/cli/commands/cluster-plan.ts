@@ -21,6 +21,7 @@ export function registerClusterPlan(parent: Command): void {
       "after",
       "\nExamples:\n" +
         "  relight cluster plan --system-context sys\n" +
+        "  relight cluster plan --system-context sys --gone n3 -r /backups/nats\n" +
         "  relight cluster plan --system-context sys --gone n3 --backups ./all\n" +
         "  relight cluster plan --system-context sys --gone n3 --json > plan.json\n" +
         "\nEvery `relight cluster` command remembers which streams there are, what they hold and where. Run `relight cluster status`\n" +

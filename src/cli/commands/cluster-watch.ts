@@ -4,6 +4,7 @@ import type { LedgerChoice } from "../../operations/cluster-ledger/open-ledger.t
 import type { WatchEvent } from "../../operations/cluster-watch/watch-request.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { addAccountOptions } from "../options/account-options.ts";
+import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/backup-sources.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { durationOption } from "../options/duration.ts";
 import { addLedgerOptions } from "../options/ledger-options.ts";
@@ -13,11 +14,10 @@ import { printText } from "../output/print-text.ts";
 import { printJson, runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
 
-interface WatchFlags {
+interface WatchFlags extends BackupSourceFlags {
   readonly interval: number;
   readonly auto?: boolean;
   readonly goneAfter: number;
-  readonly backups?: readonly string[];
   readonly audit?: string | undefined;
   readonly ledger?: LedgerChoice;
   readonly progress: boolean;
@@ -46,7 +46,7 @@ export function registerClusterWatch(parent: Command): void {
       ),
     )
     .option("--backups <dir...>", "backups to restore lost streams from; read again while something is wrong");
-  addLedgerOptions(command)
+  addLedgerOptions(addRepositorySource(command))
     .option("--audit <file>", "file that records what was done (default: beside the ledger)")
     .option("--no-progress", "print lines on a terminal too, instead of a screen that is redrawn")
     .option("--json", "JSON lines, one for each change: schemas/cluster-watch.json")
@@ -76,6 +76,7 @@ async function watch(command: Command, flags: WatchFlags): Promise<void> {
     const { tellNewLedger } = await import("../../operations/cluster-look/cluster-memory.ts");
     const { openClusterSession } = await import("../open-cluster-session.ts");
     await checkLedger(flags.ledger);
+    const sources = await openBackupSources(flags);
     const open = (told: readonly string[] = []): ReturnType<typeof openClusterSession> =>
       openClusterSession(command, signal, told);
     await using opening = new AsyncDisposableStack();
@@ -99,7 +100,7 @@ async function watch(command: Command, flags: WatchFlags): Promise<void> {
         open,
         intervalMs: flags.interval,
         goneAfterMs: flags.goneAfter,
-        backups: flags.backups ?? [],
+        ...sources,
         ledger: ledger.path,
         auto,
         tool,
@@ -131,7 +132,10 @@ interface WatchOutput extends Disposable {
 }
 
 /** JSON lines, a screen on a terminal, or lines with a time. */
-async function openOutput({ json, auto = false, backups = [], progress, interval }: WatchFlags): Promise<WatchOutput> {
+async function openOutput(flags: WatchFlags): Promise<WatchOutput> {
+  const { json, auto = false, progress, interval } = flags;
+  // The command that a watch proposes has --backups, which takes a repository too.
+  const backups = [flags.backups ?? [], flags.repository ?? []].flat();
   if (json) {
     const { watchEventJson } = await import("../../results/watch-event-json.ts");
     return { take: (event) => watchEventJson(event).forEach(printJson), [Symbol.dispose]: () => {} };

@@ -3,13 +3,13 @@ import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
 import type { ClusterSession } from "../../operations/cluster-recovery/cluster-session.ts";
 import { addAccountOptions } from "../options/account-options.ts";
+import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/backup-sources.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { addSystemOptions } from "../options/system-options.ts";
 import { addChangeOutputOptions, type ChangeFlags, runChange } from "../run-change.ts";
 import { tool } from "../version.ts";
 
-interface RemoveFlags extends ChangeFlags {
-  readonly backups?: readonly string[];
+interface RemoveFlags extends ChangeFlags, BackupSourceFlags {
   readonly release?: readonly string[];
   readonly withoutSpare?: boolean;
 }
@@ -36,7 +36,7 @@ export function registerServerRaft(parent: Command): void {
     .option("-f, --force <server>", "remove the server in spite of all reasons against it; repeat its name")
     .option("--yes", "do not ask")
     .option("--dry-run", "say what would happen to its streams and what is against it; change nothing");
-  addChangeOutputOptions(command).addHelpText(
+  addChangeOutputOptions(addRepositorySource(command)).addHelpText(
     "after",
     "\nExamples:\n" +
       "  relight server raft peer-remove n3 --system-context sys --dry-run\n" +
@@ -52,11 +52,12 @@ export function registerServerRaft(parent: Command): void {
       connection: systemOf,
       change: async ({ connection, session, request, confirm, options }) => {
         const { removeServer } = await import("../../operations/cluster-change/remove-server.ts");
-        const { backups = [], release: released = [], withoutSpare = false } = flags;
+        const sources = await openBackupSources(flags);
+        const { release: released = [], withoutSpare = false } = flags;
         const words = { released, restore: [], drain: [], withoutSpare };
         const { session: account, others } = session;
         return removeServer(
-          { ...request, server, system: connection, account, others, words, backups, tool, confirm },
+          { ...request, server, system: connection, account, others, words, ...sources, tool, confirm },
           options,
         );
       },

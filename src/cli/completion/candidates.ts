@@ -17,6 +17,7 @@ const sources: Readonly<Record<string, Source>> = {
   "--system-context": "contexts",
   "--account-context": "contexts",
   "--backups": "backups",
+  "--repository": "directories",
   // These are written ACCOUNT/STREAM.
   "--release": "nothing",
   "--restore": "nothing",

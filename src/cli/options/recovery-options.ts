@@ -1,11 +1,11 @@
 import { type Command, Option } from "commander";
 import type { OperatorWords } from "../../cluster/plan/plan-request.ts";
 import type { LedgerChoice } from "../../operations/cluster-ledger/open-ledger.ts";
+import { addRepositorySource, type BackupSourceFlags } from "./backup-sources.ts";
 
 /** The flags of `cluster plan` and `cluster apply`: what only the operator knows or decides. */
-export interface RecoveryFlags {
+export interface RecoveryFlags extends BackupSourceFlags {
   readonly gone?: readonly string[];
-  readonly backups?: readonly string[];
   readonly release?: readonly string[];
   readonly restore?: readonly string[];
   readonly accept?: readonly string[];
@@ -29,7 +29,7 @@ export function addRecoveryOptions(command: Command): Command {
     ["--without-spare", "remove dead servers even if streams have fewer replicas then"],
   ] as const;
   for (const [flags, help] of options) command.addOption(new Option(flags, help));
-  return command;
+  return addRepositorySource(command);
 }
 
 export function operatorWords(flags: RecoveryFlags): OperatorWords {

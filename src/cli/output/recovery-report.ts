@@ -1,7 +1,7 @@
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { timeText } from "../../cluster/time-text.ts";
 import { recoveryPlaces } from "../../operations/cluster-recovery/recovery-places.ts";
-import type { RecoveryOutcome } from "../../operations/cluster-recovery/recovery-request.ts";
+import { type RecoveryOutcome, warningMark } from "../../operations/cluster-recovery/recovery-request.ts";
 import { decisionLines } from "./decision-flags.ts";
 import { readableTimes, targetOf } from "./step-names.ts";
 import { paint } from "./use-color.ts";
@@ -29,11 +29,15 @@ export function renderRecovery(outcome: RecoveryOutcome, color: boolean): string
     const { takenAt, lastSeq } = step.arguments;
     lines.push(`    ${targetOf(step)} is back as of ${timeText(takenAt ?? "")}, up to sequence ${lastSeq}`);
   }
+  for (const step of done) {
+    const warnings = step.evidence.filter((text) => text.startsWith(warningMark));
+    lines.push(...warnings.map((text) => `Note: ${targetOf(step)}: ${text.slice(warningMark.length)}`));
+  }
   // With steps, the plan and its notes were printed before.
   if (steps.length === 0) for (const note of plan?.notes ?? []) lines.push(`Note: ${readableTimes(note)}`);
   if (left.length > 0) lines.push("", "Left for a person:");
   for (const [index, { text, cure }] of left.entries()) {
-    lines.push(`  - ${readableTimes(text)}`);
+    if (text !== left[index - 1]?.text) lines.push(`  - ${readableTimes(text)}`);
     // A cure that several have in common is printed after the last of them.
     if (cure !== text && cure !== left[index + 1]?.cure) lines.push(`    ${cure}`);
   }

@@ -1,3 +1,5 @@
+import { streamKey } from "../ledger.ts";
+import { beganAgain } from "../plan/less-than-backup.ts";
 import type { BackupCover } from "../plan/plan-request.ts";
 import { defaultThresholds } from "../plan/plan-request.ts";
 import { seenOr } from "../unseen.ts";
@@ -8,14 +10,19 @@ export const checkBackups: Check = {
   id: "D2",
   title: "age and completeness of the backups",
   needs: ["backups"],
-  examine: ({ later }, { backups = [], now }) => {
+  examine: ({ later }, { backups = [], now, ledger }) => {
     const missing: string[] = [];
     const old: string[] = [];
     const ahead: string[] = [];
     const streams = allStreams(later);
     for (const stream of streams) {
       const alone = streams.filter(({ name }) => name === stream.name).length === 1;
-      const backup = bestOf(backups, stream.account, stream.name, alone);
+      const all = backupsOf(backups, stream.account, stream.name, alone);
+      // A repository keeps what a stream held before a loss, also after a person has accepted the loss.
+      const accepted = ledger?.accepted?.[streamKey(stream.account, stream.name)] ?? "";
+      const since = all.filter(({ takenAt }) => takenAt > accepted);
+      const overwritten = since.find((one) => beganAgain(stream, one));
+      const backup = overwritten ?? since[0] ?? all[0];
       const lastSeq = seenOr(stream.state, null)?.lastSeq ?? null;
       const label = streamLabel(stream);
       if (backup === undefined) {
@@ -27,6 +34,8 @@ export const checkBackups: Check = {
       const ageMs = Date.parse(now) - Date.parse(backup.takenAt);
       if (lacks < 0)
         ahead.push(`${label}: ends at ${lastSeq}, but its backup of ${backup.takenAt} ends at ${backup.lastSeq}`);
+      else if (overwritten)
+        ahead.push(`${label}: began again, and has none of the messages in its backup of ${backup.takenAt}`);
       else if (ageMs > defaultThresholds.freshBackupMs && lacks > 0) {
         old.push(
           `${label}: ${Math.floor(ageMs / 3_600_000)} h old, lacks the last ${lacks} sequences (${backup.path})`,
@@ -59,15 +68,15 @@ export const checkBackups: Check = {
   },
 };
 
-function bestOf(
+/** Those that reach furthest come first. */
+function backupsOf(
   backups: readonly BackupCover[],
   account: string,
   name: string,
   alone: boolean,
-): BackupCover | undefined {
+): readonly BackupCover[] {
   return backups
-    .filter(({ stream, proven }) => stream === name && proven)
+    .filter(({ stream, proven, role }) => stream === name && proven && role !== "superseded")
     .filter((one) => one.account === account || (one.account === null && alone))
-    .sort((a, b) => b.lastSeq - a.lastSeq || (a.takenAt < b.takenAt ? 1 : -1))
-    .at(0);
+    .sort((a, b) => b.lastSeq - a.lastSeq || (a.takenAt < b.takenAt ? 1 : -1));
 }

@@ -1,10 +1,11 @@
 import { groupDigits } from "../../group-digits.ts";
-import { type LedgerStream, type OwedRestore, streamKey } from "../ledger.ts";
+import { type LedgerStream, streamKey } from "../ledger.ts";
 import type { GivenUpStream } from "../owed-restores.ts";
 import type { StreamCounters } from "../picture.ts";
 import { spanText } from "../span-text.ts";
-import { isBackupOf, knownTimes } from "../stream-identity.ts";
+import { knownTimes } from "../stream-identity.ts";
 import { timeText } from "../time-text.ts";
+import { bestBackup } from "./best-backup.ts";
 import type { Blocker } from "./cluster-plan.ts";
 import type { BackupCover } from "./plan-request.ts";
 import { serversOfKind, type View } from "./view.ts";
@@ -61,7 +62,7 @@ export function coverOf(view: View, account: string, name: string, which: "last"
   const { backup, own } = bestBackup(view, account, name, { times, baseline, owed });
   const standing = view.standings.get(key);
   const movedFrom = standing?.movedFrom ?? [];
-  const complete = own && backup !== null && backup.lastSeq >= (baseline?.lastSeq ?? 0);
+  const complete = own && backup !== null && backup.lastSeq >= (owed?.lastSeq ?? baseline?.lastSeq ?? 0);
   // The operator agreed to an owed restore before the last replica was given up.
   const covered = complete && (owed !== null || (movedFrom.length === 0 && baseline !== null));
   const unsure = complete && !covered;
@@ -160,37 +161,6 @@ function describe(
   return `${key}: ${has}, and ${lacks > 0 ? `lacks the last ${lacks} sequences` : held}${unseen ?? ""}`;
 }
 
-interface Known {
-  /** The creation times of the stream, and of those that it was restored from. */
-  readonly times: readonly string[];
-  readonly baseline: StreamCounters | null;
-  readonly owed: OwedRestore | null;
-}
-
-/**
- * The proven backup that reaches furthest. Backups of the stream itself (`own`) come before those of other streams that
- * had its name. A backup that does not name its account may be of another account, unless the creation times are equal.
- * For an owed restore only backups from before the loss count: later ones are of the empty stream that took its place.
- */
-function bestBackup(
-  view: View,
-  account: string,
-  name: string,
-  { times, baseline, owed }: Known,
-): { readonly backup: BackupCover | null; readonly own: boolean } {
-  const alone = (view.owners.get(name)?.size ?? 0) <= 1;
-  const same = (backup: BackupCover): boolean => isBackupOf(backup, times, baseline);
-  const mayBe = (backup: BackupCover): boolean =>
-    backup.account === account || (backup.account === null && (alone || same(backup)));
-  const fitting = view.backups.get(name)?.filter(mayBe) ?? [];
-  if (owed !== null) {
-    const backup = fitting.find((one) => one.path === owed.backup || one.takenAt <= owed.since) ?? null;
-    return { backup, own: backup !== null };
-  }
-  const own = fitting.find((one) => same(one) || one.created === null || times.length === 0);
-  return own ? { backup: own, own: true } : { backup: fitting[0] ?? null, own: false };
-}
-
 /** Why a backup does not count if several accounts have a stream of this name; null: there is no such backup. */
 function rivalOf(view: View, account: string, name: string): string | null {
   const others = [...(view.owners.get(name) ?? [])].filter((owner) => owner !== account);
@@ -211,7 +181,7 @@ export function lossBlocker(view: View, account: string, name: string): Blocker 
     code: "r1-uncovered",
     text: `every replica would be lost: ${cover.text}`,
     cure:
-      `Bring the server back with its disk, or give a backup that reaches that far (--backups). If you can lose what is missing, ` +
+      `Bring the server back with its disk, or give a backup that reaches that far (--backups, -r). If you can lose what is missing, ` +
       `release the stream by its name (--release ${key}).${mirror}`,
   };
 }

@@ -4,6 +4,7 @@ import { isSeen } from "../unseen.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { lessThanBackups } from "./less-than-backup.ts";
 import { makeStep, verifications } from "./make-step.ts";
+import type { BackupCover } from "./plan-request.ts";
 import type { View } from "./view.ts";
 
 /** A stream to be restored. */
@@ -20,6 +21,8 @@ export interface Loss {
   readonly anew?: boolean;
   /** Messages that arrived under the name since belong to another stream. */
   readonly another?: boolean;
+  /** The backup that shows the loss, if the ledger does not. */
+  readonly shownBy?: BackupCover;
   /** A restore of the stream was cut off. `wait`: the step that has to come first, if any. */
   readonly cutOff?: { readonly wait: PlanStep | null };
 }
@@ -96,11 +99,11 @@ export function findLosses(view: View): readonly Loss[] {
       another: kind === "recreated",
     });
   }
-  for (const { account, name, key, standing, same, text } of lessThanBackups(view)) {
+  for (const { account, name, key, standing, same, text, backup } of lessThanBackups(view)) {
     if (losses.has(key) || standing === null || !(same || view.request.words.restore.includes(key))) continue;
     const named = view.request.words.restore.includes(key);
     const blockers = (standing.state?.messages ?? 0) > 0 && !named ? [writtenSince(key)] : [];
-    losses.set(key, { account, name, key, standing, why: text, blockers, stub: true, another: !same });
+    losses.set(key, { account, name, key, standing, why: text, blockers, stub: true, another: !same, shownBy: backup });
   }
   for (const loss of onlyInBackups(view)) if (!losses.has(loss.key)) losses.set(loss.key, loss);
   return [...losses.values()].sort((a, b) => (a.key < b.key ? -1 : 1));

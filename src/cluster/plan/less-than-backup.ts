@@ -1,6 +1,7 @@
 import type { StreamStanding } from "../diagnosis/stream-standing.ts";
 import { streamKey } from "../ledger.ts";
-import { creationTimes, isBackupOf } from "../stream-identity.ts";
+import type { StreamPicture } from "../picture.ts";
+import { creationTimes, isAmong, isBackupOf, reusesSequences } from "../stream-identity.ts";
 import { timeText } from "../time-text.ts";
 import { isSeen, seenOr } from "../unseen.ts";
 import type { BackupCover } from "./plan-request.ts";
@@ -29,15 +30,32 @@ const sameRunMs = 3_600_000;
  * it is, older backups do not count. Pure.
  */
 export function lessThanBackups(view: View): readonly LessThanBackup[] {
-  const newest = Math.max(...view.request.backups.map(({ takenAt }) => Date.parse(takenAt)));
+  const ofAccounts = view.request.backups.filter(({ role }) => role === undefined);
+  const newest = Math.max(...ofAccounts.map(({ takenAt }) => Date.parse(takenAt)));
   return [...view.backups.values()].flatMap((backups) =>
-    backups.slice(0, 1).flatMap((furthest) => {
-      const owners = [...(view.owners.get(furthest.stream) ?? [])];
-      const account = furthest.account ?? (owners.length > 1 ? null : (owners[0] ?? ownAccount(view)));
-      if (account === null || furthest.messages === 0) return [];
-      return judge(view, account, backups, newest);
-    }),
+    [...Map.groupBy(backups, (one) => accountOf(view, one))].flatMap(([account, own]) =>
+      account === null ? [] : judge(view, account, own, newest),
+    ),
   );
+}
+
+/** Whose backup it is. If several accounts have a stream of its name, the streams tell. null: they do not. */
+function accountOf(view: View, backup: BackupCover): string | null {
+  if (backup.account !== null) return backup.account;
+  const owners = [...(view.owners.get(backup.stream) ?? [])];
+  if (owners.length <= 1) return owners[0] ?? ownAccount(view);
+  const streams = owners.flatMap((owner) => view.standings.get(streamKey(owner, backup.stream)) ?? []);
+  const exact = streams.filter(({ seen }) => seen && creationTimes(seen).includes(backup.created ?? ""));
+  const likely = streams.filter(({ seen, state }) => seen && isBackupOf(backup, creationTimes(seen), state));
+  const [only, second] = exact.length > 0 ? exact : likely;
+  return only && !second ? only.account : null;
+}
+
+/** Whether a stream has newer messages under the sequences of its backup. */
+export function beganAgain(stream: StreamPicture, { trace, settings, created }: BackupCover): boolean {
+  // A memory stream may be restored by publishing, which gives new times to the stream and its messages.
+  const mayBeRestored = settings?.storage === "memory" && !isAmong(created ?? "", creationTimes(stream));
+  return !mayBeRestored && reusesSequences(seenOr(stream.state, null), trace);
 }
 
 const ownAccount = ({ request }: View): string | null => seenOr(request.picture.later.sight.account, null);
@@ -53,21 +71,27 @@ function judge(
   const standing = view.standings.get(key) ?? null;
   const known = view.memory.get(key);
   const accepted = view.request.ledger.accepted?.[key] ?? "";
-  const [backup] = backups.filter(({ takenAt }) => takenAt > accepted);
+  const counted = backups.filter(({ takenAt, role }) => takenAt > accepted && role !== "superseded");
+  const overwritten = counted.find((one) => standing?.seen && beganAgain(standing.seen, one));
+  const backup = overwritten ?? counted[0];
   if (backup === undefined) return [];
   const taken = `the backup of ${timeText(backup.takenAt)} has sequences up to ${backup.lastSeq}`;
   const found = { account, name, key, standing, backup };
   if (standing === null) {
     const complete = view.request.picture.later.accounts.some((one) => one.name === account && isSeen(one.inventory));
     // A stream that the ledger knows is reported as vanished.
-    const recent = Date.parse(backup.takenAt) >= newest - sameRunMs;
+    const recent = backup.role === "single" || Date.parse(backup.takenAt) >= newest - sameRunMs;
     if (!complete || !recent || known !== undefined) return [];
     return [{ ...found, same: false, text: `${key} does not exist, but ${taken}` }];
   }
   const { leader, seen, state } = standing;
-  if (leader === null || seen === null || state === null || state.lastSeq >= backup.lastSeq) return [];
-  // A replica that is still being copied, or that leads for a moment, may hold less than another one.
-  if (seenOr(seen.replicas, []).some((replica) => replica.state.lastSeq >= backup.lastSeq)) return [];
+  if (leader === null || seen === null || state === null || backup.messages === 0) return [];
   const same = isBackupOf(backup, creationTimes(seen), state);
+  if (overwritten && state.lastSeq >= backup.lastSeq) {
+    return [{ ...found, same, text: `${key} began again: ${taken}, and the stream has newer messages under them` }];
+  }
+  // A replica that is still being copied, or that leads for a moment, may hold less than another one.
+  const states = [state, ...seenOr(seen.replicas, []).map((replica) => replica.state)];
+  if (states.some(({ lastSeq }) => lastSeq >= backup.lastSeq)) return [];
   return [{ ...found, same, text: `${key} ends at ${state.lastSeq}, but ${taken}` }];
 }

@@ -6,8 +6,12 @@ import type { Loss } from "./find-losses.ts";
 import type { View } from "./view.ts";
 
 /** The backup that a lost stream could be restored from, and what it lacks. */
-export const coverOfLoss = (view: View, { account, name, anew }: Loss): Cover =>
-  coverOf(view, account, name, anew ? "lost" : "last");
+export function coverOfLoss(view: View, { account, name, anew, shownBy }: Loss): Cover {
+  const cover = coverOf(view, account, name, anew ? "lost" : "last");
+  if (shownBy === undefined || (cover.backup === shownBy && cover.covered)) return cover;
+  // The ledger knows only the stream that took the place of the lost one, so it cannot judge the backup.
+  return coverOf({ ...view, memory: new Map(), backups: new Map([[name, [{ ...shownBy, account }]]]) }, account, name);
+}
 
 /** Why the stream may not be restored yet. */
 export const blockersOf = (view: View, loss: Loss, cover: Cover): readonly Blocker[] => [

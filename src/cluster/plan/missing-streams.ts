@@ -29,5 +29,5 @@ export function missingStreams(view: View): readonly MissingStream[] {
   return [...missing.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
 }
 
-const cureOf = (key: string): string =>
+export const cureOf = (key: string): string =>
   `To restore it, run the command again with --restore ${key}. If it is right as it is now, use --accept ${key}.`;

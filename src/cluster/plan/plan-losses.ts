@@ -50,7 +50,7 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
       const owed = view.memory.get(key)?.owed ?? null;
       const cure =
         owed === null
-          ? "Bring back a disk that has it, give a backup (--backups), or release it by its name (--release). If it is gone on purpose, accept that (--accept)."
+          ? "Bring back a disk that has it, give a backup (--backups, -r), or release it by its name (--release). If it is gone on purpose, accept that (--accept)."
           : `Give the backup again that was in ${owed.backup} (--backups). If you do not want it any more, accept what is there (--accept).`;
       // A release gives up only what no backup has, never the backup itself.
       const blocked = cover.released && owed === null ? [] : [ask(`lost:${key}`, loss.why, cure, target, [cover.text])];

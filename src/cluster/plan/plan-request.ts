@@ -35,6 +35,11 @@ export interface BackupCover {
   readonly trace?: HistoryTrace;
   /** The backup was read to its end and is complete. */
   readonly proven: boolean;
+  /**
+   * `single`: it says nothing about other streams, and their backups say nothing about it. `superseded`: its stream was
+   * created again and backed up since, so it shows no loss. Absent: it is part of a backup of a whole account.
+   */
+  readonly role?: "single" | "superseded";
 }
 
 export interface BackedUpConsumer {

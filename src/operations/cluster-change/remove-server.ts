@@ -104,6 +104,7 @@ export async function removeServer(request: RemoveServerRequest, options: Change
     return outcome(error === null ? "done" : error.code === "CANCELLED" ? "cancelled" : "failed", summary, {
       record,
       audit,
+      left: error === null ? leftOf(plan, null, step, request) : [],
     });
   }
   const { earlier } = planned.picture;
@@ -119,7 +120,7 @@ export async function removeServer(request: RemoveServerRequest, options: Change
   const afterwards = gone
     ? (await judge({ ...request, gapMs: afterwardsGapMs }, words, observerFrom(undefined))).plan
     : recovered.plan;
-  const left = leftOf(plan, afterwards, step, request.backups ?? []);
+  const left = leftOf(plan, afterwards, step, request);
   if (record === null) return outcome("refused", `${server.name} was not removed: ${recovered.summary}`, { left });
   if (recovered.status === "cancelled") return outcome("cancelled", recovered.summary, { record, left, audit });
   if (record.state !== "done") return outcome("failed", `${record.error?.message}.`, { record, left, audit });
@@ -140,7 +141,7 @@ function leftOf(
   before: ClusterPlan,
   afterwards: ClusterPlan | null,
   { id, target }: PlanStep,
-  backups: readonly string[],
+  { backups = [], repository }: RemoveServerRequest,
 ): readonly string[] {
   const lost = before.steps.filter(({ kind }) => kind === "delete-stub" || kind === "restore");
   const all = new Map([...lost, ...(afterwards?.steps ?? [])].map((one) => [one.id, one]));
@@ -149,7 +150,7 @@ function leftOf(
   const given = backups.map((directory) => ` --backups ${directory}`).join("");
   return [
     ...steps.map(({ kind, why }) => `${kind}: ${why}`),
-    `To do this, run: relight cluster apply --gone ${target.server}${given}`,
+    `To do this, run: relight cluster apply --gone ${target.server}${given}${repository ? ` -r ${repository.store.address}` : ""}`,
   ];
 }
 
@@ -159,7 +160,7 @@ async function judge(
   observer: ClusterObserver,
 ): Promise<{ readonly planned: PlanRequest; readonly plan: ClusterPlan }> {
   const { ledger: path, server: word, gapMs = defaultGapMs } = request;
-  const found = await readBackupCovers(request.backups ?? []);
+  const found = await readBackupCovers(request.backups ?? [], request.repository);
   const first = observer.last ?? (await observer.look());
   const asked = { words, thresholds: defaultThresholds };
   // Reports an unknown server before the wait for the second look.

@@ -1,7 +1,9 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import type { Ledger } from "../../cluster/ledger.ts";
+import type { Repository } from "../../repository/repository.ts";
 import { findLedgerPath } from "./find-ledger-path.ts";
 import { readLedgerFile } from "./ledger-file.ts";
+import { takeOverLedger } from "./shared-ledger.ts";
 
 /** The ledger to use: a file path, false for none, or the cluster's default. */
 export type LedgerChoice = string | boolean | undefined;
@@ -14,11 +16,19 @@ export interface OpenedLedger {
   readonly before: Ledger | undefined;
 }
 
-/** Finds and reads the ledger of the cluster that `connection` leads to. Throws USAGE, FILE_SYSTEM. */
-export async function openLedger(choice: LedgerChoice, connection: NatsConnection | undefined): Promise<OpenedLedger> {
+/**
+ * Finds and reads the ledger of the cluster that `connection` leads to. An agent may have left a newer one in
+ * `repository`. Throws USAGE, FILE_SYSTEM, and what reading the repository throws.
+ */
+export async function openLedger(
+  choice: LedgerChoice,
+  connection: NatsConnection | undefined,
+  repository?: Repository,
+): Promise<OpenedLedger> {
   const cluster = connection?.info?.cluster;
   const path =
     typeof choice === "string" ? choice : choice === false || !cluster ? null : await findLedgerPath(cluster);
+  if (repository && cluster && path !== null) await takeOverLedger(repository, cluster, path);
   return { path, before: path === null ? undefined : await readLedgerFile(path) };
 }
 

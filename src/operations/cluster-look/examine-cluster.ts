@@ -2,6 +2,7 @@ import { type Examination, examine } from "../../cluster/doctor/examine.ts";
 import { monitoringPorts } from "../../cluster/observe/monitoring-ports.ts";
 import { takePicture } from "../../cluster/observe/take-picture.ts";
 import type { Picture } from "../../cluster/picture.ts";
+import type { Repository } from "../../repository/repository.ts";
 import { checkLedger } from "../cluster-ledger/open-ledger.ts";
 import { observersOf } from "../cluster-recovery/cluster-session.ts";
 import { coversOfCluster } from "../cluster-recovery/covers-of-cluster.ts";
@@ -15,6 +16,8 @@ import { tellNoStreams } from "./tell-no-streams.ts";
 export interface ExamineRequest extends RememberedLook {
   /** Backups to examine, too. */
   readonly backups: readonly string[] | undefined;
+  /** A repository whose last backups count too. */
+  readonly repository?: Repository | undefined;
   /** Read so many messages of each stream on every replica. */
   readonly sample: number | undefined;
   /** Called before unproven archives are read, which can take long. */
@@ -29,7 +32,7 @@ export async function examineCluster(
 ): Promise<{ readonly examination: Examination; readonly picture: Picture }> {
   const { ledger, once, backups, sample, signal, onWait, onNotice, onReading } = request;
   await checkLedger(ledger);
-  const found = backups && (await readBackupCovers(backups));
+  const found = (backups || request.repository) && (await readBackupCovers(backups ?? [], request.repository));
   await using session = await request.connect();
   const observers = observersOf(session);
   const memory = await openClusterMemory(ledger, session, onNotice);

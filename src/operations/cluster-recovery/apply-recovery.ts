@@ -39,7 +39,7 @@ export async function applyRecovery(request: ApplyRequest, options: ApplyOptions
   const { connect, words, backups, ...rest } = request;
   const { signal, onEvent, onStart } = options;
   await checkLedger(request.ledger);
-  const found = await readBackupCovers(backups);
+  const found = await readBackupCovers(backups, request.repository);
   await using session = await connect();
   const { system } = session;
   if (!system) {
@@ -47,7 +47,7 @@ export async function applyRecovery(request: ApplyRequest, options: ApplyOptions
       hint: "Give --system-context, --system-creds, --system-nkey or --system-user.",
     });
   }
-  const { path: ledger, before } = await openLedger(request.ledger, system);
+  const { path: ledger, before } = await openLedger(request.ledger, system, request.repository);
   if (ledger === null) {
     throw new RelightError("USAGE", "this server belongs to no cluster, so it has no ledger", {
       hint: "If you still want to recover something here, name a ledger with --ledger.",

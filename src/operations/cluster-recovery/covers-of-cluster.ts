@@ -1,6 +1,7 @@
 import type { Sample } from "../../cluster/picture.ts";
 import type { BackupCover } from "../../cluster/plan/plan-request.ts";
 import { isSeen } from "../../cluster/unseen.ts";
+import type { Manifest } from "../../formats/directory/manifest.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
 import { neverRestorable } from "../stream-restore/never-restorable.ts";
 import type { BackupCovers, FoundCover } from "./read-backup-covers.ts";
@@ -10,7 +11,7 @@ import type { BackupCovers, FoundCover } from "./read-backup-covers.ts";
  * another cluster is a different stream, and a backup that no server here can restore does not count. Pure.
  */
 export function coversOfCluster(
-  { covers, refused }: BackupCovers,
+  { covers, refused, inRepository = [] }: BackupCovers,
   { servers, takenAt }: Sample,
 ): { readonly covers: readonly BackupCover[]; readonly refused: readonly string[] } {
   const here = servers.flatMap(({ cluster }) => (typeof cluster === "string" ? [cluster] : []));
@@ -19,17 +20,19 @@ export function coversOfCluster(
     const parsed = answers === true && isSeen(version) ? parseServerVersion(version) : undefined;
     if (parsed) versions.set(parsed.text, parsed);
   }
-  const whyNot = ({ cluster, stored }: FoundCover): string | null => {
+  const whyNot = ({ cluster, stored, facts }: FoundCover): string | null => {
+    // Only the content of a manifest is looked at.
+    const manifest = stored.manifest ?? (facts && ({ content: facts } as Manifest));
     if (cluster !== null && here.length > 0 && !here.includes(cluster)) return `it belongs to the cluster ${cluster}`;
     for (const version of versions.values()) {
-      const refusal = neverRestorable(stored, version, Date.parse(takenAt));
+      const refusal = neverRestorable({ ...stored, manifest }, version, Date.parse(takenAt));
       if (refusal) return `it cannot be restored on this cluster: ${refusal.text}`;
     }
     return null;
   };
   const judged = covers.map((one) => ({ ...one, why: whyNot(one) }));
   return {
-    covers: judged.flatMap(({ cover, why }) => (why === null ? [cover] : [])),
+    covers: [...judged.filter(({ why }) => why === null), ...inRepository].map(({ cover }) => cover),
     refused: [
       ...refused,
       ...judged.flatMap(({ cover, why }) => (why === null ? [] : [`${cover.path} (${cover.stream}): ${why}`])),

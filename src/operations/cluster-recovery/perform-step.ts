@@ -15,7 +15,7 @@ import type { RecoveryOptions, RecoveryRequest, StepRecord } from "./recovery-re
 import { carryOut } from "./steps/carry-out.ts";
 
 export interface StepExecution {
-  readonly request: Pick<RecoveryRequest, "system" | "account" | "ledger" | "tool">;
+  readonly request: Pick<RecoveryRequest, "system" | "account" | "ledger" | "tool" | "liftInactiveThreshold">;
   readonly options: RecoveryOptions;
   readonly planned: PlanRequest;
   readonly observer: ClusterObserver;
@@ -75,6 +75,7 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
       restored,
       target,
       tool: request.tool,
+      liftInactiveThreshold: request.liftInactiveThreshold,
       note: (change) => changeLedgerFile(request.ledger, change),
       signal: options.signal,
       say,

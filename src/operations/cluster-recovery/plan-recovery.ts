@@ -5,22 +5,31 @@ import { takePicture } from "../../cluster/observe/take-picture.ts";
 import { unsettledStreams } from "../../cluster/owed-restores.ts";
 import type { Picture } from "../../cluster/picture.ts";
 import type { ClusterPlan } from "../../cluster/plan/cluster-plan.ts";
+import { lessThanBackups } from "../../cluster/plan/less-than-backup.ts";
+import { cureOf } from "../../cluster/plan/missing-streams.ts";
 import { planCluster } from "../../cluster/plan/plan-cluster.ts";
-import { defaultThresholds, type OperatorWords } from "../../cluster/plan/plan-request.ts";
+import { defaultThresholds, type OperatorWords, type PlanRequest } from "../../cluster/plan/plan-request.ts";
+import { ask } from "../../cluster/plan/simple-steps.ts";
+import { viewOf } from "../../cluster/plan/view.ts";
 import { RelightError } from "../../errors.ts";
+import type { Repository } from "../../repository/repository.ts";
 import { mergeLedgerFile } from "../cluster-ledger/ledger-file.ts";
 import { checkLedger, type LedgerChoice, type OpenedLedger, openLedger } from "../cluster-ledger/open-ledger.ts";
 import { checkNames } from "./check-names.ts";
 import { type ClusterSession, observersOf } from "./cluster-session.ts";
 import { coversOfCluster } from "./covers-of-cluster.ts";
+import { withEarlierBackups } from "./earlier-backups.ts";
 import { proveCovers } from "./prove-covers.ts";
 import { readBackupCovers, savedStreams } from "./read-backup-covers.ts";
+import { recoveryPlaces } from "./recovery-places.ts";
 
 /** The operator's request for a plan. */
 export interface PlanningRequest {
   readonly connect: () => Promise<ClusterSession>;
   readonly ledger: LedgerChoice;
   readonly backups: readonly string[];
+  /** A repository whose last backups count too. */
+  readonly repository?: Repository | undefined;
   readonly words: OperatorWords;
   /** Streams ("ACCOUNT/STREAM") whose present state is correct. */
   readonly accept: readonly string[];
@@ -46,8 +55,7 @@ export interface PlannedRecovery {
 export async function planRecovery(request: PlanningRequest): Promise<PlannedRecovery> {
   const { words, accept, signal, onWait, onReading } = request;
   await checkLedger(request.ledger);
-  const found = await readBackupCovers(request.backups);
-  const inBackups = savedStreams(found);
+  const given = await readBackupCovers(request.backups, request.repository);
   await using session = await request.connect();
   const connection = session.system ?? session.account?.connection;
   if (!connection?.info?.cluster) {
@@ -55,7 +63,10 @@ export async function planRecovery(request: PlanningRequest): Promise<PlannedRec
       hint: "See its state with relight cluster status. Restore lost streams with relight stream restore <backup>.",
     });
   }
-  const known = await openLedger(request.ledger, connection);
+  const known = await openLedger(request.ledger, connection, request.repository);
+  const found =
+    known.path === null ? given : await withEarlierBackups(given, known.before, recoveryPlaces(known.path).newBackups);
+  const inBackups = savedStreams(found);
   const picture = await takePicture({
     ...observersOf(session),
     enough: (sample) => {
@@ -75,8 +86,19 @@ export async function planRecovery(request: PlanningRequest): Promise<PlannedRec
   const proven = await proveCovers(found, picture.later, { needed, signal, onReading });
   const { covers: backups, refused } = coversOfCluster(proven, picture.later);
   const now = new Date().toISOString();
-  const plan = planCluster({ picture, ledger, backups, words, thresholds: defaultThresholds, now });
+  const plan = planWithDoubts({ picture, ledger, backups, words, thresholds: defaultThresholds, now });
   return { plan: withNotes(plan, known.path !== null, refused), picture, ledger, file };
+}
+
+/** A stream with less than its backup has no step if a person may have created it again. Then that person decides. */
+export function planWithDoubts(request: PlanRequest): ClusterPlan {
+  const plan = planCluster(request);
+  if (plan.outlook !== "whole") return plan;
+  const steps = lessThanBackups(viewOf(request))
+    .filter(({ standing }) => standing !== null)
+    .map(({ account, name, key, text }) => ask(`missing:${key}`, text, cureOf(key), { account, stream: name }));
+  if (steps.length === 0) return plan;
+  return { ...plan, steps, outlook: "blocked", complete: false, summary: "Relight cannot go on without a person." };
 }
 
 function withNotes(plan: ClusterPlan, hasLedger: boolean, refused: readonly string[]): ClusterPlan {
@@ -84,7 +106,7 @@ function withNotes(plan: ClusterPlan, hasLedger: boolean, refused: readonly stri
   if (plan.steps.some(({ kind }) => kind === "restore")) {
     notes.push(
       "The archives of the backups were not read for this plan. `relight cluster apply` reads them before its first step that " +
-        "cannot be undone. To read them now, use `relight archive verify`.",
+        "cannot be undone. To read them now, use `relight archive verify`, or `relight verify` for a repository.",
     );
   }
   if (!hasLedger) {

@@ -1,6 +1,7 @@
 import { openArchive } from "../../backups/open-archive.ts";
 import { proveArchive } from "../../backups/prove-archive.ts";
 import type { Sample } from "../../cluster/picture.ts";
+import { reusesSequences } from "../../cluster/stream-identity.ts";
 import { seenOr } from "../../cluster/unseen.ts";
 import { asRelightError } from "../../errors.ts";
 import { type BackupCovers, coverFromFacts, type FoundCover } from "./read-backup-covers.ts";
@@ -27,7 +28,7 @@ const proofs = new Map<string, FoundCover | string>();
  * Throws CANCELLED.
  */
 export async function proveCovers(
-  { covers, refused }: BackupCovers,
+  { covers, refused, inRepository = [] }: BackupCovers,
   sample: Sample,
   { all = false, needed = new Set(), signal, onReading }: ProveCoversOptions = {},
 ): Promise<BackupCovers> {
@@ -53,15 +54,19 @@ export async function proveCovers(
     if (typeof proof === "string") bad.push(`${one.cover.path} (${one.cover.stream}): ${proof}`);
     else settled.push(proof);
   }
-  return { covers: settled, refused: bad };
+  return { covers: settled, inRepository, refused: bad };
 }
 
-const keyOf = ({ stored, cover }: FoundCover): string => `${stored.archive} ${stored.archiveBytes} ${cover.takenAt}`;
+const keyOf = ({ stored, cover }: FoundCover): string =>
+  `${stored.archive} ${stored.archiveBytes} ${cover.takenAt} ${cover.account}`;
 
-function mayBeNeeded({ cover }: FoundCover, { accounts }: Sample): boolean {
+function mayBeNeeded({ cover, stored }: FoundCover, { accounts }: Sample): boolean {
+  const told = { ...cover, firstSeq: 0, lastTime: String(stored.state?.last_ts ?? cover.takenAt) };
   const streams = accounts.flatMap((account) => account.streams).filter(({ name }) => name === cover.stream);
   const well = streams.filter(({ leader, state }) => {
-    return seenOr(leader, null) !== null && (seenOr(state, null)?.lastSeq ?? 0) >= Math.max(cover.lastSeq, 1);
+    const counters = seenOr(state, null);
+    if (seenOr(leader, null) === null || reusesSequences(counters, told)) return false;
+    return (counters?.lastSeq ?? 0) >= Math.max(cover.lastSeq, 1);
   });
   return streams.length === 0 || well.length < streams.length;
 }

@@ -6,10 +6,13 @@ import { isDirectory } from "../../files/is-directory.ts";
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { Manifest } from "../../formats/directory/manifest.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { type RepositoryCover, readRepositoryCovers } from "./repository-covers.ts";
 
-/** The backups that `--backups` offers to a plan. */
+/** The backups that `--backups` and `--repository` offer to a plan. */
 export interface BackupCovers {
   readonly covers: readonly FoundCover[];
+  readonly inRepository?: readonly RepositoryCover[];
   /** Backups that do not count, with the reasons, for a person. */
   readonly refused: readonly string[];
 }
@@ -20,6 +23,8 @@ export interface FoundCover {
   readonly cluster: string | null;
   /** The stored stream behind the cover. */
   readonly stored: StoredStream;
+  /** What its archive holds, if there is no manifest and the archive was read. */
+  readonly facts?: ArchiveFacts;
 }
 
 /**
@@ -27,9 +32,10 @@ export interface FoundCover {
  * backup counts as proven if it has a manifest and the archive that the manifest describes. `proveCovers` reads the
  * others when they may be needed.
  *
- * Throws BACKUP_NOT_FOUND, BACKUP_INVALID, ARCHIVE_DAMAGED, FILE_SYSTEM if a path as a whole is unusable.
+ * Throws BACKUP_NOT_FOUND, BACKUP_INVALID, ARCHIVE_DAMAGED, FILE_SYSTEM if a path as a whole is unusable, and what
+ * reading the repository throws.
  */
-export async function readBackupCovers(paths: readonly string[]): Promise<BackupCovers> {
+export async function readBackupCovers(paths: readonly string[], repository?: Repository): Promise<BackupCovers> {
   const covers: FoundCover[] = [];
   const refused: string[] = [];
   for (const path of paths) {
@@ -38,10 +44,12 @@ export async function readBackupCovers(paths: readonly string[]): Promise<Backup
     for (const stored of streams) {
       const found = await coverOf(stored);
       if (typeof found === "string") refused.push(`${stored.path} (${stored.stream}): ${found}`);
-      else covers.push(found);
+      else covers.push(stored.path === path ? { ...found, cover: { ...found.cover, role: "single" } } : found);
     }
   }
-  return { covers, refused };
+  if (repository === undefined) return { covers, refused };
+  const kept = await readRepositoryCovers(repository);
+  return { covers, inRepository: kept.covers, refused: [...refused, ...kept.refused] };
 }
 
 async function storedIn(
@@ -70,7 +78,8 @@ async function storedIn(
 }
 
 /** Names of the streams that have a backup. */
-export const savedStreams = ({ covers }: BackupCovers): readonly string[] => covers.map(({ cover }) => cover.stream);
+export const savedStreams = ({ covers, inRepository = [] }: BackupCovers): readonly string[] =>
+  [...covers, ...inRepository].map(({ cover }) => cover.stream);
 
 /**
  * The consumers as the archive has them, since they are restored that way. Their leaders may have reported later
@@ -110,7 +119,7 @@ export function coverFromFacts(found: FoundCover, facts: ArchiveFacts, config: S
   const { cover, stored } = found;
   const created = facts.inside?.created ?? cover.created;
   const settings = cover.settings ?? (config ? settingsOf(config) : null);
-  return { ...found, stored: { ...stored, config }, cover: withFacts({ ...cover, created, settings }, facts) };
+  return { ...found, facts, stored: { ...stored, config }, cover: withFacts({ ...cover, created, settings }, facts) };
 }
 
 const withFacts = (cover: BackupCover, content: ArchiveFacts): BackupCover => ({

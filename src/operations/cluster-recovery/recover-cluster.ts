@@ -1,11 +1,11 @@
 import { randomUUID } from "node:crypto";
-import { readdir, stat } from "node:fs/promises";
-import { resolve } from "node:path";
-import type { Ledger } from "../../cluster/ledger.ts";
+import { unsettledStreams } from "../../cluster/owed-restores.ts";
 import { FileLock } from "../../files/file-lock.ts";
-import { isDirectory } from "../../files/is-directory.ts";
 import { readLedgerFile } from "../cluster-ledger/ledger-file.ts";
 import { AuditLog } from "./audit-log.ts";
+import { BackupsAtHand } from "./backups-at-hand.ts";
+import { withEarlierBackups } from "./earlier-backups.ts";
+import { dropFetched } from "./fetch-cover.ts";
 import { readBackupCovers } from "./read-backup-covers.ts";
 import { Recovery } from "./recovery.ts";
 import { recoveryPlaces } from "./recovery-places.ts";
@@ -28,29 +28,11 @@ export async function recoverCluster(
   const places = { audit, newBackups, lock: usual.lock };
   await using _ = await FileLock.take(places.lock, { waitMs: 0, what: "this cluster's recovery" });
   const log = await AuditLog.open(places.audit, randomUUID());
-  const given = [...(request.backups ?? []), ...(await existing(places.newBackups))];
   const known = await readLedgerFile(request.ledger);
-  const found = await readBackupCovers([...given, ...(await owedBackups(known, given))]);
-  // `await` keeps the lock until the recovery has ended.
-  return await new Recovery(request, options, places, log, found, known).run();
-}
-
-/** The directory, if it exists and is not empty. */
-async function existing(path: string): Promise<readonly string[]> {
-  if (!(await isDirectory(path))) return [];
-  const names = await readdir(path);
-  return names.some((name) => !name.startsWith(".")) ? [path] : [];
-}
-
-/**
- * Backups that an earlier run relied on when it gave up a stream, and has not restored yet. The operator need not name
- * them again.
- */
-async function owedBackups(ledger: Ledger | undefined, given: readonly string[]): Promise<readonly string[]> {
-  const streams = ledger?.streams ?? [];
-  const paths = new Set(streams.flatMap(({ owed }) => owed?.backup ?? []));
-  const inside = (path: string): boolean => given.some((one) => `${path}/`.startsWith(`${resolve(one)}/`));
-  const missing = [...paths].filter((path) => !inside(path));
-  const there = await Promise.all(missing.map((path) => stat(path).catch(() => null)));
-  return missing.filter((_, index) => there[index] !== null);
+  const given = await readBackupCovers(request.backups ?? [], request.repository);
+  const found = await withEarlierBackups(given, known, newBackups);
+  const backups = new BackupsAtHand(found, unsettledStreams(known, request.words.restore), usual.fetched);
+  const outcome = await new Recovery(request, options, { places, log, backups }).run();
+  await dropFetched(usual.fetched, await readLedgerFile(request.ledger));
+  return outcome;
 }

@@ -3,6 +3,7 @@ import type { Sample } from "../../cluster/picture.ts";
 import type { ClusterPlan, PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import type { OperatorWords, PlanRequest, Thresholds } from "../../cluster/plan/plan-request.ts";
 import type { Session } from "../../jetstream/session.ts";
+import type { Repository } from "../../repository/repository.ts";
 
 /** What a recovery works with. Durations are in ms. */
 export interface RecoveryRequest {
@@ -17,6 +18,10 @@ export interface RecoveryRequest {
   readonly accept?: readonly string[];
   /** Directories with backups from which lost streams may be restored. */
   readonly backups?: readonly string[];
+  /** A repository whose last backups count too. */
+  readonly repository?: Repository | undefined;
+  /** Restore durable consumers without their `inactive_threshold`. */
+  readonly liftInactiveThreshold?: boolean | undefined;
   readonly thresholds?: Thresholds;
   /** The file that records what the cluster holds and what was done to it. */
   readonly ledger: string;
@@ -62,6 +67,9 @@ export type RecoveryEvent =
   /** The cluster lost something during or between steps, so it is observed again. */
   | { readonly kind: "changed"; readonly changes: readonly string[] }
   | { readonly kind: "step-ended"; readonly step: StepRecord };
+
+/** Evidence of a step that begins with this is shown in the result. */
+export const warningMark = "warning: ";
 
 /** One step that was begun: the plan's reasons for it, and its result. */
 export interface StepRecord

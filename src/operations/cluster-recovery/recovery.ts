@@ -1,7 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Ledger } from "../../cluster/ledger.ts";
 import { defaultGapMs } from "../../cluster/observe/take-picture.ts";
-import { unsettledStreams } from "../../cluster/owed-restores.ts";
 import type { ClusterPlan, PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { fewerReplicas } from "../../cluster/plan/fewer-replicas.ts";
 import { missingStreams } from "../../cluster/plan/missing-streams.ts";
@@ -10,16 +8,15 @@ import { defaultThresholds, type PlanRequest } from "../../cluster/plan/plan-req
 import { viewOf } from "../../cluster/plan/view.ts";
 import type { RelightError } from "../../errors.ts";
 import type { AuditLog } from "./audit-log.ts";
-import { BackupsAtHand } from "./backups-at-hand.ts";
+import type { BackupsAtHand } from "./backups-at-hand.ts";
 import { ClusterObserver, committedGapMs } from "./cluster-observer.ts";
 import { Consent } from "./consent.ts";
 import { manualChecks } from "./manual-checks.ts";
-import { isForServer, leftOf, needsConfirmation, nextStep } from "./next-step.ts";
+import { isForServer, leftOf, nextStep } from "./next-step.ts";
 import { outcomeOf } from "./outcome-of.ts";
 import { Patience, patienceMs } from "./patience.ts";
 import { performStep } from "./perform-step.ts";
 import { performTogether, type TargetOf } from "./perform-together.ts";
-import type { BackupCovers } from "./read-backup-covers.ts";
 import type { LeftOver, RecoveryOptions, RecoveryOutcome, RecoveryRequest, StepRecord } from "./recovery-request.ts";
 import { rememberLook } from "./remember-look.ts";
 import { sessionOf, sessionsByAccount } from "./sessions-by-account.ts";
@@ -32,11 +29,17 @@ const defaultMaxWaitMs = 900_000;
  */
 const uncommitted: ReadonlySet<PlanStep["kind"]> = new Set(["back-up-first", "salvage", "step-down", "meta-rescue"]);
 
+interface RecoveryParts {
+  readonly places: { readonly audit: string; readonly newBackups: string };
+  readonly log: AuditLog;
+  readonly backups: BackupsAtHand;
+}
+
 /** One run of {@link recoverCluster}. */
 export class Recovery {
   readonly #request: RecoveryRequest;
   readonly #options: RecoveryOptions;
-  readonly #places: { readonly audit: string; readonly newBackups: string };
+  readonly #places: RecoveryParts["places"];
   readonly #log: AuditLog;
   readonly #observer: ClusterObserver;
   readonly #began = new Date();
@@ -57,19 +60,12 @@ export class Recovery {
   /** Streams with fewer replicas than configured, which the operator accepted. */
   #fewer: string | null = null;
 
-  constructor(
-    request: RecoveryRequest,
-    options: RecoveryOptions,
-    places: { readonly audit: string; readonly newBackups: string },
-    log: AuditLog,
-    found: BackupCovers,
-    known: Ledger | undefined,
-  ) {
+  constructor(request: RecoveryRequest, options: RecoveryOptions, { places, log, backups }: RecoveryParts) {
     this.#request = request;
     this.#options = options;
     this.#places = places;
     this.#log = log;
-    this.#backups = new BackupsAtHand(found, unsettledStreams(known, request.words.restore));
+    this.#backups = backups;
     this.#consent = new Consent(request.confirm);
     this.#observer = new ClusterObserver({
       account: request.account?.api,
@@ -118,7 +114,7 @@ export class Recovery {
         waited = "";
         const forbidden = (await this.#request.forbid?.(plan, planned)) ?? null;
         if (forbidden !== null) return this.#outcome("left", [...left, forbidden]);
-        if (needsConfirmation(step) && (await this.#dropSpoiled(plan, planned))) continue;
+        if (await this.#secureBackups(step, plan, planned)) continue;
         if (await this.#consent.ask(step, plan, planned)) {
           this.#gapMs = defaultGapMs;
           continue;
@@ -177,12 +173,12 @@ export class Recovery {
     return verdict !== "stop";
   }
 
-  /** True if a backup that the plan relies on is damaged or missing. A new plan is needed then. */
-  async #dropSpoiled(plan: ClusterPlan, planned: PlanRequest): Promise<boolean> {
-    const spoiled = await this.#backups.dropSpoiled(plan, planned, this.#options.signal);
+  /** True if the backups that the plan relies on have changed. A new plan is needed then. */
+  async #secureBackups(step: PlanStep, plan: ClusterPlan, planned: PlanRequest): Promise<boolean> {
+    const { spoiled, changed } = await this.#backups.secure(step, plan, planned, this.#options);
     this.#ask(spoiled);
     for (const { text } of spoiled) await this.#log.write({ event: "planned", outcome: text });
-    return spoiled.length > 0;
+    return changed;
   }
 
   #ask(asked: readonly LeftOver[]): void {
@@ -203,6 +199,7 @@ export class Recovery {
     });
     const { ledger, settled } = await rememberLook(this.#request.ledger, picture, {
       covers: backups,
+      saved: this.#backups.streams,
       // `accept` refers to the streams as the first look found them, so it applies only once.
       accept: this.#plan === null ? (this.#request.accept ?? []) : [],
     });
@@ -262,7 +259,8 @@ export class Recovery {
   }
 
   #outcome(status: RecoveryOutcome["status"], found: readonly LeftOver[]): RecoveryOutcome {
-    const missing = this.#planned === null ? [] : missingStreams(viewOf(this.#planned));
+    const view = this.#planned && viewOf(this.#planned);
+    const missing = view === null ? [] : [...missingStreams(view), ...this.#backups.missedWithoutBackup(view)];
     return outcomeOf(status, {
       missing,
       released: [...this.#released].sort(),

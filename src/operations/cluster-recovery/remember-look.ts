@@ -7,6 +7,13 @@ import { changeLedgerFile, refuseForeignLedger } from "../cluster-ledger/ledger-
 import type { LeftOver } from "./recovery-request.ts";
 import { settleRestored } from "./settle-restored.ts";
 
+interface LookContext {
+  readonly covers: readonly BackupCover[];
+  /** Names of the streams that have any backup. */
+  readonly saved: readonly string[];
+  readonly accept: readonly string[];
+}
+
 export interface RememberedLook {
   readonly ledger: Ledger;
   /** Interrupted restores that turned out to be complete, for a person to check. */
@@ -20,10 +27,9 @@ export interface RememberedLook {
 export async function rememberLook(
   path: string,
   picture: Picture,
-  { covers, accept }: { readonly covers: readonly BackupCover[]; readonly accept: readonly string[] },
+  { covers, saved, accept }: LookContext,
 ): Promise<RememberedLook> {
   let settled: readonly LeftOver[] = [];
-  const saved = covers.map(({ stream }) => stream);
   const ledger = await changeLedgerFile(path, (known) => {
     refuseForeignLedger(path, known, picture);
     const restored = settleRestored(known, picture.later, covers);

@@ -10,7 +10,9 @@ import { isRelightError, RelightError } from "../../errors.ts";
  * The backups that make a plan's risky steps safe: those it restores from, and those that replace lost replicas. Pure.
  */
 export function reliedOn({ steps }: ClusterPlan, view: View): readonly BackupCover[] {
-  const restored = new Set(steps.map((step) => step.arguments.backup));
+  const restored = new Set(
+    steps.flatMap((step) => [step.arguments.backup, ...step.givesUp.map(({ backup }) => backup?.backup)]),
+  );
   const standIns = view.streams
     .filter(({ kind }) => kind === "lost" || kind === "unplaced" || kind === "below-quorum" || kind === "leaderless")
     .map(({ account, name }) => coverOf(view, account, name).backup);

@@ -85,6 +85,7 @@ export class Replacements {
           others,
           words: noWords,
           backups,
+          repository: this.#request.repository,
           thresholds: { ...defaultThresholds, goneAfterMs },
           ledger,
           earlier: picture.earlier,

@@ -67,7 +67,7 @@ class Watch implements AsyncDisposable {
     this.#request = request;
     this.#options = options;
     this.#connections = request.first;
-    this.#backups = new WatchedBackups(request.backups, (text, hint) => this.#trouble(text, hint));
+    this.#backups = new WatchedBackups(request.backups, (text, hint) => this.#trouble(text, hint), request.repository);
     this.#replacements = new Replacements(request, options);
   }
 

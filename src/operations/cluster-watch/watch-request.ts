@@ -6,6 +6,7 @@ import type { Unasked } from "../../cluster/watch/unasked.ts";
 import type { WatchedChange } from "../../cluster/watch/watched-things.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
+import type { Repository } from "../../repository/repository.ts";
 import type { RecoveryEvent, RecoveryOutcome } from "../cluster-recovery/recovery-request.ts";
 
 /** The connections of a watch. Without `system`, only the accounts' own streams are visible and nothing is planned. */
@@ -29,6 +30,8 @@ export interface WatchRequest {
   readonly goneAfterMs: number;
   /** Directories of backups from which lost streams may be restored. Read again while something is wrong. */
   readonly backups: readonly string[];
+  /** A repository whose last backups count too. */
+  readonly repository?: Repository | undefined;
   /** The ledger file. Null: none. */
   readonly ledger: string | null;
   /** Carry out what `mayActUnasked` allows. Needs a ledger and a connection of the system account. */

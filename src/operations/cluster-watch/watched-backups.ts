@@ -1,6 +1,7 @@
 import type { Sample } from "../../cluster/picture.ts";
 import type { BackupCover } from "../../cluster/plan/plan-request.ts";
 import { asRelightError } from "../../errors.ts";
+import type { Repository } from "../../repository/repository.ts";
 import { coversOfCluster } from "../cluster-recovery/covers-of-cluster.ts";
 import { proveCovers } from "../cluster-recovery/prove-covers.ts";
 import { type BackupCovers, readBackupCovers } from "../cluster-recovery/read-backup-covers.ts";
@@ -11,6 +12,7 @@ const youngMs = 30_000;
 /** The backups that a watch may use. They are read again while something is wrong. */
 export class WatchedBackups {
   readonly paths: readonly string[];
+  readonly #repository: Repository | undefined;
   /** Something is wrong that a backup may solve. */
   wanted = false;
   readonly #onTrouble: (text: string, hint: string) => void;
@@ -18,14 +20,15 @@ export class WatchedBackups {
   #readAt = 0;
 
   /** `onTrouble` gets every unreadable or unusable backup at every reading. */
-  constructor(paths: readonly string[], onTrouble: (text: string, hint: string) => void) {
+  constructor(paths: readonly string[], onTrouble: (text: string, hint: string) => void, repository?: Repository) {
+    this.#repository = repository;
     this.paths = paths;
     this.#onTrouble = onTrouble;
   }
 
   /** Reads the backups. Throws BACKUP_NOT_FOUND, BACKUP_INVALID, ARCHIVE_DAMAGED, FILE_SYSTEM. */
   async open(): Promise<void> {
-    this.#found = await readBackupCovers(this.paths);
+    this.#found = await readBackupCovers(this.paths, this.#repository);
     this.#readAt = Date.now();
   }
 

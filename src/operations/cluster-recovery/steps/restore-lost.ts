@@ -9,6 +9,7 @@ import { allowsReplicas } from "../../stream-restore/account-limits.ts";
 import { observeTarget } from "../../stream-restore/observe-target.ts";
 import type { RestoreTarget } from "../../stream-restore/restore-plan.ts";
 import { restoreStreams } from "../../stream-restore/restore-streams.ts";
+import { warningMark } from "../recovery-request.ts";
 import { accountOf, ask, type CarriedOut, owedOf, planOutdated, type StepContext, streamOf } from "./step-context.ts";
 
 /**
@@ -33,7 +34,11 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
       await restoreStreams(session, {
         stored,
         target: into,
-        wishes: { ifExists: "fail", replicas: replicas ?? undefined },
+        wishes: {
+          ifExists: "fail",
+          replicas: replicas ?? undefined,
+          liftInactiveThreshold: context.liftInactiveThreshold ?? false,
+        },
         tool: context.tool,
         restored: context.restored,
         signal: context.signal,
@@ -61,6 +66,10 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
       `${exact} of ${outcome.consumers.length} consumers have the position that they had in the backup`,
       ...(added > 0 ? [`${added} messages that were published since the loss follow those of the backup`] : []),
       ...outcome.notes,
+      // The number of replicas is changed only until the next step.
+      ...[...result.plan.warnings, ...result.plan.changes.filter((text) => !/replicas/.test(text))].map(
+        (text) => warningMark + text,
+      ),
     ],
   };
 }

@@ -47,7 +47,7 @@ export async function setAside(context: StepContext): Promise<SetAside> {
  * Blocks publishers by giving the stream an unused subject. Returns false if the stream has no subjects, or the server
  * refuses.
  */
-async function blockPublishers({ step, account }: StepContext, config: StreamConfig): Promise<boolean> {
+export async function blockPublishers({ step, account }: StepContext, config: StreamConfig): Promise<boolean> {
   if (config.mirror || config.sealed || account === undefined) return false;
   const { sources: _, ...rest } = config;
   try {

@@ -19,6 +19,8 @@ export interface StepContext {
   /** The directory for backups that the step makes. */
   readonly newBackups: string;
   readonly tool: string;
+  /** Restore durable consumers without their `inactive_threshold`. */
+  readonly liftInactiveThreshold?: boolean | undefined;
   /** The last sequence in the backup of each stream restored so far. Streams that copy from them need it. */
   readonly restored?: Map<string, number> | undefined;
   /** The account's state before this group of steps began. */

@@ -1,0 +1,65 @@
+import assert from "node:assert/strict";
+import { writeFile } from "node:fs/promises";
+import { describe, it } from "node:test";
+import { assertSameStream } from "../testing/compare-streams.ts";
+import { RecoveryCluster } from "../testing/recovery-cluster.ts";
+import { runRelight } from "../testing/relight-process.ts";
+import { createConsumer } from "../testing/stream-setup.ts";
+
+describe("a cluster whose backups are in a repository", () => {
+  for (const forced of [false, true]) {
+    it(`gets a lost stream back${forced ? " after a forced removal" : ""}`, async () => {
+      await using on = await RecoveryCluster.start({ version: "2.15", size: 4 });
+      const relight = async (code: number, ...words: readonly string[]): Promise<string> => {
+        const run = await runRelight(on.directory, [...words, "--password-file", on.at("password")]);
+        assert.equal(run.code, code, run.stdout + run.stderr);
+        return run.stdout;
+      };
+      const repository = on.at("repository");
+      const server = ["--server", on.cluster.node("n1").url];
+      const system = [...server, "--system-user", "sys", "--system-password", "sys", "--yes"];
+      await writeFile(on.at("password"), "secret");
+      await on.fillOneOn("n4", "LOG");
+      await createConsumer(on.nc, "LOG", { durable_name: "idle", inactive_threshold: 3_600e9 });
+      await relight(0, "init", "-r", repository);
+      await relight(0, "backup", "-r", repository, ...server);
+      // A stream without a backup speaks against the removal.
+      if (forced) await on.fillOneOn("n4", "UNSAVED");
+      const [before = assert.fail()] = await on.contents("LOG");
+      await on.cluster.wipe("n4");
+      await on.reconnect();
+      await on.elected();
+
+      if (forced) {
+        const removed = await relight(
+          3,
+          "server",
+          "raft",
+          "peer-remove",
+          "n4",
+          "--force",
+          "n4",
+          "-r",
+          repository,
+          ...system,
+        );
+        assert.match(removed, /relight cluster apply --gone n4 -r /);
+        const result = await relight(
+          0,
+          "cluster",
+          "apply",
+          "--backups",
+          repository,
+          "--lift-inactive-threshold",
+          ...system,
+        );
+        assert.match(result, /"idle" is restored without its inactive_threshold/);
+        assert.equal((await on.session.api.streamInfo("LOG")).state.messages, 400);
+        return;
+      }
+      const result = await relight(0, "cluster", "apply", "--gone", "n4", "-r", repository, ...system);
+      assert.match(result, /Note: APP\/LOG: .*consumer "idle".*--lift-inactive-threshold/);
+      assertSameStream(before, (await on.contents("LOG"))[0] ?? assert.fail(), { rolledBackToAckFloor: true });
+    });
+  }
+});

@@ -1,0 +1,68 @@
+import type { OwedRestore } from "../ledger.ts";
+import type { StreamCounters } from "../picture.ts";
+import { isAmong, isBackupOf, isSameHistory, reusesSequences } from "../stream-identity.ts";
+import type { BackupCover } from "./plan-request.ts";
+import type { View } from "./view.ts";
+
+/** What the ledger knows of a stream. */
+export interface KnownStream {
+  /** The creation times of the stream, and of those that it was restored from. */
+  readonly times: readonly string[];
+  readonly baseline: StreamCounters | null;
+  readonly owed: OwedRestore | null;
+}
+
+/**
+ * The proven backup that reaches furthest. Backups of the stream itself (`own`) come before those of other streams that
+ * had its name. A backup that does not name its account may be of another account, unless the creation times are equal.
+ */
+export function bestBackup(
+  view: View,
+  account: string,
+  name: string,
+  { times, baseline, owed }: KnownStream,
+): { readonly backup: BackupCover | null; readonly own: boolean } {
+  const alone = (view.owners.get(name)?.size ?? 0) <= 1;
+  const same = (backup: BackupCover): boolean => isBackupOf(backup, times, baseline);
+  const mayBe = (backup: BackupCover): boolean =>
+    backup.account === account || (backup.account === null && (alone || same(backup)));
+  const fitting = view.backups.get(name)?.filter(mayBe) ?? [];
+  if (owed !== null) {
+    const backup = forDebt(fitting, owed) ?? null;
+    return { backup, own: backup !== null };
+  }
+  const candidates =
+    times.length === 0 ? ofLastStream(fitting) : fitting.filter((one) => same(one) || one.created === null);
+  // The empty stream that a server puts in the place of a lost one has the same creation time. The messages tell.
+  const own = candidates.find(({ trace }) => !isOtherHistory(trace, baseline ?? undefined)) ?? candidates[0];
+  return own ? { backup: own, own: true } : { backup: fitting[0] ?? null, own: false };
+}
+
+/**
+ * The backup that was written down, or a better one of the same stream. Backups from after the loss are of the empty
+ * stream that took its place, even if a scheduled job wrote them to the same path.
+ */
+function forDebt(backups: readonly BackupCover[], owed: OwedRestore): BackupCover | undefined {
+  const isNoted = ({ path, takenAt, lastSeq, messages }: BackupCover): boolean =>
+    (path === owed.backup || takenAt === owed.takenAt) && lastSeq === owed.lastSeq && messages === owed.messages;
+  const noted = backups.find(isNoted);
+  return backups.find((one) => one === noted || (one.takenAt <= owed.since && areOfOneStream(one, noted ?? owed)));
+}
+
+/** If several streams had the name, the last one is lost. An earlier one may have been longer. */
+function ofLastStream(backups: readonly BackupCover[]): readonly BackupCover[] {
+  const [newest] = backups.filter(({ lastSeq }) => lastSeq > 0).sort((a, b) => (a.takenAt < b.takenAt ? 1 : -1));
+  return backups.filter((one) => newest === undefined || areOfOneStream(one, newest));
+}
+
+type Identity = Pick<BackupCover, "created" | "trace">;
+
+/** True unless something shows that they are of two streams. */
+function areOfOneStream(one: Identity, other: Identity): boolean {
+  if (isOtherHistory(one.trace, other.trace)) return false;
+  if (one.created === null || other.created === null || isAmong(one.created, [other.created])) return true;
+  return isSameHistory(one.trace ?? null, other.trace ?? null) === true;
+}
+
+const isOtherHistory = (one: Identity["trace"], other: Identity["trace"]): boolean =>
+  reusesSequences(one ?? null, other) || reusesSequences(other ?? null, one);
