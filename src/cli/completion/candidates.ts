@@ -9,7 +9,7 @@ export interface Candidates {
   readonly words: readonly (readonly [word: string, description: string])[];
 }
 
-type Source = "contexts" | "streams" | "servers" | "backups" | "directories" | "files" | "nothing";
+type Source = "contexts" | "streams" | "servers" | "snapshots" | "backups" | "directories" | "files" | "nothing";
 
 /** Where values come from, by flag, by argument ("stream restore dir"), or by the value's name in the help. */
 const sources: Readonly<Record<string, Source>> = {
@@ -33,6 +33,9 @@ const sources: Readonly<Record<string, Source>> = {
   keyfile: "files",
   plan: "files",
   stream: "streams",
+  streams: "streams",
+  snapshot: "snapshots",
+  "import directories": "backups",
   names: "streams",
   server: "servers",
 };
@@ -59,6 +62,9 @@ export async function candidatesFor(
       const found = findBackups(place.typed);
       return found ? { kind: "paths", words: found } : { kind: "directories", words: [] };
     }
+    case "snapshots":
+      // The ids are in the repository, which may be far away.
+      return startingWith(place, [["latest", "the last backup of each stream"]]);
     case "contexts":
       return startingWith(place, contextNames(process.env).map(plain));
     case "streams":

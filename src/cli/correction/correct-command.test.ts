@@ -39,6 +39,9 @@ describe("a command line with a habit from another tool", () => {
     "stream snapshot ORDERS ./x": "relight stream backup ORDERS ./x",
     "stream restore ORDERS ./x": "relight stream restore ./x",
     "stream restore ./x COPY": "relight stream restore ./x --as COPY",
+    "account restore ./x --update-streams --force": "relight account restore ./x --update-streams --yes",
+    "cluster apply --force": "relight cluster apply --yes",
+    "restore latest --force": "relight restore latest --if-exists replace",
     "stream restore --force ./x --trace": "relight stream restore ./x --if-exists replace",
     // Other backup tools.
     "backup ORDERS ./x": "relight stream backup ORDERS ./x",

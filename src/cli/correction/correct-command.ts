@@ -28,7 +28,7 @@ export function correctCommand(args: readonly string[], error: CommanderError): 
   const { command, rest } = findCommand(program, words);
   const ofNats = words[0] === "nats";
   const flags = [
-    ...(ofNats ? typed.flags : typed.flags.flatMap((flag) => correctFlag(command, flag))),
+    ...(ofNats ? typed.flags : typed.flags.flatMap((flag) => correctFlag(command, flag, typed))),
     typed.rest,
   ].flat();
   // When the command stays the same, the line may be wrong for a reason that the error names already.
@@ -145,11 +145,13 @@ function replace([pattern, meant]: readonly [string, string, string?], words: re
 }
 
 /** The flag that has the same effect in this command. */
-function correctFlag(command: Command, flag: readonly string[]): readonly (readonly string[])[] {
+function correctFlag(command: Command, flag: readonly string[], { flags }: ParsedLine): readonly (readonly string[])[] {
+  const path = commandPath(command);
+  const forms = [path, ...flags.map(([other]) => `${path} ${other}`)];
   const [name = ""] = (flag[0] ?? "").split("=");
   const row = flagHabits.find(
     ([commands, typed]) =>
-      (commands === "" || commands.split("|").includes(commandPath(command))) &&
+      (commands === "" || commands.split("|").some((one) => forms.includes(one))) &&
       typed.split("|").some((one) => one.replace("=", "") === name),
   );
   if (!row) return [flag];

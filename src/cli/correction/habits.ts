@@ -51,10 +51,11 @@ export const natsCommands: readonly string[] = [
 
 /**
  * Flags of the `nats` CLI with Relight's equivalent; "" when the flag has no effect here. The first column names the
- * commands that a row is for; "" means all.
+ * commands that a row is for, some only with a flag; "" means all.
  */
 export const flagHabits: readonly (readonly [commands: string, typed: string, meant: string])[] = [
-  ["stream restore|account restore", "-f|--force", "--if-exists replace"],
+  ["account restore --update-streams|cluster apply", "-f|--force", "--yes"],
+  ["restore|stream restore|account restore", "-f|--force", "--if-exists replace"],
   ["server raft peer-remove|stream cluster peer-remove", "-f|--force", "--yes"],
   ["stream cluster step-down", "-f|--force", ""],
   ["", "-j", "--json"],
