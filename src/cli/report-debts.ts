@@ -1,4 +1,5 @@
 import type { JetStreamApi } from "../jetstream/jetstream-api.ts";
+import type { Debt } from "../operations/debts/debt.ts";
 import type { DebtNotes, DebtNotesOptions, FoundDebt } from "../operations/debts/debt-notes.ts";
 import { printMessage } from "./output/print-text.ts";
 
@@ -6,9 +7,18 @@ import { printMessage } from "./output/print-text.ts";
 export async function reportDebts(api: JetStreamApi, options: DebtNotesOptions = {}): Promise<DebtNotes> {
   const { DebtNotes } = await import("../operations/debts/debt-notes.ts");
   const { defaultDebtsDirectory } = await import("../operations/debts/debt-files.ts");
-  const notes = await DebtNotes.open(api, { registry: defaultDebtsDirectory(), ...options });
+  const notes = await DebtNotes.open(api, { registry: defaultDebtsDirectory(), onOwe: announce, ...options });
   for (const text of new Set(notes.found.map(debtText))) printMessage(text);
   return notes;
+}
+
+/** A process that gets SIGKILL can say nothing afterwards, so the terminal is told before a stream is deleted. */
+function announce({ stream, before, command }: Debt): void {
+  if (before === null || !process.stderr.isTTY) return;
+  // A progress bar may be on the line. The command stays on one line, so that it can be copied.
+  process.stderr.write(
+    `\r\x1b[K${stream} is deleted now. If this restore is killed, get it back with:\n  ${command}\n`,
+  );
 }
 
 function debtText({ debt, files, state, running }: FoundDebt): string {

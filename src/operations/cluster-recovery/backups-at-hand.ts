@@ -54,7 +54,7 @@ export class BackupsAtHand {
 
   /**
    * Reads each backup that a plan relies on, before a step that cannot be undone. Backups in a repository are copied to
-   * the disk, also before a restore. Damaged ones are dropped. `changed`: the caller needs a new plan. Throws CANCELLED.
+   * the disk, also before a restore. Damaged ones are dropped. `changed`: a new plan is needed. Throws CANCELLED.
    */
   async secure(
     step: PlanStep,

@@ -28,7 +28,7 @@ export async function repositoryCovers(
 
 /**
  * The last backup of every stream, and of the earlier streams of its name. Backups go on after a loss, so the last one
- * may be of the empty stream that took the place. Throws what reading the repository throws, except for damaged records.
+ * may be of the empty stream that took the place. Throws what the repository throws, except for damaged records.
  */
 export async function readRepositoryCovers(
   repository: Repository,

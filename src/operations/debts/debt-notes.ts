@@ -18,6 +18,8 @@ export interface DebtNotesOptions {
   readonly near?: readonly string[];
   /** The command that restores a directory to the same account. `anew`: with all options of this run. */
   readonly command?: (directory: string, ifExists: "skip" | "replace", anew: boolean) => string;
+  /** Called once a note is written, before its stream is touched. */
+  readonly onOwe?: (debt: Debt) => void;
 }
 
 /** A debt of an earlier run, and the current state of its stream. */
@@ -106,6 +108,7 @@ export class DebtNotes {
       }
     }
     unpaid.add(debt);
+    this.#options.onOwe?.(debt);
     return {
       debt,
       told: () => void unpaid.delete(debt),
