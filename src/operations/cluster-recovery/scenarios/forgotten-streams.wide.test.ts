@@ -63,7 +63,7 @@ for (const version of ["2.10", "2.15"]) {
       // Half a minute after its start, the server deletes streams that the meta group does not know.
       while (existsSync(home("FIRST")) || existsSync(home("SECOND"))) await sleep(500);
       const blank = await scene.recover();
-      assert.equal(blank.status, "whole", blank.summary);
+      assert.equal(blank.status, "left", blank.summary);
       assert.match(
         blank.plan?.notes.join() ?? "",
         /neither the cluster nor the ledger knows: FIRST and SECOND\. .*--restore/,
