@@ -11,6 +11,7 @@ import { readFrom } from "./format-of.ts";
 export interface ArchiveHead {
   readonly stream?: StreamMeta | undefined;
   readonly state?: StreamStateJson | undefined;
+  /** Their pending messages may be left out. */
   readonly consumers: readonly ArchivedConsumer[];
 }
 
@@ -42,7 +43,7 @@ export function archiveHead(archive: string): ArchiveHead {
   };
   kernels ??= Kernels.create();
   kernels.reset();
-  const walk = new ArchiveWalk({ v1: () => v1, v2: () => v2 }, kernels);
+  const walk = new ArchiveWalk({ v1: () => v1, v2: () => v2 }, kernels, { readConsumers: "positions" });
   try {
     readFrom(archive, (bytes) => {
       walk.push(bytes);

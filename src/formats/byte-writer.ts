@@ -58,7 +58,7 @@ export class ByteWriter {
     return this;
   }
 
-  /** Returns the written bytes. Nothing may be added afterwards. */
+  /** Returns the bytes that were written so far, without a copy. */
   finish(): Uint8Array {
     return this.#bytes.subarray(0, this.#size);
   }

@@ -1,3 +1,4 @@
+import { hasRow } from "../filestore/pending-columns.ts";
 import { SubjectPattern } from "../subjects/subject-pattern.ts";
 import { SubjectTable } from "../subjects/subject-table.ts";
 import type { ArchivedConsumer } from "./archive-report.ts";
@@ -66,15 +67,13 @@ function readerOf({ config, state }: ArchivedConsumer): Reader {
   const filters = given.length > 0 ? given.map((text) => new SubjectPattern(String(text))) : undefined;
   // The consumer has not started. With other deliver policies its start depends on the stream.
   if (!state) return { filters, needs: () => start === "all" || start === undefined };
-  const { ackFloor, delivered } = state;
-  const pending = new Set(state.pending.stream);
-  // Messages that reached their maximum number of deliveries stay in the stream.
-  const again = new Set(state.redelivered.stream);
+  const { ackFloor, delivered, pending, redelivered } = state;
   const explicit = policy === "explicit";
   return {
     filters,
     needs: (sequence) =>
-      (sequence > ackFloor.stream && (!explicit || sequence > delivered.stream || pending.has(sequence))) ||
-      again.has(sequence),
+      (sequence > ackFloor.stream && (!explicit || sequence > delivered.stream || hasRow(pending, sequence))) ||
+      // Messages that reached their maximum number of deliveries stay in the stream.
+      hasRow(redelivered, sequence),
   };
 }

@@ -5,6 +5,9 @@ import { archiveV2 } from "../../testing/natsarc-writer.ts";
 import { packS2 } from "../../testing/test-archive.ts";
 import { decodeConsumerJson } from "../natsarc/natsarc-json.ts";
 import { type ArchivedConsumer, ArchiveInspector } from "./archive-inspector.ts";
+import { ArchiveWalk } from "./archive-walk.ts";
+import { idleV1, idleV2 } from "./idle-sinks.ts";
+import { withinStream } from "../edit/edit-consumers.ts";
 
 const rows = 10_000;
 const messages = [{ sequence: 3 * rows, payload: "the last" }];
@@ -46,6 +49,22 @@ describe("V2-04 a consumer that waits for very many messages", () => {
       name: "long",
       config: { durable_name: "long" },
     });
+  });
+
+  it("gives its position without its rows, if only that is wanted", () => {
+    const found: ArchivedConsumer[] = [];
+    const v2 = { ...idleV2, consumer: (consumer: ArchivedConsumer): void => void found.push(consumer) };
+    const walk = new ArchiveWalk({ v1: () => idleV1, v2: () => v2 }, undefined, { readConsumers: "positions" });
+    walk.push(packS2(archiveV2({ consumers: { long: longConsumer() }, messages })));
+    walk.end();
+    assert.deepEqual(found[0]?.state?.ackFloor, { consumer: 6, stream: 10 });
+    assert.equal(found[0]?.state?.pending.length, 0);
+  });
+
+  it("has its rows copied only by an edit that changes them", () => {
+    const consumer = read(longConsumer()) ?? assert.fail();
+    assert.ok(withinStream(consumer, 3 * rows).state?.pending === consumer.state?.pending);
+    assert.deepEqual(withinStream(consumer, 14).state?.pending.stream, Float64Array.of(11, 13));
   });
 
   it("is damage where a row is not as servers write it", () => {

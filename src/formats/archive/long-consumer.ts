@@ -2,13 +2,14 @@ import { MalformedBytes } from "../byte-reader.ts";
 import { ByteWriter } from "../byte-writer.ts";
 import { PendingColumns } from "../filestore/pending-columns.ts";
 import { type ConsumerEntry, decodeConsumerJson } from "../natsarc/natsarc-json.ts";
-import { need, type Parsing } from "../parsing.ts";
+import { need, type Parsing, skip } from "../parsing.ts";
 import { maxDescriptionBytes, type WalkContext } from "./walk-context.ts";
 
 const closing = 0x7d;
 const pieceBytes = 64 * 1024;
 /** Longer than any row and than the start of any list. */
 const longestRow = 128;
+const shortestRow = { pending: 33, redelivered: 6 };
 
 /** One character for each byte, so that positions in the text and the bytes are equal. */
 const characters = new TextDecoder("latin1");
@@ -48,6 +49,7 @@ export function* readLongConsumer(context: WalkContext, size: number): Parsing<C
       const start = listStart.exec(text);
       if (start) {
         name = start[1] as keyof typeof lists;
+        if (lists[name].isEmpty) lists[name] = new PendingColumns(left / shortestRow[name]);
         used = start.index + start[0].length - tail.length;
       }
       // Spaces follow if room was reserved for a longer entry.
@@ -56,6 +58,11 @@ export function* readLongConsumer(context: WalkContext, size: number): Parsing<C
         held += used;
       }
       if (held > maxDescriptionBytes) throw context.damaged(`it is too large: more than ${maxDescriptionBytes} bytes`);
+      const position = start && context.readConsumers === "positions" && positionBefore(rest.finish());
+      if (position) {
+        yield* skip(window, left);
+        return position;
+      }
       tail = text.slice(-longestRow);
     }
     window.consume(used);
@@ -63,15 +70,24 @@ export function* readLongConsumer(context: WalkContext, size: number): Parsing<C
   }
   try {
     const { config, state } = decodeConsumerJson(rest.finish());
-    const [pending, again] = [lists.pending.build(), lists.redelivered.build()];
+    const [pending, redelivered] = [lists.pending.build(), lists.redelivered.buildRedelivered()];
     if (!state) {
-      if (pending.length + again.length > 0) throw new MalformedBytes("the state of a consumer is malformed");
+      if (pending.length + redelivered.length > 0) throw new MalformedBytes("the state of a consumer is malformed");
       return { config };
     }
-    const redelivered = { length: again.length, stream: again.stream, count: again.consumer };
     return { config, state: { ...state, pending, redelivered } };
   } catch (error) {
     if (error instanceof MalformedBytes) throw context.damaged(error.message, 0, error);
+    throw error;
+  }
+}
+
+/** Decodes an entry that is cut at the start of a list. Undefined if its writer put the position after the list. */
+function positionBefore(bytes: Uint8Array): ConsumerEntry | undefined {
+  try {
+    return decodeConsumerJson(new ByteWriter().bytes(bytes).u8(closing).u8(closing).u8(closing).finish());
+  } catch (error) {
+    if (error instanceof MalformedBytes) return undefined;
     throw error;
   }
 }

@@ -11,8 +11,8 @@ export interface WalkOptions {
   readonly verifyRecords?: boolean | undefined;
   /** v1: false if only the content besides the messages is needed. Default true. */
   readonly readRecords?: boolean | undefined;
-  /** False to skip consumers. Default true. */
-  readonly readConsumers?: boolean | undefined;
+  /** False to skip consumers. With "positions", long lists of pending messages may be left out. Default true. */
+  readonly readConsumers?: boolean | "positions" | undefined;
 }
 
 /** The shared state of an archive's parsers. */
@@ -24,7 +24,7 @@ export class WalkContext {
   readonly verifyRecords: boolean;
   /** v1: whether to read records at all. */
   readonly readRecords: boolean;
-  readonly readConsumers: boolean;
+  readonly readConsumers: boolean | "positions";
 
   constructor(window: Window, options: WalkOptions = {}) {
     const { verifyRecords = true, readRecords = true, readConsumers = true } = options;

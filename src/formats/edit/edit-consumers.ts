@@ -28,11 +28,14 @@ export function editConsumerState(state: ConsumerState, edit: ConsumerEdit): Con
   const { kept, lastSequence, renumbered } = edit;
   // The new number of a message. A deleted one gets that of the last message before it.
   const moved = (sequence: number): number => Math.min(renumbered ? kept.countUpTo(sequence) : sequence, lastSequence);
+  // A copy of a million rows takes 24 MB, and most edits change none of them.
+  const stays = (sequence: number): boolean => kept.has(sequence) && moved(sequence) === sequence;
+  const { pending, redelivered: again } = state;
   return {
     delivered: { consumer: state.delivered.consumer, stream: moved(state.delivered.stream) },
     ackFloor: { consumer: state.ackFloor.consumer, stream: moved(state.ackFloor.stream) },
-    pending: keptPending(state.pending, kept, moved),
-    redelivered: keptRedelivered(state.redelivered, kept, moved),
+    pending: pending.stream.every(stays) ? pending : keptPending(pending, kept, moved),
+    redelivered: again.stream.every(stays) ? again : keptRedelivered(again, kept, moved),
   };
 }
 
@@ -71,7 +74,7 @@ export function renumberedStart(config: OpenJson, { kept, renumbered }: Consumer
 }
 
 function keptPending(pending: PendingAcks, kept: SequenceRanges, moved: (sequence: number) => number): PendingAcks {
-  const left = new PendingColumns();
+  const left = new PendingColumns(pending.length);
   for (let row = 0; row < pending.length; row++) {
     const stream = pending.stream[row] as number;
     if (!kept.has(stream)) continue;
@@ -81,12 +84,12 @@ function keptPending(pending: PendingAcks, kept: SequenceRanges, moved: (sequenc
 }
 
 function keptRedelivered(again: Redelivered, kept: SequenceRanges, moved: (sequence: number) => number): Redelivered {
-  const rows: [stream: number, count: number][] = [];
+  const left = new PendingColumns(again.length);
   for (let row = 0; row < again.length; row++) {
     const stream = again.stream[row] as number;
-    if (kept.has(stream)) rows.push([moved(stream), again.count[row] as number]);
+    if (kept.has(stream)) left.add(moved(stream), again.count[row] as number);
   }
-  return redelivered(rows);
+  return left.buildRedelivered();
 }
 
 /**

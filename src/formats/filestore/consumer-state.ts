@@ -1,20 +1,13 @@
 import { ByteReader, MalformedBytes } from "../byte-reader.ts";
-import { type PendingAcks, PendingColumns } from "./pending-columns.ts";
+import { type PendingAcks, PendingColumns, type Redelivered } from "./pending-columns.ts";
 
-export type { PendingAcks } from "./pending-columns.ts";
+export type { PendingAcks, Redelivered } from "./pending-columns.ts";
 
 export interface SequencePair {
   /** The consumer's delivery number. */
   readonly consumer: number;
   /** The stream's sequence. */
   readonly stream: number;
-}
-
-/** Messages that were delivered more than once, as columns sorted by `stream`. */
-export interface Redelivered {
-  readonly length: number;
-  readonly stream: Float64Array;
-  readonly count: Float64Array;
 }
 
 /** The position of a consumer. */
@@ -50,10 +43,10 @@ export function decodeConsumerState(bytes: Uint8Array): ConsumerState {
 }
 
 function readPending(reader: ByteReader, version: number, floor: SequencePair): PendingAcks {
-  const pending = new PendingColumns();
   const count = reader.uvarint();
+  // The count can be wrong: then the bytes end first.
+  const pending = new PendingColumns(Math.min(count, reader.remaining));
   const base = count > 0 ? reader.varint() : 0n;
-  // Do not allocate by the count, which can be wrong: the bytes end first.
   for (let index = 0; index < count; index++) {
     const stream = above(floor.stream, reader);
     const consumer = version === 2 ? above(floor.consumer, reader) : 0;
@@ -65,10 +58,10 @@ function readPending(reader: ByteReader, version: number, floor: SequencePair): 
 }
 
 function readRedelivered(reader: ByteReader, floor: SequencePair): Redelivered {
-  const rows: [stream: number, count: number][] = [];
   const count = reader.uvarint();
-  for (let index = 0; index < count; index++) rows.push([above(floor.stream, reader), reader.uvarint()]);
-  return redelivered(rows);
+  const again = new PendingColumns(Math.min(count, reader.remaining));
+  for (let index = 0; index < count; index++) again.add(above(floor.stream, reader), reader.uvarint());
+  return again.buildRedelivered();
 }
 
 /** Reads a distance from a floor. A value below the floor wraps around at 2^64. */
@@ -80,26 +73,14 @@ function above(floor: number, reader: ByteReader): number {
 
 /** Columns of rows in any order. Throws MalformedBytes when a sequence comes twice. */
 export function pendingAcks(rows: [stream: number, consumer: number, time: bigint][]): PendingAcks {
-  const pending = new PendingColumns();
+  const pending = new PendingColumns(rows.length);
   for (const [stream, consumer, time] of rows) pending.add(stream, consumer, time);
   return pending.build();
 }
 
 /** Columns of rows in any order. Throws MalformedBytes when a sequence comes twice. */
 export function redelivered(rows: [stream: number, count: number][]): Redelivered {
-  sortRows(rows);
-  return {
-    length: rows.length,
-    stream: Float64Array.from(rows, ([stream]) => stream),
-    count: Float64Array.from(rows, ([, count]) => count),
-  };
-}
-
-function sortRows(rows: [stream: number, ...rest: unknown[]][]): void {
-  rows.sort(([a], [b]) => a - b);
-  for (let index = 1; index < rows.length; index++) {
-    if (rows[index]?.[0] === rows[index - 1]?.[0]) {
-      throw new MalformedBytes("a consumer state names a sequence twice");
-    }
-  }
+  const again = new PendingColumns(rows.length);
+  for (const [stream, count] of rows) again.add(stream, count);
+  return again.buildRedelivered();
 }

@@ -14,15 +14,14 @@ export function encodeConsumerState(state: ConsumerState): Uint8Array {
   writer.uvarint(delivered.consumer).uvarint(delivered.stream);
   writer.uvarint(pending.length);
   if (pending.length > 0) {
-    const seconds = pending.time.map((time) => time / second);
     // Any base works; the server uses the earliest time.
-    const base = seconds[0] as bigint;
+    const base = (pending.time[0] as bigint) / second;
     writer.varint(base);
     for (let row = 0; row < pending.length; row++) {
       const consumer = pending.consumer[row] || ackFloor.consumer + 1;
       writer.uvarint((pending.stream[row] as number) - ackFloor.stream);
       writer.uvarint(consumer - ackFloor.consumer);
-      writer.varint(base - (seconds[row] as bigint));
+      writer.varint(base - (pending.time[row] as bigint) / second);
     }
   }
   writer.uvarint(redelivered.length);

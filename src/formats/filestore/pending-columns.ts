@@ -10,24 +10,47 @@ export interface PendingAcks {
   readonly time: BigInt64Array;
 }
 
+/** Messages that were delivered more than once, as columns sorted by `stream`. */
+export interface Redelivered {
+  readonly length: number;
+  readonly stream: Float64Array;
+  readonly count: Float64Array;
+}
+
+/** A damaged archive can announce any number of rows. */
+const mostReserved = 4 * 1024 * 1024;
+
 /**
  * Collects the pending messages of a consumer. They are unordered, as the server iterates over a map. An archive can
  * have millions of them, and columns need a fraction of the memory of objects.
  */
 export class PendingColumns {
-  #stream = new Float64Array(16);
-  #consumer = new Float64Array(16);
-  #time = new BigInt64Array(16);
+  #stream: Float64Array;
+  #consumer: Float64Array;
+  #time: BigInt64Array;
   #length = 0;
   #ascends = true;
 
-  add(stream: number, consumer: number, time: bigint): void {
+  /** `rows`: how many to reserve room for. Unused room takes no memory, but columns that grow leave copies behind. */
+  constructor(rows = 0) {
+    const size = Math.min(Math.ceil(rows), mostReserved);
+    this.#stream = new Float64Array(size);
+    this.#consumer = new Float64Array(size);
+    this.#time = new BigInt64Array(size);
+  }
+
+  get isEmpty(): boolean {
+    return this.#length === 0;
+  }
+
+  add(stream: number, consumer: number, time = 0n): void {
     const at = this.#length;
     if (at === this.#stream.length) this.#grow();
     if (at > 0 && stream <= (this.#stream[at - 1] as number)) this.#ascends = false;
     this.#stream[at] = stream;
     this.#consumer[at] = consumer;
-    this.#time[at] = time;
+    // Redeliveries have no times, so that column stays unused.
+    if (time !== 0n) this.#time[at] = time;
     this.#length = at + 1;
   }
 
@@ -39,10 +62,16 @@ export class PendingColumns {
     if (!this.#ascends) this.#sort();
     return {
       length,
-      stream: this.#stream.slice(0, length),
-      consumer: this.#consumer.slice(0, length),
-      time: this.#time.slice(0, length),
+      stream: this.#stream.subarray(0, length),
+      consumer: this.#consumer.subarray(0, length),
+      time: this.#time.subarray(0, length),
     };
+  }
+
+  /** Like {@link build}, for rows whose second value is a number of deliveries. */
+  buildRedelivered(): Redelivered {
+    const { length, stream, consumer } = this.build();
+    return { length, stream, count: consumer };
   }
 
   /** Sorts in place: a copy of the columns would be the largest memory use of a whole backup. */
@@ -56,14 +85,14 @@ export class PendingColumns {
       for (let place = placeOf(stream[row] as number, sorted); place !== row; ) {
         swap(stream, row, place);
         swap(consumer, row, place);
-        swap(time, row, place);
+        if (time[row] !== time[place]) swap(time, row, place);
         place = placeOf(stream[row] as number, sorted);
       }
     }
   }
 
   #grow(): void {
-    const size = this.#stream.length * 2;
+    const size = Math.max(16, this.#stream.length * 2);
     // Grow one column after the other, so that only one exists twice at a time.
     this.#stream = larger(this.#stream, new Float64Array(size));
     this.#consumer = larger(this.#consumer, new Float64Array(size));
@@ -82,7 +111,11 @@ function swap(column: Float64Array | BigInt64Array, one: number, other: number):
   column[other] = value as never;
 }
 
-/** Finds a value in ascending ones, which must contain it. */
+/** Whether the columns have a row for this sequence of the stream. */
+export const hasRow = ({ stream }: PendingAcks | Redelivered, sequence: number): boolean =>
+  stream[placeOf(sequence, stream)] === sequence;
+
+/** Finds a value in ascending ones. If it is not there, the place is that of a neighbour. */
 function placeOf(value: number, sorted: Float64Array): number {
   let [low, high] = [0, sorted.length - 1];
   while (low < high) {
