@@ -5,6 +5,7 @@ import { fileSystemError } from "../files/file-system-error.ts";
 import { problemsSinceStart, stateAtStart } from "../formats/archive/losses-at-start.ts";
 import { refuseIncomplete } from "../formats/archive/refuse-incomplete.ts";
 import { type ArchiveFacts, archiveFacts } from "../formats/directory/archive-facts.ts";
+import { releaseRows } from "../formats/filestore/pending-columns.ts";
 import { ArchiveCheck } from "./check/archive-check.ts";
 import { limitedReport } from "./limited-report.ts";
 import type { StoredStream } from "./read-backup.ts";
@@ -76,7 +77,10 @@ export async function proveArchive(stored: StoredStream, options: ProveOptions):
     const report = limitedReport(stored, found);
     if (!stored.salvaged) refuseIncomplete(problemsSinceStart(report, stateAtStart(stored.state)));
     if (expected !== undefined && expected !== sha256) throw wrongHash(stored);
-    return { facts: archiveFacts(report), expired: report.expired };
+    const proven = { facts: archiveFacts(report), expired: report.expired };
+    // A conversion of the archive reads them again.
+    for (const { state } of report.consumers) if (state) [state.pending, state.redelivered].forEach(releaseRows);
+    return proven;
   } catch (error) {
     throw namingFile(stored, error);
   } finally {

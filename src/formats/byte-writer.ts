@@ -1,8 +1,14 @@
 /** A growing run of bytes with the integers of Go's encoding/binary, one byte of memory for each byte. */
 export class ByteWriter {
-  #bytes = new Uint8Array(64);
-  #view = new DataView(this.#bytes.buffer);
+  #bytes: Uint8Array;
+  #view: DataView;
   #size = 0;
+
+  /** `room`: bytes to reserve. Unused room takes no memory, but each growth leaves a copy behind. */
+  constructor(room = 64) {
+    this.#bytes = new Uint8Array(room);
+    this.#view = new DataView(this.#bytes.buffer);
+  }
 
   u8(value: number): this {
     this.#room(1);

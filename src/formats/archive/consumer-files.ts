@@ -7,6 +7,9 @@ import type { V1Sink } from "./archive-sink.ts";
 import { decodeChecksum } from "./small-files.ts";
 import type { WalkContext } from "./walk-context.ts";
 
+/** A pending message takes up to ten bytes, and servers set no limit to their number. */
+const maxStateBytes = 256 * 1024 * 1024;
+
 interface Files {
   meta?: ConsumerMeta;
   metaHash?: string;
@@ -47,7 +50,7 @@ export class ConsumerFiles {
         if (files.sum !== files.metaHash) throw this.#context.damaged("the checksum of meta.inf is wrong");
         break;
       default:
-        files.state = yield* this.#context.description(entry.size, decodeConsumerState);
+        files.state = yield* this.#context.description(entry.size, decodeConsumerState, maxStateBytes);
     }
     return true;
   }

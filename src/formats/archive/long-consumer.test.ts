@@ -3,11 +3,11 @@ import { describe, it } from "node:test";
 import { isRelightError } from "../../errors.ts";
 import { archiveV2 } from "../../testing/natsarc-writer.ts";
 import { packS2 } from "../../testing/test-archive.ts";
+import { withinStream } from "../edit/edit-consumers.ts";
 import { decodeConsumerJson } from "../natsarc/natsarc-json.ts";
 import { type ArchivedConsumer, ArchiveInspector } from "./archive-inspector.ts";
 import { ArchiveWalk } from "./archive-walk.ts";
 import { idleV1, idleV2 } from "./idle-sinks.ts";
-import { withinStream } from "../edit/edit-consumers.ts";
 
 const rows = 10_000;
 const messages = [{ sequence: 3 * rows, payload: "the last" }];

@@ -254,8 +254,10 @@ describe("sizes in a v1 archive", () => {
   });
 
   it("V1-09 descriptions have limits, which are judged by their headers", () => {
-    const huge = { name: "obs/c/o.dat", content: new Uint8Array(17 * 1024 * 1024) };
-    assert.throws(() => inspect([...meta, huge]), /obs\/c\/o\.dat: it is too large: 17825792 bytes/);
+    const huge = { name: "obs/c/meta.inf", content: new Uint8Array(17 * 1024 * 1024) };
+    assert.throws(() => inspect([...meta, huge]), /obs\/c\/meta\.inf: it is too large: 17825792 bytes/);
+    // The state of two million pending messages is this large, so it is read.
+    assert.throws(() => inspect([...meta, { ...huge, name: "obs/c/o.dat" }]), /state of an unknown version/);
   });
 
   it("V1-28 gives the times of the first and last live message, also far inside deleted ones", () => {

@@ -4,7 +4,7 @@ import { blockKey, checksumText, consumerKey, streamKey } from "../filestore/hig
 import type { Kernels } from "../kernels/kernels.ts";
 import { S2Encoder } from "../s2/s2-encoder.ts";
 import { tarPadding } from "../tar/tar-header.ts";
-import { tarEnd, tarFile, tarFileHeader } from "../tar/tar-writer.ts";
+import { tarEnd, tarFileHeader } from "../tar/tar-writer.ts";
 import type { ArchivedConsumer } from "./archive-report.ts";
 import type { EntryBatch } from "./archive-sink.ts";
 import { BlockMemory, type BlockTurns } from "./block-memory.ts";
@@ -204,7 +204,9 @@ export class V1Writer {
   }
 
   #file(name: string, content: Uint8Array): void {
-    this.#push(tarFile(name, content));
+    this.#push(tarFileHeader({ name, size: content.length }));
+    this.#push(content);
+    this.#push(new Uint8Array(tarPadding(content.length)));
   }
 
   #push(bytes: Uint8Array): void {

@@ -100,7 +100,7 @@ describe("a v2 archive", () => {
       const heads: Uint8Array[] = [];
       const writer = new V2Writer(Kernels.create(), {
         write: (piece) => pieces.push(piece.slice()),
-        writeHead: (head) => heads.push(head),
+        writeHead: (head) => heads.push(head.slice()),
       });
       writer.begin(longest, [likely]);
       assert.equal(pieces.length, 0, "the head goes where heads go");

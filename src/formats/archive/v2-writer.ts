@@ -1,5 +1,6 @@
+import { ByteWriter } from "../byte-writer.ts";
 import type { Kernels } from "../kernels/kernels.ts";
-import { type Description, descriptionBytes, encodeNatsarcHead } from "../natsarc/encode-natsarc.ts";
+import { type Description, descriptionBytes, natsarcHead } from "../natsarc/encode-natsarc.ts";
 import { S2Encoder } from "../s2/s2-encoder.ts";
 import type { EntryBatch } from "./archive-sink.ts";
 
@@ -8,7 +9,7 @@ export interface V2WriterOptions {
   readonly compress?: boolean | (() => boolean);
   /** Receives the archive in pieces, each valid only during the call. */
   readonly write: (piece: Uint8Array) => void;
-  /** Receives the output of `begin` instead of `write`. */
+  /** Receives the output of `begin` instead of `write`. It is valid until `end`. */
   readonly writeHead?: ((head: Uint8Array) => void) | undefined;
 }
 
@@ -55,7 +56,10 @@ export class V2Writer {
    */
   begin(longest: readonly Description[], likely = longest): void {
     this.#sizes = longest.map(descriptionBytes);
-    this.#begun = this.#head(likely);
+    // Names and S2 frames add a little.
+    const head = new ByteWriter(this.#sizes.reduce((sum, size) => sum + size + Math.ceil(size / 1024) + 256, 0));
+    this.#head(likely, (chunk) => head.bytes(chunk));
+    this.#begun = head.finish();
     const { write, writeHead = write } = this.#options;
     writeHead(this.#begun);
   }
@@ -91,21 +95,23 @@ export class V2Writer {
   end(descriptions: readonly Description[]): Uint8Array {
     this.#s2.pushTo(new Uint8Array(5), this.#options.write);
     this.#s2.flushTo(this.#options.write);
-    const head = this.#head(descriptions);
-    this.#headStands = head.length === this.#begun.length && head.every((byte, at) => byte === this.#begun[at]);
+    // The first head is overwritten, as a second one can take tens of megabytes.
+    const head = this.#begun;
+    let at = 0;
+    this.#headStands = true;
+    this.#head(descriptions, (chunk) => {
+      for (let index = 0; this.#headStands && index < chunk.length; index++) {
+        this.#headStands = chunk[index] === head[at + index];
+      }
+      head.set(chunk, at);
+      at += chunk.length;
+    });
     return head;
   }
 
-  #head(descriptions: readonly Description[]): Uint8Array {
+  #head(descriptions: readonly Description[], write: (chunk: Uint8Array) => void): void {
     const s2 = new S2Encoder(this.#kernels, { blockSize, compress: false });
-    const bytes = encodeNatsarcHead(descriptions, this.#sizes);
-    const chunks = [...s2.push(bytes), ...s2.end()];
-    const whole = new Uint8Array(chunks.reduce((sum, chunk) => sum + chunk.length, 0));
-    let at = 0;
-    for (const chunk of chunks) {
-      whole.set(chunk, at);
-      at += chunk.length;
-    }
-    return whole;
+    for (const piece of natsarcHead(descriptions, this.#sizes)) s2.pushTo(piece, write);
+    s2.flushTo(write);
   }
 }

@@ -107,9 +107,7 @@ export class ArchiveEditor {
           this.#announced = state.messages;
           this.#forecast = contentOf(state);
         },
-        consumer: (consumer) => {
-          if (!source.consumers) this.#archived.push(consumer);
-        },
+        ...(source.consumers ? {} : { consumer: (consumer: ArchivedConsumer) => void this.#archived.push(consumer) }),
         messages: (batch) => this.#messagesOf(batch),
       },
       kernels,

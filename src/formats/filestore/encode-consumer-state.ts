@@ -9,7 +9,7 @@ const second = 1_000_000_000n;
  */
 export function encodeConsumerState(state: ConsumerState): Uint8Array {
   const { ackFloor, delivered, pending, redelivered } = state;
-  const writer = new ByteWriter().u8(22).u8(2);
+  const writer = new ByteWriter(64 + 12 * (pending.length + redelivered.length)).u8(22).u8(2);
   writer.uvarint(ackFloor.consumer).uvarint(ackFloor.stream);
   writer.uvarint(delivered.consumer).uvarint(delivered.stream);
   writer.uvarint(pending.length);

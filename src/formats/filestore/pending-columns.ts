@@ -89,6 +89,7 @@ export class PendingColumns {
         place = placeOf(stream[row] as number, sorted);
       }
     }
+    release(sorted);
   }
 
   #grow(): void {
@@ -103,6 +104,18 @@ export class PendingColumns {
 function larger<Column extends Float64Array | BigInt64Array>(old: Column, column: Column): Column {
   column.set(old as never);
   return column;
+}
+
+/** Frees a column at once. The garbage collector would do it late, and in an idle worker never. */
+function release({ buffer }: Float64Array | BigInt64Array): void {
+  (buffer as ArrayBuffer).transfer(0);
+}
+
+/** Frees the memory of rows that nobody reads again. Their number stays. */
+export function releaseRows(rows: PendingAcks | Redelivered): void {
+  for (const column of "time" in rows ? [rows.stream, rows.consumer, rows.time] : [rows.stream, rows.count]) {
+    release(column);
+  }
 }
 
 function swap(column: Float64Array | BigInt64Array, one: number, other: number): void {

@@ -7,11 +7,13 @@ import type { StreamStateJson } from "./natsarc-json.ts";
 /** An entry before the messages: the state or a consumer. */
 export interface Description {
   readonly name: string;
-  readonly json: string;
+  /** A function gives it in pieces: the JSON of a million pending messages has 60 MB. */
+  readonly json: string | (() => Iterable<string>);
 }
 
 const encoder = new TextEncoder();
-const space = 0x20;
+const pieceLength = 16 * 1024;
+const spaces = new Uint8Array(pieceLength).fill(0x20);
 
 export function describeState(state: StreamStateJson): Description {
   return { name: "state.json", json: JSON.stringify(state) };
@@ -36,55 +38,89 @@ export const longestStateDescription: Description = describeState({
  * server/stream_backup.go (`SnapshotConsumerState`), server/store.go (`ConsumerState`).
  */
 export function describeConsumer(name: string, config: OpenJson, state: ConsumerState | undefined): Description {
-  const parts = [`"config":${JSON.stringify(config)}`];
-  if (state) parts.push(`"state":${stateJson(state)}`);
-  return { name: `consumers/${name}`, json: `{${parts.join(",")}}` };
+  const start = `{"config":${JSON.stringify(config)}`;
+  return { name: `consumers/${name}`, json: state ? () => withState(start, state) : `${start}}` };
 }
 
 /** Builds the JSON by hand, as times in nanoseconds do not fit into numbers. */
-function stateJson({ delivered, ackFloor, pending, redelivered }: ConsumerState): string {
+function* withState(start: string, { delivered, ackFloor, pending, redelivered }: ConsumerState): Iterable<string> {
   const pairs = (pair: ConsumerState["delivered"]): string =>
     `{"consumer_seq":${pair.consumer},"stream_seq":${pair.stream}}`;
-  const acks: string[] = [];
-  for (let row = 0; row < pending.length; row++) {
+  yield `${start},"state":{"delivered":${pairs(delivered)},"ack_floor":${pairs(ackFloor)}`;
+  yield* list("pending", pending.length, (row) => {
     // As in o.dat, a delivery without a number gets the first one after the floor.
     const consumer = pending.consumer[row] || ackFloor.consumer + 1;
-    acks.push(`"${pending.stream[row]}":{"Sequence":${consumer},"Timestamp":${pending.time[row]}}`);
-  }
-  const again: string[] = [];
-  for (let row = 0; row < redelivered.length; row++) {
-    again.push(`"${redelivered.stream[row]}":${redelivered.count[row]}`);
-  }
-  return (
-    `{"delivered":${pairs(delivered)},"ack_floor":${pairs(ackFloor)}` +
-    `${acks.length > 0 ? `,"pending":{${acks.join(",")}}` : ""}` +
-    `${again.length > 0 ? `,"redelivered":{${again.join(",")}}` : ""}}`
+    return `"${digits(pending.stream[row])}":{"Sequence":${digits(consumer)},"Timestamp":${pending.time[row]}}`;
+  });
+  yield* list(
+    "redelivered",
+    redelivered.length,
+    (row) => `"${digits(redelivered.stream[row])}":${redelivered.count[row]}`,
   );
+  yield "}}";
+}
+
+/** V8 caches the texts of numbers, which makes millions of them outlive the cheap collections. */
+const digits = (value = 0): string => BigInt(value).toString();
+
+function* list(name: string, rows: number, textOf: (row: number) => string): Iterable<string> {
+  let text = `,"${name}":{`;
+  for (let row = 0; row < rows; row++) {
+    const isLast = row === rows - 1;
+    text += textOf(row) + (isLast ? "}" : ",");
+    if (text.length < pieceLength && !isLast) continue;
+    yield text;
+    text = "";
+  }
+}
+
+function* bodyOf({ json }: Description): Iterable<Uint8Array> {
+  const piece = new Uint8Array(1024);
+  for (let text of typeof json === "string" ? [json] : json()) {
+    while (text !== "") {
+      const { read, written } = encoder.encodeInto(text, piece);
+      yield piece.subarray(0, written);
+      text = text.slice(read);
+    }
+  }
 }
 
 /**
- * Returns the head of an archive: the magic bytes and the descriptions. These are padded to `sizes` with spaces, which
- * JSON allows, so that a preliminary head can be replaced later. Throws RangeError if one is larger.
+ * Gives the head of an archive in pieces, each valid until the next: the magic bytes and the descriptions. These are
+ * padded to `sizes` with spaces, which JSON allows, so that a preliminary head can be replaced later. Throws RangeError
+ * if one is larger.
  */
-export function encodeNatsarcHead(descriptions: readonly Description[], sizes: readonly number[] = []): Uint8Array {
-  const parts: Uint8Array[] = [encoder.encode(natsarcMagic)];
-  for (const [index, { name, json }] of descriptions.entries()) {
-    const [nameBytes, body] = [encoder.encode(name), encoder.encode(json)];
-    const size = sizes[index] ?? body.length;
-    if (body.length > size) throw new RangeError(`${name} has ${body.length} bytes and a place of ${size}`);
-    const payload = new Uint8Array(size).fill(space);
-    payload.set(body);
-    parts.push(new ByteWriter().uvarint(nameBytes.length).varint(0n).uvarint(0).uvarint(0).uvarint(size).finish());
-    parts.push(nameBytes, payload);
+export function* natsarcHead(
+  descriptions: readonly Description[],
+  sizes: readonly number[] = [],
+): Iterable<Uint8Array> {
+  yield encoder.encode(natsarcMagic);
+  for (const [index, description] of descriptions.entries()) {
+    const name = encoder.encode(description.name);
+    const size = sizes[index] ?? descriptionBytes(description);
+    yield new ByteWriter().uvarint(name.length).varint(0n).uvarint(0).uvarint(0).uvarint(size).bytes(name).finish();
+    let left = size;
+    for (const piece of bodyOf(description)) {
+      left -= piece.length;
+      if (left < 0) {
+        throw new RangeError(`${description.name} has ${descriptionBytes(description)} bytes and a place of ${size}`);
+      }
+      yield piece;
+    }
+    for (; left > 0; left -= spaces.length) yield spaces.subarray(0, left);
   }
-  const whole = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
-  let at = 0;
-  for (const part of parts) {
-    whole.set(part, at);
-    at += part.length;
-  }
-  return whole;
+}
+
+/** {@link natsarcHead} in one piece. */
+export function encodeNatsarcHead(descriptions: readonly Description[]): Uint8Array {
+  const whole = new ByteWriter();
+  for (const piece of natsarcHead(descriptions)) whole.bytes(piece);
+  return whole.finish();
 }
 
 /** Size of a description's JSON. */
-export const descriptionBytes = ({ json }: Description): number => encoder.encode(json).length;
+export function descriptionBytes(description: Description): number {
+  let bytes = 0;
+  for (const piece of bodyOf(description)) bytes += piece.length;
+  return bytes;
+}
