@@ -20,6 +20,10 @@ const consumers: Readonly<Record<string, { readonly [key: string]: unknown }>> =
   "many pending": { ack_policy: "explicit", max_ack_pending: 5_000 },
   "long inactive": { inactive_threshold: 60 * second },
   "three replicas": { num_replicas: 3 },
+  "negative wait": { ack_policy: "explicit", ack_wait: -1 },
+  "negative step": { ...retry, backoff: [second, -1] },
+  "last of several filters": { deliver_policy: "last_per_subject", filter_subjects: ["s.a", "s.b"] },
+  "reserved subject": { deliver_subject: "$JS.EVENT.mine" },
   paused: { pause_until: "2099-01-01T00:00:00Z" },
 };
 

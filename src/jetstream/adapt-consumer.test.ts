@@ -48,6 +48,13 @@ describe("a consumer's configuration for another server", () => {
     assert.equal(adapt({ filter_subjects: ["a.b", "a.c"] }, "2.10.26").refusal, undefined);
   });
 
+  it("keeps a single filter on a server that knows no list of them", () => {
+    assert.deepEqual(adapt({ filter_subjects: ["a"] }, "2.9.25").fields, {
+      filter_subjects: null,
+      filter_subject: "a",
+    });
+  });
+
   it("stays within the limits of its stream and account", () => {
     const limits = { max_ack_pending: 100 };
     const consumer_limits = { max_ack_pending: 50, inactive_threshold: second };

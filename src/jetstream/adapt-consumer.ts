@@ -35,6 +35,8 @@ const list = (value: unknown): readonly unknown[] => (Array.isArray(value) ? val
 const isSet = (value: unknown): boolean => value !== undefined && value !== null && value !== "" && value !== "none";
 const before = ({ version }: ConsumerHome, minor: number, patch = 0): boolean => !isAtLeast(version, 2, minor, patch);
 const unlimited = 2 ** 31 - 1;
+/** Source: nats-server server/client.go (`isReservedDestination`). */
+const reserved = /^(_R_\.|_GR_\.|\$JS\.(API|ACK|FC|SNAPSHOT|EVENT|[^.]+\.API)(\.|$))/;
 
 /** Maximum number of deliveries; -1 means unlimited. */
 const deliveries = ({ max_deliver }: Fields): number => (number(max_deliver) > 0 ? number(max_deliver) : -1);
@@ -50,6 +52,30 @@ const lowestLimit = ({ stream, limits }: ConsumerHome): number => {
  * tag.
  */
 const rules: readonly ConsumerRule[] = [
+  {
+    broken: ({ backoff }, home) => !before(home, 12) && list(backoff).some((step) => number(step) < 0),
+    text: (_, { version }) => `negative steps of backoff are left out, as nats-server ${version.text} refuses them`,
+    instead: ({ backoff }) => {
+      const steps = list(backoff).filter((step) => number(step) >= 0);
+      return { backoff: steps.length > 0 ? steps : null };
+    },
+  },
+  {
+    broken: ({ ack_wait }, home) => !before(home, 12) && number(ack_wait) < 0,
+    text: (_, { version }) => `ack_wait has its default, as nats-server ${version.text} refuses a negative one`,
+    instead: () => ({ ack_wait: null }),
+  },
+  {
+    broken: ({ deliver_policy, filter_subject }, home) =>
+      before(home, 10) && deliver_policy === "last_per_subject" && !filter_subject,
+    text: (_, { version }) => `its filter is ">", as nats-server ${version.text} requires one for last_per_subject`,
+    instead: () => ({ filter_subject: ">" }),
+  },
+  {
+    broken: ({ deliver_subject }, home) => !before(home, 15, 3) && reserved.test(String(deliver_subject)),
+    text: ({ deliver_subject }, { version }) =>
+      `nats-server ${version.text} does not deliver to "${deliver_subject}", which it reserves for itself`,
+  },
   {
     broken: (config, home) => {
       const steps = list(config.backoff).length;
@@ -101,6 +127,16 @@ const rules: readonly ConsumerRule[] = [
     instead: (_, home) => ({ max_ack_pending: lowestLimit(home) }),
   },
   {
+    // The server would give it the stream's limit, and then refuse that.
+    broken: ({ deliver_subject, ack_policy, max_ack_pending }, home) =>
+      isSet(deliver_subject) &&
+      !isSet(ack_policy) &&
+      number(max_ack_pending) === 0 &&
+      number((home.stream.consumer_limits as Fields | undefined)?.max_ack_pending) > 0,
+    text: () => "max_ack_pending is -1: it acknowledges nothing, so the stream's limit cannot apply to it",
+    instead: () => ({ max_ack_pending: -1 }),
+  },
+  {
     broken: ({ inactive_threshold }, { stream }) => {
       const most = number((stream.consumer_limits as Fields | undefined)?.inactive_threshold);
       return most > 0 && number(inactive_threshold) > most;
@@ -128,6 +164,12 @@ export function adaptConsumer(config: Fields, home: ConsumerHome): AdaptedConsum
   const notes: string[] = [];
   for (const field of unknownConsumerFields(config, home.version)) {
     fields[field] = null;
+    const filters = list(config.filter_subjects);
+    if (field === "filter_subjects" && filters.length === 1) {
+      fields.filter_subject = filters[0];
+      notes.push(`its one filter is in filter_subject: nats-server ${home.version.text} does not know ${field}`);
+      continue;
+    }
     const all = field === "filter_subjects" ? ", so it delivers messages of every subject" : "";
     notes.push(`${field} is left out: nats-server ${home.version.text} does not know it${all}`);
   }

@@ -38,7 +38,24 @@ const cures: readonly Cure[] = [
   },
   {
     codes: [Code.consumersLimit],
-    cure: "No more consumers are allowed: raise the limit of the account, or max_consumers of the stream.",
+    says: /maximum consumers limit/i,
+    cure:
+      "No more consumers are allowed: raise the limit of the account, or max_consumers of the stream. If neither has " +
+      "one, raise default_max_consumers in the server's jetstream limits.",
+  },
+  {
+    says: /filter subject is not a valid subset/i,
+    cure: "Restore the streams that this one copies from first, or restore to nats-server 2.10 or newer.",
+  },
+  // No client can ask a server for these limits, so a plan cannot foresee them.
+  {
+    says: /max ack pending exceeds/i,
+    cure: "Raise max_ack_pending in the server's jetstream limits, or in the limits of the account or stream.",
+  },
+  { says: /max request batch exceeds/i, cure: "Raise max_request_batch in the server's jetstream limits." },
+  {
+    says: /duplicates window .* server limit/i,
+    cure: "Pass --config with a shorter duplicate_window, or raise duplicate_window in the server's jetstream limits.",
   },
   {
     codes: [Code.maxBytesRequired],

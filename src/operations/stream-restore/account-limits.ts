@@ -26,6 +26,10 @@ export function allowsReplicas({ tiers }: AccountInfo, replicas: number): boolea
   return !tiers || Object.keys(tiers).length === 0 || tiers[`R${replicas}`] !== undefined;
 }
 
+/** The limits for a stream: those of its tier, if the account has tiers. Pure. */
+export const limitsFor = (account: AccountInfo, { num_replicas = 1 }: StreamConfig): AccountLimits =>
+  (account.tiers?.[`R${num_replicas}`] as Usage | undefined)?.limits ?? account.limits;
+
 /** How many copies of the replaced stream free space for the new one: none in another storage or another tier. */
 function copiesFreed(config: StreamConfig, tiers: boolean, replaced: StreamInfo | undefined): number {
   if (!replaced || (replaced.config.storage === "memory") !== (config.storage === "memory")) return 0;
@@ -107,6 +111,14 @@ export function limitRefusals(
       code: "account-max-bytes",
       text: "the account requires max_bytes on every stream, and this one has none",
       cure: "Pass --config with max_bytes.",
+    });
+  }
+  const perStream = Number(usage.limits[memory ? "memory_max_stream_bytes" : "storage_max_stream_bytes"] ?? -1);
+  if (perStream > 0 && (config.max_bytes ?? -1) > perStream) {
+    refusals.push({
+      code: "account-max-bytes",
+      text: `max_bytes is ${config.max_bytes}, and the account allows a stream ${perStream} at most`,
+      cure: "Pass --config with a smaller max_bytes, or raise the account's limit.",
     });
   }
   return refusals;

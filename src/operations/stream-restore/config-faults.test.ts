@@ -6,6 +6,7 @@ import { configFaults } from "./config-faults.ts";
 
 const s = 1e9;
 const mirror = { mirror: { name: "X" }, subjects: undefined };
+const republish = (dest: string): Record<string, unknown> => ({ subjects: ["in.*"], republish: { src: "in.*", dest } });
 
 /** Configurations that some server versions refuse, and similar ones that they accept. */
 const cases: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
@@ -65,6 +66,22 @@ const cases: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
   "async in memory": { persist_mode: "async", storage: "memory" },
   "async with atomic batches": { persist_mode: "async", allow_atomic: true },
   async: { persist_mode: "async" },
+  "a negative max_age": { max_age: -1 },
+  "a negative duplicate_window": { duplicate_window: -1 },
+  "requests to the API": { subjects: ["$JS.API.MINE"], no_ack: true },
+  "a preferred server": { placement: { preferred: "n1" } },
+  "a source twice": { sources: [{ name: "Y" }, { name: "Y" }] },
+  "a source with a dot": { sources: [{ name: "Y.Z" }] },
+  "a filter and transforms": { sources: [{ name: "Y", filter_subject: "a", subject_transforms: [{ src: "b" }] }] },
+  "a transform without src": { sources: [{ name: "Y", subject_transforms: [{ dest: "a.>" }] }] },
+  "a mirror that republishes": { ...mirror, republish: { dest: "out.>" } },
+  republish: republish("out.$1"),
+  "republish in a circle": republish("in.$1"),
+  "republish without the wildcard": republish("out"),
+  "republish with left": republish("out.{{left(1,2)}}"),
+  "republish with random": republish("out.$1.{{random(3)}}"),
+  "republish in partitions": republish("out.{{partition(3,1)}}"),
+  "republish in partitions of the whole subject": republish("out.$1.{{partition(3)}}"),
   sealed: { sealed: true },
 };
 

@@ -1,23 +1,9 @@
 import { subjectsOverlap } from "../../formats/subjects/subject-overlap.ts";
 import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
-import { isAtLeast, type ServerVersion } from "../../jetstream/server-version.ts";
-
-/** Why a server refuses a stream's configuration (`text` continues a sentence), and how to correct it. */
-export interface ConfigFault {
-  readonly text: string;
-  readonly cure: string;
-}
-
-interface ConfigRule {
-  /** The oldest release that was seen to refuse it. Default: 2.9. */
-  readonly since?: readonly [minor: number, patch: number];
-  /** Newer minor versions whose first releases do not have the rule yet. */
-  readonly except?: readonly string[];
-  readonly broken: (config: StreamConfig) => boolean;
-  readonly text: string;
-  readonly cure: string;
-}
+import type { ServerVersion } from "../../jetstream/server-version.ts";
+import { appliesTo, type ConfigFault, type ConfigRule, type FindConfig } from "./config-rule.ts";
+import { copyingRules } from "./copying-rules.ts";
 
 const hundredMs = 100e6;
 const second = 1e9;
@@ -29,6 +15,7 @@ const listens = ({ subjects, no_ack }: StreamConfig, matches: (subject: string) 
   no_ack !== true && (subjects ?? []).some(matches);
 const utf8 = (text: string): number => new TextEncoder().encode(text).length;
 
+const api = new SubjectPattern("$JS.API.>");
 /** Reserved subjects that a stream may use. */
 const open = ["$JS.EVENT.>", "$SYS.ACCOUNT.>"].map((text) => new SubjectPattern(text));
 const overlapsOneOf = (subject: string, reserved: readonly string[]): boolean =>
@@ -181,6 +168,11 @@ const rules: readonly ConfigRule[] = [
     broken: ({ allow_msg_schedules, discard }) => set(allow_msg_schedules) && discard === "new",
     text: "a stream with message schedules needs discard: old",
     cure: "Set discard to old, or leave out allow_msg_schedules.",
+    instead: ({ max_msgs, max_bytes, max_msgs_per_subject }, server) => {
+      if ([max_msgs, max_bytes, max_msgs_per_subject].some((most) => number(most) > 0)) return undefined;
+      const why = `${server} requires it for message schedules, and without limits it changes nothing`;
+      return { fields: { discard: "old" }, change: `discard is set to old: ${why}` };
+    },
   },
   {
     since: [12, 8],
@@ -189,29 +181,43 @@ const rules: readonly ConfigRule[] = [
     text: "persist_mode async needs one replica, file storage and no atomic batches",
     cure: "Pass --replicas 1 or --storage file, or leave out persist_mode or allow_atomic.",
   },
+  {
+    broken: ({ max_age, duplicate_window }) => number(max_age) < 0 || number(duplicate_window) < 0,
+    text: "max_age or duplicate_window is negative",
+    cure: "Set it to 0: for max_age that means no limit.",
+  },
+  {
+    until: 10,
+    broken: ({ subjects }) => (subjects ?? []).some((subject) => api.covers(subject)),
+    text: "its subjects are a part of the server's API",
+    cure: "Set other subjects, or restore to nats-server 2.10 or newer.",
+  },
+  {
+    since: [11, 11],
+    broken: ({ placement }) => Boolean((placement as { readonly preferred?: string } | null | undefined)?.preferred),
+    text: "its placement names a preferred server",
+    cure: "Leave out placement.preferred.",
+  },
+  ...copyingRules,
 ];
 
-/**
- * Changes `discard` to "old" if the server requires it and the stream has no limits, so that it never discards
- * anything. Adds a sentence to `changes`. Pure.
- */
-export function adaptConfig(config: StreamConfig, version: ServerVersion, changes: string[]): StreamConfig {
-  const unlimited = [config.max_msgs, config.max_bytes, config.max_msgs_per_subject].every((most) => number(most) <= 0);
-  const old = { ...config, discard: "old" as const };
-  if (config.discard !== "new" || !set(config.allow_msg_schedules) || !unlimited) return config;
-  if (configFaults(old, version).length >= configFaults(config, version).length) return config;
-  changes.push(
-    `discard is set to old: nats-server ${version.text} requires it for message schedules, and without limits it changes nothing`,
-  );
-  return old;
+const noOthers: FindConfig = () => undefined;
+
+/** Replaces values that the server refuses with ones that mean the same. Adds sentences to `changes`. Pure. */
+export function adaptConfig(given: StreamConfig, version: ServerVersion, changes: string[]): StreamConfig {
+  let config = given;
+  for (const rule of rules) {
+    if (!rule.instead || !appliesTo(rule, version) || !rule.broken(config, noOthers)) continue;
+    const adapted = rule.instead(config, `nats-server ${version.text}`);
+    if (adapted) changes.push(adapted.change);
+    config = { ...config, ...adapted?.fields };
+  }
+  return config;
 }
 
 /** All known reasons why a server of this version refuses a configuration. Pure. */
-export function configFaults(config: StreamConfig, version: ServerVersion): readonly ConfigFault[] {
-  const found = rules.filter(
-    ({ since: [minor, patch] = [9, 0], except, broken }) =>
-      isAtLeast(version, 2, minor, patch) && !except?.includes(version.text) && broken(config),
-  );
+export function configFaults(config: StreamConfig, version: ServerVersion, find = noOthers): readonly ConfigFault[] {
+  const found = rules.filter((rule) => appliesTo(rule, version) && rule.broken(config, find));
   // Some rules were extended in a later release: both have the same text.
   return found.filter(({ text }, index) => found.findIndex((other) => other.text === text) === index);
 }

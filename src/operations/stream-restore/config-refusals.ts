@@ -5,6 +5,7 @@ import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { configFaults } from "./config-faults.ts";
 import { overlapCandidates } from "./overlap-candidates.ts";
 import type { Refusal, RestoreTarget } from "./restore-plan.ts";
+import { futureConfig } from "./target-streams.ts";
 
 /** Hints that depend on the command. */
 export interface ConfigCures {
@@ -25,7 +26,7 @@ export function configRefusals(config: StreamConfig, target: RestoreTarget, cure
       "Pass --replicas 1.",
     );
   }
-  for (const { text, cure } of configFaults(config, target.version)) {
+  for (const { text, cure } of configFaults(config, target.version, (name) => futureConfig(target, name))) {
     const server = `nats-server ${target.version.text}`;
     refuse("config", `${server} refuses the configuration: ${text}`, `${cures.config} ${cure}`);
   }

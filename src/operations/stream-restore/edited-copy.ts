@@ -2,6 +2,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { readBackup } from "../../backups/read-backup.ts";
+import type { ConsumerFacts } from "../../formats/directory/archive-facts.ts";
 import { editArchive } from "../archive-edit/edit-archive.ts";
 import { consumerSpec } from "./conversion-spec.ts";
 import type { PreparedRestore } from "./prepare-restore.ts";
@@ -12,14 +13,26 @@ export interface ArchiveToSend extends AsyncDisposable {
 }
 
 /**
+ * Consumers that are created by request once the stream is there. They have no position, and a server refuses a v2
+ * archive with such a consumer. Source: nats-server server/stream_backup.go. Pure.
+ */
+export function lateConsumers({ plan, facts }: PreparedRestore): readonly ConsumerFacts[] {
+  if (plan.route !== "as-is" || plan.format !== "v2") return [];
+  return facts.consumers.filter(({ name, state }) => !state && plan.expected.consumers.includes(name));
+}
+
+/**
  * The archive to send on the route `as-is`. If consumers must change, this is an edited copy, because such an archive
  * cannot be converted while it is sent. Throws what {@link editArchive} throws.
  */
 export async function archiveToSend(
-  { plan, stored }: PreparedRestore,
+  prepared: PreparedRestore,
   options: { readonly tool: string; readonly signal?: AbortSignal | undefined },
 ): Promise<ArchiveToSend> {
-  const { leaveOut, change } = plan.consumerEdit;
+  const { plan, stored } = prepared;
+  const { change } = plan.consumerEdit;
+  const late = lateConsumers(prepared).map(({ name }) => ({ name, reason: "it is created afterwards" }));
+  const leaveOut = [...plan.consumerEdit.leaveOut, ...late];
   const same = leaveOut.length + change.length === 0;
   if (plan.route !== "as-is" || same) return { ...stored, [Symbol.asyncDispose]: async () => {} };
   const directory = await mkdtemp(join(tmpdir(), "relight-edit-"));
@@ -27,7 +40,7 @@ export async function archiveToSend(
   try {
     const target = join(directory, "edited");
     await editArchive(stored, {
-      spec: consumerSpec(plan),
+      spec: { ...consumerSpec(plan), leaveOutConsumers: leaveOut },
       target,
       tool: options.tool,
       signal: options.signal,

@@ -3,8 +3,9 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isNear } from "../../jetstream/is-near.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { DebtNotes, Owed } from "../debts/debt-notes.ts";
+import { recreateConsumers } from "../message-restore/recreate-consumers.ts";
 import { conversionSpec } from "./conversion-spec.ts";
-import { archiveToSend } from "./edited-copy.ts";
+import { archiveToSend, lateConsumers } from "./edited-copy.ts";
 import { configToSend, setInterestRetention } from "./interest-last.ts";
 import { withMixedVersionsHint } from "./mixed-versions-hint.ts";
 import { deletionNotes } from "./plan-lifetimes.ts";
@@ -136,6 +137,7 @@ async function transfer(session: Session, prepared: PreparedRestore, options: Ex
   }
   const answered = Date.now();
   if (plan.settleConfig) await settleConfig(session, config);
+  await recreateConsumers(session.api, config, { ...prepared.facts, consumers: lateConsumers(prepared) });
   const proven = late ?? (await proveRestored(session, prepared));
   if (config === plan.config) return withDeletions(proven, prepared, answered);
   await setInterestRetention(session, prepared, options);

@@ -3,6 +3,7 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
+import { lateConsumers } from "./edited-copy.ts";
 import type { PreparedRestore } from "./prepare-restore.ts";
 import { replicasBehind } from "./replicas-behind.ts";
 import type { StreamRestoreEvent } from "./restore-events.ts";
@@ -15,12 +16,14 @@ const patienceMs = 10 * 60_000;
  * {@link setInterestRetention}: a replica that knows only some of the consumers deletes messages that others still need (seen
  * on 2.14 and 2.15). Until then its description says that the stream is half-made.
  */
-export function configToSend({ api }: Session, { plan, facts }: PreparedRestore): StreamConfig {
+export function configToSend({ api }: Session, prepared: PreparedRestore): StreamConfig {
+  const { plan, facts } = prepared;
   const { config } = plan;
-  const clustered = api.connection.info?.cluster !== undefined;
+  // A single server has the same trouble with consumers that are created after the restore.
+  const inSteps = api.connection.info?.cluster !== undefined || lateConsumers(prepared).length > 0;
   // 2.9 cannot change the retention, and no server changes a sealed stream.
   const changeable = versionRules(api.serverVersion).readsDeletes && config.sealed !== true;
-  if (!clustered || !changeable || config.retention !== "interest" || facts.consumers.length === 0) return config;
+  if (!inSteps || !changeable || config.retention !== "interest" || facts.consumers.length === 0) return config;
   // 2.10 restores a missing max_consumers as 0, which no update can change.
   const max_consumers = Number(config.max_consumers ?? 0) || -1;
   return { ...config, max_consumers, retention: "limits", description: interimNames.description(nuid.next()) };

@@ -15,6 +15,6 @@ it("overlap candidates include all overlapping streams, in order", () => {
   }
   assert.deepEqual(
     overlapCandidates(list, ["c.d"]).map(({ config }) => config.name),
-    ["*.c", ">", "c.d.e"],
+    [">"],
   );
 });

@@ -1,31 +1,51 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 
-/** Positions of streams by the first token of their subjects. */
-type Positions = ReadonlyMap<string, ReadonlySet<number>>;
-
-const indexes = new WeakMap<readonly StreamInfo[], Positions>();
-const firstToken = (subject: string): string => subject.split(".", 1)[0] ?? "";
-
-/**
- * The streams whose subjects can overlap with `subjects`, found by the first token. This saves comparing thousands of
- * restored streams with thousands of existing ones. The list `streams` must not change afterwards.
- */
-export function overlapCandidates(streams: readonly StreamInfo[], subjects: readonly string[]): readonly StreamInfo[] {
-  const tokens = subjects.map(firstToken);
-  if (tokens.includes("*") || tokens.includes(">")) return streams;
-  const index = indexes.get(streams) ?? indexed(streams);
-  const positions = new Set([...tokens, "*", ">"].flatMap((token) => [...(index.get(token) ?? [])]));
-  return [...positions].sort((a, b) => a - b).map((at) => streams[at] as StreamInfo);
+/** The subjects of an account as a tree of their tokens. */
+interface Branch {
+  /** Positions of the streams that have a subject which ends here. */
+  readonly streams: number[];
+  next?: Map<string, Branch>;
 }
 
-function indexed(streams: readonly StreamInfo[]): Positions {
-  const index = new Map<string, Set<number>>();
+const trees = new WeakMap<readonly StreamInfo[], Branch>();
+
+/**
+ * The streams whose subjects can overlap with `subjects`. This saves comparing thousands of restored streams with
+ * thousands of existing ones, whose subjects often begin alike. The list `streams` must not change afterwards.
+ */
+export function overlapCandidates(streams: readonly StreamInfo[], subjects: readonly string[]): readonly StreamInfo[] {
+  const found = new Set<number>();
+  const take = (branch: Branch | undefined): void => {
+    for (const at of branch?.streams ?? []) found.add(at);
+  };
+  const visit = (branch: Branch, [token, ...rest]: readonly string[]): void => {
+    if (token === undefined) take(branch);
+    const { next } = branch;
+    if (token === undefined || !next) return;
+    take(next.get(">"));
+    for (const child of token === "*" || token === ">" ? next.values() : [next.get(token), next.get("*")]) {
+      if (token === ">") take(child);
+      if (child) visit(child, token === ">" ? [token] : rest);
+    }
+  };
+  for (const subject of subjects) visit(trees.get(streams) ?? treeOf(streams), subject.split("."));
+  return [...found].sort((a, b) => a - b).map((at) => streams[at] as StreamInfo);
+}
+
+function treeOf(streams: readonly StreamInfo[]): Branch {
+  const root: Branch = { streams: [] };
   streams.forEach(({ config }, at) => {
     for (const subject of config.subjects ?? []) {
-      const token = firstToken(subject);
-      index.set(token, (index.get(token) ?? new Set()).add(at));
+      let branch = root;
+      for (const token of subject.split(".")) {
+        branch.next ??= new Map();
+        const child = branch.next.get(token) ?? { streams: [] };
+        branch.next.set(token, child);
+        branch = child;
+      }
+      branch.streams.push(at);
     }
   });
-  indexes.set(streams, index);
-  return index;
+  trees.set(streams, root);
+  return root;
 }

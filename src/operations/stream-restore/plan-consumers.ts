@@ -4,7 +4,8 @@ import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
 import { adaptConsumer } from "../../jetstream/adapt-consumer.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
-import { versionRules } from "../../jetstream/version-rules.ts";
+import { limitsFor } from "./account-limits.ts";
+import { ConsumerFit } from "./consumer-fit.ts";
 import { consumerNames } from "./consumer-names.ts";
 import { consumersAhead } from "./consumers-ahead.ts";
 import type { ConsumersPlan, RestoreTarget } from "./restore-plan.ts";
@@ -29,6 +30,7 @@ export function planConsumers(
         `${facts.streamLastSequence}: restored, ${ahead.length === 1 ? "it continues" : "they continue"} from there`,
     );
   }
+  const fit = new ConsumerFit(config, target, facts.consumers.length);
   for (const consumer of facts.consumers) {
     if (rewritten && isOwnConsumer(consumer.config)) {
       leaveOut.push({ name: consumer.name, reason: "Relight created it to read the stream" });
@@ -38,9 +40,11 @@ export function planConsumers(
       leaveOut.push({ name: consumer.name, reason: "it is an ordered consumer, which its client creates again" });
       continue;
     }
-    const home = { stream: config, version: target.version, limits: target.account.limits };
+    const home = { stream: config, version: target.version, limits: limitsFor(target.account, config) };
     const { fields, notes, refusal } = adaptConsumer(consumer.config, home);
-    const reason = reasonAgainst(consumer, config, target) ?? refusal;
+    const reason = isStreamName(consumer.name)
+      ? (refusal ?? fit.reasonAgainst(consumer.name, consumer.config))
+      : "its name is not valid";
     if (reason !== undefined) {
       leaveOut.push({ name: consumer.name, reason });
       warnings.push(`consumer "${consumer.name}" is left out: ${reason}${howToCreate(consumer)}`);
@@ -49,7 +53,7 @@ export function planConsumers(
     if (Object.keys(fields).length > 0) change.push({ name: consumer.name, fields });
     for (const note of notes) warnings.push(`consumer "${consumer.name}": ${note}`);
   }
-  return { leaveOut, change, warnings };
+  return { leaveOut, change, warnings: [...warnings, ...fit.warnings] };
 }
 
 /** A consumer that is left out loses its position: says where a new one has to start. */
@@ -66,19 +70,4 @@ function isOrdered({ config }: ConsumerFacts): boolean {
   return (
     !config.durable_name && config.ack_policy === "none" && config.max_deliver === 1 && config.mem_storage === true
   );
-}
-
-function reasonAgainst(
-  { name, config }: ConsumerFacts,
-  stream: StreamConfig,
-  target: RestoreTarget,
-): string | undefined {
-  if (!isStreamName(name)) return "its name is not valid";
-  const filtered =
-    Boolean(config.filter_subject) || ((config.filter_subjects as unknown[] | undefined)?.length ?? 0) > 0;
-  const listens = (stream.subjects?.length ?? 0) > 0 || stream.mirror != null || (stream.sources?.length ?? 0) > 0;
-  if (filtered && !listens && !versionRules(target.version).readsDeletes) {
-    return `nats-server ${target.version.text} requires its filter to be one of the stream's subjects, and those are left out`;
-  }
-  return undefined;
 }

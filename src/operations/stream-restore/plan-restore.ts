@@ -4,6 +4,7 @@ import { filterStreamConfig } from "../../jetstream/config-fields.ts";
 import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { chooseRoute } from "./choose-route.ts";
+import { withRoomForConsumers } from "./consumer-fit.ts";
 import { messagesAtLeast } from "./messages-at-least.ts";
 import { messageRoute } from "./plan-by-message.ts";
 import { runChecks } from "./plan-checks.ts";
@@ -13,6 +14,7 @@ import { planLifetimes } from "./plan-lifetimes.ts";
 import { planPushCopies } from "./plan-push-copies.ts";
 import { restoreChecks } from "./restore-checks.ts";
 import type { RestorePlan, RestoreSource, RestoreTarget, RestoreWishes } from "./restore-plan.ts";
+import { targetStreams } from "./target-streams.ts";
 
 /** Plans the restore of one stream, and finds every reason why it would fail or lose something. Pure. */
 export function planRestore(source: RestoreSource, target: RestoreTarget, wishes: RestoreWishes): RestorePlan {
@@ -20,9 +22,10 @@ export function planRestore(source: RestoreSource, target: RestoreTarget, wishes
   const rules = versionRules(target.version);
   const changes: string[] = [];
   const adapted: string[] = [];
-  const config = planConfig(source, target, wishes, changes, adapted);
+  const wanted = planConfig(source, target, wishes, changes, adapted);
+  const config = withRoomForConsumers(wanted, facts.consumers, target, changes);
   const stream = config.name;
-  const existing = target.streams.find((info) => info.config.name === stream);
+  const existing = targetStreams(target).byName.get(stream);
 
   const oneByOne = messageRoute(facts, config, target);
   const quickest = chooseRoute(facts, config, target, now);

@@ -52,7 +52,8 @@ export async function publishRestore(
     else await createStream(api, interim.config);
     await fill(session, prepared, options, { interim, removed, mirror });
     options.onEvent?.({ kind: "finishing", stream: config.name });
-    await settle(session, config, () => recreateConsumers(api, config, facts));
+    const consumers = facts.consumers.filter(({ name }) => plan.expected.consumers.includes(name));
+    await settle(session, config, () => recreateConsumers(api, config, { ...facts, consumers }));
     if (mirror) await api.deleteStream(interimNames.origin(config.name, id));
     return removed.notes();
   } catch (error) {

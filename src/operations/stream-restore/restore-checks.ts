@@ -7,6 +7,7 @@ import { configRefusals, sourceRefusals } from "./config-refusals.ts";
 import { messageRefusals, messageWarnings } from "./plan-by-message.ts";
 import { checkAges, checkCopying, checkTtl, type Finding, type PlanCheck } from "./plan-checks.ts";
 import type { RestorePlan, RestoreSource, RestoreTarget, RestoreWishes } from "./restore-plan.ts";
+import { targetStreams } from "./target-streams.ts";
 
 /** What the checks of a restore look at. */
 export interface RestoreCase {
@@ -145,7 +146,7 @@ const checkMessageRoute: Check = (one) => {
 /** Streams that copy from this one. */
 const checkCopies: Check = ({ source, target, config, route, rules }) => {
   const isNew = target.clustered || (route === "as-is" && source.facts.format === "v2");
-  const copied = target.streams.some((info) => info.config.sources?.some((from) => from.name === config.name));
+  const copied = targetStreams(target).sourced.has(config.name);
   if (!rules.remembersOrigins || !isNew || !copied) return [];
   return [
     "streams that source this one will copy everything again, because its creation time is new: remove this source from " +

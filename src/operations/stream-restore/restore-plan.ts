@@ -36,6 +36,8 @@ export interface RestoreTarget {
   readonly streams: readonly StreamInfo[];
   /** Streams of the account that exist but do not answer. */
   readonly missing: readonly string[];
+  /** Streams that the same run creates or replaces, by name. */
+  readonly coming?: ReadonlyMap<string, StreamConfig>;
   /** Streams that killed restores left half-made, as notes say; their configurations do not show it. */
   readonly halfMade?: readonly RestoreLeftover[];
   readonly maxPayload: number;

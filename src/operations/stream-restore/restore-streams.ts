@@ -23,6 +23,7 @@ import { refusal } from "./restore-refusal.ts";
 import { RestoredOrigins } from "./restored-origins.ts";
 import { SafetyPlace } from "./safety-place.ts";
 import { stageEdit } from "./stage-edit.ts";
+import { targetStreams } from "./target-streams.ts";
 
 export interface RestoreStreamsOptions {
   readonly stored: readonly StoredStream[];
@@ -80,7 +81,7 @@ export async function restoreStreams(session: Session, options: RestoreStreamsOp
   for (const stored of options.stored) prepareProof(stored);
   const alone = options.stored.length === 1 && !options.dryRun;
   const [seen, local] = await Promise.all([options.target ?? observeTarget(session), alone && isNear(session)]);
-  const target = withHalfMade(seen, debts);
+  const target = withComing(withHalfMade(seen, debts), options);
   const origins = new RestoredOrigins(options.restored);
   const { restored } = origins;
   const prepared: PreparedRestore[] = [];
@@ -178,6 +179,14 @@ export async function foreseeRestore(
 ): Promise<RestorePlan> {
   const [target, debts] = await Promise.all([observeTarget(session), DebtNotes.open(session.api)]);
   return planRestore(source, withHalfMade(target, debts), wishes);
+}
+
+function withComing(target: RestoreTarget, { stored, wishes }: RestoreStreamsOptions): RestoreTarget {
+  const { byName } = targetStreams(target);
+  const coming = stored.flatMap(({ config }) =>
+    config && (wishes.ifExists === "replace" || !byName.has(config.name)) ? [[config.name, config] as const] : [],
+  );
+  return { ...target, coming: new Map(coming) };
 }
 
 function withHalfMade(target: RestoreTarget, { found }: DebtNotes): RestoreTarget {

@@ -1,0 +1,104 @@
+// Servers check a consumer against its stream only when they create it. A stream that was changed since then can have
+// consumers that make its whole restore fail. Source: nats-server server/consumer.go (`addConsumerWithAssignment`).
+import { subjectsOverlap } from "../../formats/subjects/subject-overlap.ts";
+import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { isAtLeast } from "../../jetstream/server-version.ts";
+import { limitsFor } from "./account-limits.ts";
+import type { RestoreTarget } from "./restore-plan.ts";
+import { reachingSubjects } from "./target-streams.ts";
+
+type Fields = { readonly [key: string]: unknown };
+
+/** From 2.15 on, this many consumers are allowed unless the stream, the account or the server says otherwise. */
+const defaultMostConsumers = 1_000;
+const unlimited = 2 ** 31 - 1;
+
+const filtersOf = ({ filter_subject: one, filter_subjects: several }: Fields): string[] =>
+  (one ? [one] : Array.isArray(several) ? several : []).map(String);
+const covers = (wide: string, narrow: string): boolean =>
+  SubjectPattern.isValid(wide) && new SubjectPattern(wide).covers(narrow);
+
+/** Consumers that other streams copy through count neither for limits nor as readers of a work queue. */
+const isCounted = ({ direct, sourcing }: Fields): boolean => !direct && !sourcing;
+
+/** Judges the consumers of one stream, one after the other. */
+export class ConsumerFit {
+  readonly #stream: StreamConfig;
+  readonly #target: RestoreTarget;
+  readonly #consumers: number;
+  /** The filters of a work queue that have a consumer, and its name. */
+  readonly #taken = new Map<string, string>();
+  readonly warnings = new Set<string>();
+
+  /** `consumers`: how many the backup has. */
+  constructor(stream: StreamConfig, target: RestoreTarget, consumers: number) {
+    this.#stream = stream;
+    this.#target = target;
+    this.#consumers = consumers;
+  }
+
+  /** Why the server would refuse this consumer. Undefined: it is restored. */
+  reasonAgainst(name: string, config: Fields): string | undefined {
+    const { deliver_subject: to } = config;
+    if (to && this.#stream.subjects?.some((subject) => covers(subject, String(to)))) {
+      return `it delivers to "${to}", which is one of the stream's own subjects`;
+    }
+    const filters = filtersOf(config);
+    if (!isAtLeast(this.#target.version, 2, 10)) return this.#before210(filters);
+    return this.#stream.retention === "workqueue" && isCounted(config) ? this.#inQueue(name, filters) : undefined;
+  }
+
+  #before210([filter, ...more]: readonly string[]): string | undefined {
+    if (filter === undefined) return undefined;
+    const server = `nats-server ${this.#target.version.text}`;
+    if (more.length > 0 && this.#stream.retention === "workqueue" && this.#consumers > 1) {
+      return `${server} does not know filter_subjects, and without them it would take the work of other consumers`;
+    }
+    const { subjects, absent } = reachingSubjects(this.#stream, this.#target);
+    const needs = `${server} requires its filter to be one of the stream's subjects`;
+    if (subjects.length + absent.length === 0) return `${needs}, and those are left out`;
+    if (more.length > 0 || subjects.some((own) => covers(own, filter) || covers(filter, own))) return undefined;
+    if (absent.length === 0) return `${needs}, and "${filter}" is not`;
+    // Another run may restore them first, so the consumer stays.
+    this.warnings.add(`${server} refuses its consumers with a filter until these streams exist: ${absent.join(", ")}`);
+    return undefined;
+  }
+
+  #inQueue(name: string, filters: readonly string[]): string | undefined {
+    // Older servers allow two filters that overlap in part. Both have wildcards then, and one has a "*".
+    if (!isAtLeast(this.#target.version, 2, 10, 26)) return undefined;
+    const wild = filters.filter((filter) => /[*>]/.test(filter));
+    for (const filter of wild) {
+      for (const [theirs, other] of this.#taken) {
+        if (!(filter.includes("*") || theirs.includes("*")) || !subjectsOverlap(filter, theirs)) continue;
+        return `its filter "${filter}" overlaps with that of "${other}", which a work queue does not allow`;
+      }
+    }
+    for (const filter of wild) this.#taken.set(filter, name);
+    return undefined;
+  }
+}
+
+/** Raises max_consumers if the server would not take all of these consumers. Adds a sentence to `changes`. Pure. */
+export function withRoomForConsumers(
+  config: StreamConfig,
+  consumers: readonly { readonly config: Fields }[],
+  target: RestoreTarget,
+  changes: string[],
+): StreamConfig {
+  const count = consumers.filter((consumer) => isCounted(consumer.config)).length;
+  const most = Number(config.max_consumers ?? -1);
+  if (most > 0) {
+    if (count <= most) return config;
+    changes.push(`max_consumers is raised from ${most} to ${count}, as the backup has that many consumers`);
+    return { ...config, max_consumers: count };
+  }
+  if (count <= defaultMostConsumers || !isAtLeast(target.version, 2, 15)) return config;
+  if (limitsFor(target.account, config).max_consumers > 0) return config;
+  changes.push(
+    `max_consumers is ${unlimited}: the backup has ${count} consumers, and by default nats-server ` +
+      `${target.version.text} allows ${defaultMostConsumers} to a stream without a limit of its own`,
+  );
+  return { ...config, max_consumers: unlimited };
+}

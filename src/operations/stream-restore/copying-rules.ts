@@ -1,0 +1,139 @@
+import { isDeepStrictEqual } from "node:util";
+import { subjectsOverlap } from "../../formats/subjects/subject-overlap.ts";
+import type { StreamConfig, StreamSource } from "../../jetstream/api-types.ts";
+import type { ConfigRule } from "./config-rule.ts";
+
+interface Transform {
+  readonly src?: string;
+  readonly dest?: string;
+}
+
+/** The mirror or the sources. */
+export const originsOf = ({ mirror, sources }: StreamConfig): readonly StreamSource[] =>
+  mirror ? [mirror] : (sources ?? []);
+const localOrigins = (config: StreamConfig): StreamSource[] => originsOf(config).filter(({ external }) => !external);
+const transformsOf = (origin: StreamSource): readonly Transform[] => (origin.subject_transforms ?? []) as Transform[];
+const republishOf = ({ republish }: StreamConfig): Transform | undefined => (republish as Transform) ?? undefined;
+const overlapsAny = (subject: string, subjects: readonly string[] = []): boolean =>
+  subjects.some((other) => subjectsOverlap(subject, other));
+
+/** Servers give a stream that has no other input its name as a subject. */
+const subjectsOf = (config: StreamConfig): readonly string[] =>
+  config.subjects?.length || originsOf(config).length > 0 ? (config.subjects ?? []) : [config.name];
+
+const mapsWith = (config: StreamConfig, call: RegExp): boolean =>
+  [republishOf(config), config.subject_transform as Transform | undefined]
+    .concat(originsOf(config).flatMap(transformsOf))
+    .some((transform) => call.test(transform?.dest ?? ""));
+
+/** How many wildcards of the source a token of a destination uses. */
+function wildcardsIn(token: string): number {
+  if (/^\{\{\s*partition/i.test(token)) return token.split(",").length - 1;
+  return /^(\$\d+|\{\{.*\}\})$/.test(token) ? 1 : 0;
+}
+
+const distinct = (sources: readonly StreamSource[]): StreamSource[] =>
+  sources.filter((one, at) => sources.findIndex((it) => it.name === one.name && isDeepStrictEqual(it, one)) === at);
+
+const withFullSource = (origin: StreamSource): StreamSource =>
+  transformsOf(origin).length === 0
+    ? origin
+    : { ...origin, subject_transforms: transformsOf(origin).map((one) => ({ ...one, src: one.src || ">" })) };
+
+/**
+ * The rows of config-faults.ts about mirrors, sources, republish and subject transforms. Source: nats-server
+ * server/stream.go (`checkStreamCfg`), server/subject_transform.go.
+ */
+export const copyingRules: readonly ConfigRule[] = [
+  {
+    broken: (config, find) => {
+      const most = Number(config.max_msg_size ?? 0);
+      return most > 0 && localOrigins(config).some(({ name }) => Number(find(name)?.max_msg_size ?? 0) > most);
+    },
+    text: "max_msg_size is smaller than that of a stream that it copies from",
+    cure: "Raise max_msg_size, or set it to -1.",
+  },
+  {
+    until: 10,
+    broken: (config, find) =>
+      localOrigins(config).some(({ name, filter_subject: filter }) => {
+        const subjects = find(name)?.subjects ?? [];
+        return Boolean(filter) && subjects.length > 0 && !overlapsAny(String(filter), subjects);
+      }),
+    text: "a filter_subject matches no subject of the stream that it copies from",
+    cure: "Correct the filter, or leave out that source.",
+  },
+  {
+    since: [10, 26],
+    broken: (config) => localOrigins(config).some(({ name }) => !/^[^ \t\r\n\f.*>]+$/.test(name)),
+    text: "the name of a stream that it copies from is not valid",
+    cure: "Correct the name, or leave out that source.",
+  },
+  {
+    since: [10, 0],
+    broken: ({ sources }) => distinct(sources ?? []).length < (sources?.length ?? 0),
+    text: "it has the same source twice",
+    cure: "Leave out one of the two.",
+    instead: ({ sources }, server) => ({
+      fields: { sources: distinct(sources ?? []) },
+      change: `a source that is listed twice is listed once, as ${server} requires`,
+    }),
+  },
+  {
+    since: [10, 26],
+    broken: (config) => localOrigins(config).some((one) => Boolean(one.filter_subject) && transformsOf(one).length > 0),
+    text: "a mirror or source cannot have both filter_subject and subject_transforms",
+    cure: "Make the filter the src of a transform.",
+  },
+  {
+    since: [10, 0],
+    until: 11,
+    broken: (config) => localOrigins(config).some((origin) => transformsOf(origin).some(({ src }) => !src)),
+    text: "one of its subject_transforms has no src",
+    cure: 'Set src to ">".',
+    instead: ({ mirror, sources }, server) => ({
+      fields: mirror ? { mirror: withFullSource(mirror) } : { sources: (sources ?? []).map(withFullSource) },
+      change: `an empty src in subject_transforms is ">": it means the same, and ${server} requires it`,
+    }),
+  },
+  {
+    broken: (config) => {
+      // From 2.10 on, servers replace ">" with the subjects that a stream's own transform gives.
+      const dest = republishOf(config)?.dest ?? "";
+      return dest !== "" && dest !== ">" && overlapsAny(dest, config.subjects);
+    },
+    text: "it republishes to its own subjects",
+    cure: "Change the dest of republish, or the subjects.",
+  },
+  {
+    until: 10,
+    broken: (config) => {
+      const republish = republishOf(config);
+      return republish !== undefined && !overlapsAny(republish.src || ">", subjectsOf(config));
+    },
+    text: "the src of republish is none of its own subjects",
+    cure: "Leave out republish, or restore to nats-server 2.10 or newer.",
+  },
+  {
+    until: 10,
+    broken: (config) => {
+      const { src, dest } = republishOf(config) ?? {};
+      const used = (dest ?? "").split(".").reduce((sum, token) => sum + wildcardsIn(token), 0);
+      return used < (src ?? "").split(".").filter((token) => token === "*").length;
+    },
+    text: "the dest of republish does not use every wildcard of its src",
+    cure: "Change republish, or restore to nats-server 2.10 or newer.",
+  },
+  {
+    until: 10,
+    broken: (config) => mapsWith(config, /\{\{\s*(left|right)\s*\(/i),
+    text: "it maps subjects with left() or right()",
+    cure: "Change that dest, or restore to nats-server 2.10 or newer.",
+  },
+  {
+    until: 12,
+    broken: (config) => mapsWith(config, /\{\{\s*(random\s*\(|partition\s*\([^,)]*\))/i),
+    text: "it maps subjects with random(), or with a partition() that names no wildcard",
+    cure: "Change that dest, or restore to nats-server 2.12 or newer.",
+  },
+];
