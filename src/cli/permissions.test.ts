@@ -42,6 +42,8 @@ describe("docs/permissions.md: a user with only the permissions of a row", () =>
   const backups = new Map<string, string>();
   const login = (user: string): string => server.url.replace("//", `//${user}:x@`);
 
+  const backupUser = `row${rows.findIndex(({ command }) => command.startsWith("backup "))}`;
+
   before(async () => {
     const restrictedUsers = users.map(({ name, subjects }) => restricted(name, subjects));
     server = await LocalServer.start({
@@ -81,14 +83,20 @@ describe("docs/permissions.md: a user with only the permissions of a row", () =>
     const { command } = rows[row] ?? { command: "" };
     it(`${command}: ${missing === undefined ? "works" : `names ${missing} where it is missing`}`, async () => {
       const exists = await admin.api.findStream("ORDERS");
-      const creates = / restore /.test(command) && !/--if-exists|--update/.test(command);
-      if (exists && (creates || exists.config.description)) await admin.api.deleteStream("ORDERS");
-      if (!creates && (!exists || exists.config.description)) await makeStream();
-      if (command.includes("REPOSITORY")) {
+      const creates = /\brestore /.test(command) && !/--if-exists|--update/.test(command);
+      const fills = command.includes("FILLED");
+      const isOld = Boolean(exists?.config.description);
+      if (isOld) await admin.api.deleteStream("ORDERS");
+      const makes = (!exists || isOld) && (!creates || (fills && !backups.has("FILLED")));
+      if (makes) await makeStream();
+      if (command.includes("REPOSITORY") || (fills && !backups.has("FILLED"))) {
         const repository = join(home, `repository-${name}`);
-        backups.set("REPOSITORY", repository);
+        backups.set(fills ? "FILLED" : "REPOSITORY", repository);
         assert.equal((await runRelight(home, ["init", "--no-encryption", "-r", repository])).code, 0);
+        const asBackupUser = ["--inbox-prefix", inbox, "--server", login(backupUser)];
+        if (fills) assert.equal((await runRelight(home, ["backup", "-r", repository, ...asBackupUser])).code, 0);
       }
+      if (creates && (await admin.api.findStream("ORDERS"))) await admin.api.deleteStream("ORDERS");
       const args = command.split(" ").map((word) => backups.get(word) ?? (word === "DIR" ? join(home, name) : word));
       const run = await runRelight(home, [...args, "--inbox-prefix", inbox, "--server", login(name)]);
       if (missing === undefined) {
