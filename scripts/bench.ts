@@ -1,7 +1,7 @@
 // npm run bench: measures the wall time, processor time and peak memory of backup and restore. Compares with the `nats`
 // CLI on the same server if it is installed ($NATS_CLI or PATH). Options: --versions 2.10,2.15  --loads json,random
 // --rounds 3  --delay (adds runs with a round trip of 50 ms)  --messages N (of the JSON load)  --streams N (an account
-// with N small streams instead).
+// with N small streams instead)  --large (many keys and many unacknowledged messages instead).
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -12,6 +12,7 @@ import { JetStreamApi } from "../src/jetstream/jetstream-api.ts";
 import { LocalServer } from "../src/local/local-server.ts";
 import { fillStream } from "../src/testing/fill.ts";
 import { TcpProxy } from "../src/testing/tcp-proxy.ts";
+import { benchLarge } from "./bench-large.ts";
 import { benchStreams } from "./bench-streams.ts";
 import { limitSeconds, type Measured, measure, onPath, report } from "./measure-command.ts";
 
@@ -22,6 +23,7 @@ const { values } = parseArgs({
     rounds: { type: "string", default: "3" },
     messages: { type: "string", default: "1000000" },
     streams: { type: "string" },
+    large: { type: "boolean", default: false },
     delay: { type: "boolean", default: false },
     "only-delay": { type: "boolean", default: false },
   },
@@ -104,7 +106,8 @@ async function check(api: JetStreamApi, expected: number): Promise<void> {
 
 console.log(`nats CLI: ${natsCli ? "found" : "not found; set NATS_CLI or put it on PATH to compare"}`);
 for (const version of values.versions.split(",")) {
-  if (values.streams) {
+  if (values.large) await benchLarge(version, relight);
+  else if (values.streams) {
     await benchStreams(version, { streams: Number(values.streams), rounds: Number(values.rounds), relight }, natsCli);
   } else for (const load of values.loads.split(",")) await benchOne(version, load);
 }

@@ -18,9 +18,13 @@ export function formatOf(path: string): "v1" | "v2" {
   return format ?? archiveFormat((take) => readFrom(path, take), Kernels.create());
 }
 
+/** Kept between calls: a buffer for each of thousands of backups would pile up as garbage. */
+let spare: Uint8Array | undefined;
+
 /** Reads a file piece by piece until `take` returns false. Throws FILE_SYSTEM. */
 export function readFrom(path: string, take: Parameters<ReadArchive>[0]): void {
-  const buffer = new Uint8Array(64 * 1024);
+  const buffer = spare ?? new Uint8Array(64 * 1024);
+  spare = undefined;
   let file: number | undefined;
   try {
     file = openSync(path, "r");
@@ -32,6 +36,7 @@ export function readFrom(path: string, take: Parameters<ReadArchive>[0]): void {
     if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
     throw fileSystemError(`cannot read ${path}`, error);
   } finally {
+    spare = buffer;
     if (file !== undefined) closeSync(file);
   }
 }

@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
-import { readFile } from "node:fs/promises";
+import { readFileSync } from "node:fs";
+import { setImmediate } from "node:timers/promises";
 import { RelightError } from "../errors.ts";
 import { fileSystemError } from "../files/file-system-error.ts";
 import { problemsSinceStart, stateAtStart } from "../formats/archive/losses-at-start.ts";
@@ -94,10 +95,14 @@ export function prepareProof({ archiveBytes }: StoredStream): void {
   if (archiveBytes > smallBytes) ArchiveCheck.prepare();
 }
 
-function readWhole(path: string): Promise<Uint8Array> {
-  return readFile(path).catch((error: unknown) => {
+/** Reads without the thread pool, which is slow for thousands of small files. Signals and pings get their turn first. */
+async function readWhole(path: string): Promise<Uint8Array> {
+  await setImmediate();
+  try {
+    return readFileSync(path);
+  } catch (error) {
     throw fileSystemError(`cannot read ${path}`, error);
-  });
+  }
 }
 
 /**

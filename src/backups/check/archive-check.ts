@@ -7,7 +7,7 @@ import type { CheckOrder } from "./check-worker.ts";
 
 const pool = new WorkerPool<CheckOrder, CheckAnswer>(import.meta.url, "./check-worker", {
   // Most memory is in WebAssembly and typed arrays, so a small young generation is enough.
-  resourceLimits: { maxYoungGenerationSizeMb: 8, maxOldGenerationSizeMb: 512 },
+  resourceLimits: { maxYoungGenerationSizeMb: 3, maxOldGenerationSizeMb: 512 },
 });
 
 export interface CheckedArchive {

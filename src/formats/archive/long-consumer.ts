@@ -6,7 +6,7 @@ import { need, type Parsing, skip } from "../parsing.ts";
 import { maxDescriptionBytes, type WalkContext } from "./walk-context.ts";
 
 const closing = 0x7d;
-const pieceBytes = 64 * 1024;
+const pieceBytes = 16 * 1024;
 /** Longer than any row and than the start of any list. */
 const longestRow = 128;
 const shortestRow = { pending: 33, redelivered: 6 };

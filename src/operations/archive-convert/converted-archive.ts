@@ -5,7 +5,7 @@ import { type TaskError, taskError, thrownBy } from "../../workers/worker-task.t
 import { type ConversionSpec, type ConvertMessage, type ConvertOrder, Counter } from "./convert-protocol.ts";
 
 const pool = new WorkerPool<ConvertOrder, ConvertMessage | TaskError>(import.meta.url, "./convert-worker", {
-  resourceLimits: { maxYoungGenerationSizeMb: 8 },
+  resourceLimits: { maxYoungGenerationSizeMb: 3 },
 });
 /** How many slots the worker may fill while the reader uses all others. */
 const ahead = 4;
