@@ -75,5 +75,6 @@ function streamName(text: string, source: string): string {
   }
   throw new RelightError("ARCHIVE_DAMAGED", `${source}: meta.inf does not name a stream`, {
     context: { path: source },
+    hint: "Create a stream with the same name and settings on any server, and copy its meta.inf and meta.sum here.",
   });
 }

@@ -1,11 +1,13 @@
 import { createHash } from "node:crypto";
-import { open, readdir, readFile, stat } from "node:fs/promises";
+import { readFileSync, statSync } from "node:fs";
+import { open, readdir, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { RelightError } from "../errors.ts";
 import { fileSystemError, findReplaced, replacedTarget } from "../files/staged-directory.ts";
 import { archiveNames, type BackupJson, backupJsonName, parseBackupJson } from "../formats/directory/backup-json.ts";
 import { type Manifest, manifestName, parseManifest } from "../formats/directory/manifest.ts";
+import { savedText } from "../formats/json/read-edited-json.ts";
 import type { StreamConfig } from "../jetstream/api-types.ts";
 import { comparedStream, differingFields } from "../jetstream/compared-config.ts";
 import { isSafetyName } from "./safety-name.ts";
@@ -61,7 +63,10 @@ export async function readAccountBackup(path: string, options: ReadBackupOptions
   try {
     names = (await readdir(path)).sort();
   } catch (error) {
-    throw new RelightError("BACKUP_NOT_FOUND", `${path} is not a directory that can be read`, { cause: error });
+    throw new RelightError("BACKUP_NOT_FOUND", `${path} is not a directory that can be read`, {
+      cause: error,
+      hint: "Name the directory of the backups. If it is packed into a file, unpack that first.",
+    });
   }
   if (names.includes(backupJsonName))
     return { streams: [await readStreamDirectory(path, names, options)], failures: [], passedOver: [] };
@@ -70,7 +75,7 @@ export async function readAccountBackup(path: string, options: ReadBackupOptions
   const { ours, passedOver } = await withoutSafetyBackups(path, names);
   for (const name of ours) {
     const child = join(path, name);
-    if (!(await stat(child)).isDirectory()) continue;
+    if (!statSync(child).isDirectory()) continue;
     const inside = await readdir(child);
     try {
       if (inside.includes(backupJsonName)) streams.push(await readStreamDirectory(child, inside, options));
@@ -146,15 +151,20 @@ async function readStreamDirectory(
     });
   }
   const jsonPath = join(path, backupJsonName);
-  const json = await readFile(jsonPath);
+  // For thousands of small files, the trips to the thread pool would take longer than the reading.
+  const json = readFileSync(jsonPath);
   const { config, state } = parseBackupJson(json, jsonPath);
   const manifestPath = join(path, manifestName);
   const manifest = names.includes(manifestName)
-    ? parseManifest(await readFile(manifestPath, "utf8"), manifestPath)
+    ? parseManifest(savedText(readFileSync(manifestPath), { name: manifestPath, code: "BACKUP_INVALID" }), manifestPath)
     : undefined;
   if (manifest && (manifest.stream !== config.name || manifest.archive.name !== name)) {
     throw new RelightError("BACKUP_INVALID", `${manifestPath} describes a different backup than ${backupJsonName}`, {
       context: { path },
+      hint:
+        manifest.stream === config.name
+          ? `The archive has to be called ${manifest.archive.name}.`
+          : `If you changed the name, set it back to "${manifest.stream}" and restore with --as ${config.name}.`,
     });
   }
   const described = manifest?.files.find((file) => file.name === backupJsonName);
@@ -173,7 +183,7 @@ async function readStreamDirectory(
     );
   }
   const archive = join(path, name);
-  const { size } = await stat(archive);
+  const { size } = statSync(archive);
   if (manifest && manifest.archive.bytes !== size && !options.damaged) {
     throw new RelightError(
       "ARCHIVE_DAMAGED",

@@ -2,7 +2,9 @@ import assert from "node:assert/strict";
 import { cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { gzipSync } from "node:zlib";
 import { isRelightError } from "../errors.ts";
+import { tarEnd, tarFile } from "../formats/tar/tar-writer.ts";
 import { LocalServer } from "../local/local-server.ts";
 import { restoreStreams } from "../operations/stream-restore/restore-streams.ts";
 import { assertSameStream } from "../testing/compare-streams.ts";
@@ -11,9 +13,18 @@ import { openTestSession } from "../testing/open-test-session.ts";
 import { readStream } from "../testing/read-stream.ts";
 import { createConsumer, createStream } from "../testing/stream-setup.ts";
 import { inTemporaryDirectory } from "../testing/temporary-directory.ts";
+import { openArchive } from "./open-archive.ts";
 import { readBackup } from "./read-backup.ts";
 
 describe("a copy of a server's store", { concurrency: 2 }, () => {
+  it("in a .tgz is not taken for one of its streams", () =>
+    inTemporaryDirectory(async (directory) => {
+      const files = ["A", "B"].map((name) => tarFile(`streams/${name}/meta.inf`, Buffer.from(`{"name":"${name}"}`)));
+      writeFileSync(join(directory, "store.tgz"), gzipSync(Buffer.concat([...files, tarEnd()])));
+      const [stored = assert.fail()] = await readBackup(join(directory, "store.tgz"));
+      await assert.rejects(openArchive(stored), { code: "BACKUP_INVALID", hint: /Unpack it/ });
+    }));
+
   for (const version of ["2.10", "2.15"]) {
     it(`of nats-server ${version} is read like a backup: the whole store, an account, or one stream`, () =>
       inTemporaryDirectory(async (directory) => {
@@ -36,9 +47,12 @@ describe("a copy of a server's store", { concurrency: 2 }, () => {
             path,
           );
         }
+        mkdirSync(join(account, "streams", "TORN", "msgs"), { recursive: true });
+        writeFileSync(join(account, "streams", "TORN", "meta.inf"), "");
         const stored = await readBackup(account);
-        const [result] = await restoreStreams(session, { stored, wishes: { ifExists: "fail" }, tool: "test" });
+        const [torn, result] = await restoreStreams(session, { stored, wishes: { ifExists: "fail" }, tool: "test" });
         assert.equal(result?.status, "restored", JSON.stringify(result));
+        assert.equal(torn?.status === "failed" && torn.error.code, "ARCHIVE_DAMAGED");
         assertSameStream(before, await readStream(connection, "ORDERS"));
 
         writeFileSync(join(account, "streams", "ORDERS", "meta.key"), "");

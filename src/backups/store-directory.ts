@@ -44,7 +44,10 @@ async function readStreamStore(path: string, names: readonly string[]): Promise<
     });
   }
   const files = await storeFiles(path);
-  const { name } = JSON.parse(await readFile(join(path, "meta.inf"), "utf8")) as { readonly name?: unknown };
+  // A damaged meta.inf is reported when the stream is opened, so that it does not hide the other streams.
+  const name: unknown = await readFile(join(path, "meta.inf"), "utf8")
+    .then((text) => JSON.parse(text).name)
+    .catch(() => undefined);
   return {
     stream: typeof name === "string" ? name : basename(path),
     path,

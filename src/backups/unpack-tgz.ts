@@ -80,7 +80,7 @@ async function unpackFiles(source: string, scratch: string): Promise<KeptFile[]>
       hint,
     });
   }
-  return withoutFront(files);
+  return withoutFront(files, source);
 }
 
 async function writeAll(pieces: readonly { readonly path: string; readonly bytes: Uint8Array }[]): Promise<void> {
@@ -98,12 +98,18 @@ async function writeAll(pieces: readonly { readonly path: string; readonly bytes
 }
 
 /** Removes a common path prefix: `ORDERS/meta.inf` becomes `meta.inf`. */
-function withoutFront(files: readonly KeptFile[]): KeptFile[] {
-  const meta = files
+function withoutFront(files: readonly KeptFile[], source: string): KeptFile[] {
+  const [meta, ...others] = files
     .map((file) => file.name)
     .filter((name) => /(^|\/)meta\.inf$/.test(name) && !/(^|\/)obs\//.test(name))
-    .sort((a, b) => a.length - b.length)[0];
+    .sort((a, b) => a.length - b.length);
   const front = meta?.slice(0, -"meta.inf".length) ?? "";
+  if (others.some((name) => !name.startsWith(front))) {
+    throw new RelightError("BACKUP_INVALID", `${source} holds more than the directory of one stream`, {
+      context: { path: source },
+      hint: "Unpack it, and pass the directory of the store to relight account restore.",
+    });
+  }
   return files
     .filter((file) => file.name.startsWith(front))
     .map((file) => ({ ...file, name: file.name.slice(front.length) }));

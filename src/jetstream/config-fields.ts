@@ -103,7 +103,7 @@ function knownFields(
     }
   }
   // Fields of newer servers are sent only to servers newer than this table.
-  const newest = isAtLeast(version, 2, 15);
+  const newest = isAtLeast(version, 2, 15, 4);
   const out: Record<string, unknown> = {};
   const dropped: string[] = [];
   for (const [field, value] of Object.entries(config)) {

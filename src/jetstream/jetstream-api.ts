@@ -1,5 +1,6 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../errors.ts";
+import { serverJson } from "../formats/json/server-json.ts";
 import { apiError, requestError } from "./api-error.ts";
 import type { AccountInfo, ApiErrorBody, ConsumerInfo, StreamConfig, StreamInfo } from "./api-types.ts";
 import { type ListPage, readList } from "./read-list.ts";
@@ -74,7 +75,7 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
     const full = `${this.prefix}.${subject}`;
     let data: Uint8Array;
     try {
-      const payload = body === undefined ? "" : JSON.stringify(body);
+      const payload = body === undefined ? "" : serverJson(body);
       const message = await this.connection.request(full, payload, { timeout: options.timeoutMs ?? this.timeoutMs });
       data = message.data;
     } catch (error) {

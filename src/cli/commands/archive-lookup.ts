@@ -15,13 +15,14 @@ export function registerArchiveLookup(parent: Command): void {
     .action(async (keyFile: string, values: readonly string[], flags: { json?: boolean }) => {
       await runCommand(command, {}, async () => {
         const { keyFileHint, Obfuscator } = await import("../../formats/edit/obfuscator.ts");
-        const text = await readFile(keyFile, "utf8").catch((error: unknown) => {
+        const { savedText } = await import("../../formats/json/read-edited-json.ts");
+        const bytes = await readFile(keyFile).catch((error: unknown) => {
           throw new RelightError("BACKUP_NOT_FOUND", `the key file ${keyFile} cannot be read`, {
             cause: error,
             hint: keyFileHint,
           });
         });
-        const keys = Obfuscator.fromKeyFile(text, keyFile);
+        const keys = Obfuscator.fromKeyFile(savedText(bytes, { name: keyFile, code: "BACKUP_INVALID" }), keyFile);
         const found = values.map((value) => ({ value, original: keys.reveal(value) }));
         if (flags.json) printJson(found);
         else for (const { value, original } of found) process.stdout.write(`${value}: ${visible(original)}\n`);

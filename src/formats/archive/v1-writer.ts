@@ -1,6 +1,7 @@
 import { emptyBlockIndex } from "../filestore/empty-block-index.ts";
 import { encodeConsumerState } from "../filestore/encode-consumer-state.ts";
 import { blockKey, checksumText, consumerKey, streamKey } from "../filestore/highway-keys.ts";
+import { serverJson } from "../json/server-json.ts";
 import type { Kernels } from "../kernels/kernels.ts";
 import { S2Encoder } from "../s2/s2-encoder.ts";
 import { tarPadding } from "../tar/tar-header.ts";
@@ -80,7 +81,7 @@ export class V1Writer {
     const { config, created } = options;
     if (options.index && isIndexable(config)) this.#index = new StoreIndex(kernels);
     if (options.restoredOrigins) this.#sources = new SourceProgress(options.restoredOrigins);
-    const meta = encoder.encode(JSON.stringify({ Created: created, ...config }));
+    const meta = encoder.encode(serverJson({ Created: created, ...config }));
     this.#file("meta.inf", meta);
     this.#file("meta.sum", encoder.encode(this.#sum(streamKey(config.name), meta)));
   }
@@ -170,7 +171,7 @@ export class V1Writer {
 
   #consumer({ name, config, created, state }: ArchivedConsumer): void {
     const stream = this.#options.config.name;
-    const meta = encoder.encode(JSON.stringify({ Created: created ?? this.#options.created, Name: name, ...config }));
+    const meta = encoder.encode(serverJson({ Created: created ?? this.#options.created, Name: name, ...config }));
     this.#file(`obs/${name}/meta.inf`, meta);
     this.#file(`obs/${name}/meta.sum`, encoder.encode(this.#sum(consumerKey(stream, name), meta)));
     if (state) this.#file(`obs/${name}/o.dat`, encodeConsumerState(state));

@@ -1,5 +1,6 @@
 import { RelightError } from "../../errors.ts";
 import { readEditedJson } from "../json/read-edited-json.ts";
+import { serverJson } from "../json/server-json.ts";
 import { settleConfigValues } from "./config-values.ts";
 
 /**
@@ -58,5 +59,5 @@ export function isStreamName(name: string): boolean {
 }
 
 export function formatBackupJson(backup: BackupJson): string {
-  return `${JSON.stringify({ config: backup.config, state: backup.state }, undefined, 2)}\n`;
+  return `${serverJson({ config: backup.config, state: backup.state }, 2)}\n`;
 }

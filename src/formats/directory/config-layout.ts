@@ -2,6 +2,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { RelightError } from "../../errors.ts";
 import { readEditedJson } from "../json/read-edited-json.ts";
+import { serverJson } from "../json/server-json.ts";
 import { isStreamName } from "./backup-json.ts";
 
 /**
@@ -30,7 +31,7 @@ export const configFileName = {
 export function formatConfigEntry(entry: Exclude<ConfigEntry, { type: "stream_template" }>, time: Date): string {
   const document =
     entry.type === "stream" ? entry.config : { name: entry.consumer, stream: entry.stream, config: entry.config };
-  const bytes = new TextEncoder().encode(JSON.stringify(document, undefined, 2));
+  const bytes = new TextEncoder().encode(serverJson(document, 2));
   const file = {
     type: entry.type,
     time: time.toISOString().replace(/\.\d+Z$/, "Z"),

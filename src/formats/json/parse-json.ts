@@ -10,7 +10,7 @@ export class JsonFault extends Error {
 
 export interface ParsedJson {
   readonly value: unknown;
-  /** Lines of the fields by path: "config.max_msgs". */
+  /** Lines of the fields by path: "config.max_msgs", "config.sources.0.name". */
   readonly lines: ReadonlyMap<string, number>;
 }
 
@@ -29,7 +29,12 @@ const deepest = 200;
 export function parseJson(text: string): ParsedJson {
   const lines = new Map<string, number>();
   let at = 0;
-  const lineAt = (offset: number): number => text.slice(0, offset).split("\n").length;
+  let [line, counted] = [1, 0];
+  // Offsets never go back, so each character is counted once.
+  const lineAt = (offset: number): number => {
+    for (; counted < offset; counted++) if (text[counted] === "\n") line++;
+    return line;
+  };
   const fail = (reason: string, offset = at): never => {
     throw new JsonFault(reason, lineAt(offset));
   };
@@ -80,7 +85,7 @@ export function parseJson(text: string): ParsedJson {
     const values: unknown[] = [];
     at++;
     while (next() !== "]") {
-      values.push(value(path, depth + 1));
+      values.push(value(`${path}.${values.length}`, depth + 1));
       if (next() === ",") at++;
       else if (next() !== "]") fail(unexpected(next(), "a comma is missing"));
     }

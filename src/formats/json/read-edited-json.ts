@@ -14,13 +14,7 @@ export interface EditedJsonOptions {
  * code that names the line and what to do.
  */
 export function readEditedJson(bytes: Uint8Array, { name, code }: EditedJsonOptions): ParsedJson {
-  const text = decodeText(bytes);
-  if (typeof text !== "string") {
-    throw new RelightError(code, `${name}, line ${text.line}: ${text.reason}`, {
-      context: { path: name },
-      hint: text.cure,
-    });
-  }
+  const text = savedText(bytes, { name, code });
   try {
     return parseJson(text);
   } catch (error) {
@@ -30,4 +24,14 @@ export function readEditedJson(bytes: Uint8Array, { name, code }: EditedJsonOpti
       hint: "Correct that line, and run the command again.",
     });
   }
+}
+
+/** The text of a file that an editor or a shell may have saved. Throws an error of the given code, with the line. */
+export function savedText(bytes: Uint8Array, { name, code }: EditedJsonOptions): string {
+  const text = decodeText(bytes);
+  if (typeof text === "string") return text;
+  throw new RelightError(code, `${name}, line ${text.line}: ${text.reason}`, {
+    context: { path: name },
+    hint: text.cure,
+  });
 }

@@ -1,6 +1,7 @@
 import { ByteWriter } from "../byte-writer.ts";
 import type { ConsumerState } from "../filestore/consumer-state.ts";
 import type { OpenJson } from "../filestore/meta-inf.ts";
+import { serverJson } from "../json/server-json.ts";
 import { natsarcMagic } from "./entry-head.ts";
 import type { StreamStateJson } from "./natsarc-json.ts";
 
@@ -38,7 +39,7 @@ export const longestStateDescription: Description = describeState({
  * server/stream_backup.go (`SnapshotConsumerState`), server/store.go (`ConsumerState`).
  */
 export function describeConsumer(name: string, config: OpenJson, state: ConsumerState | undefined): Description {
-  const start = `{"config":${JSON.stringify(config)}`;
+  const start = `{"config":${serverJson(config)}`;
   return { name: `consumers/${name}`, json: state ? () => withState(start, state) : `${start}}` };
 }
 

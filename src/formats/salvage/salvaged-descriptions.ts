@@ -3,6 +3,7 @@ import { MalformedBytes } from "../byte-reader.ts";
 import { decodeConsumerState } from "../filestore/consumer-state.ts";
 import { blockKey, checksumText, consumerKey, streamKey } from "../filestore/highway-keys.ts";
 import { decodeConsumerMeta, decodeStreamMeta } from "../filestore/meta-inf.ts";
+import { serverJson } from "../json/server-json.ts";
 import type { Parsing } from "../parsing.ts";
 import type { MendedArchive } from "./mended-archive.ts";
 import type { SalvageInput } from "./salvage-input.ts";
@@ -71,7 +72,7 @@ export class SalvagedDescriptions {
         what: "it cannot be read; the configuration beside the archive stands in",
         entry: "meta.inf",
       });
-    const meta = own?.bytes ?? encoder.encode(JSON.stringify({ Created: created, ...config }));
+    const meta = own?.bytes ?? encoder.encode(serverJson({ Created: created, ...config }));
     this.#stream = own?.name ?? (config?.name as string);
     mended.file("meta.inf", meta);
     mended.file("meta.sum", encoder.encode(this.#hash(streamKey(this.#stream), meta)));

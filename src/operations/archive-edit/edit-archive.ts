@@ -14,6 +14,7 @@ import { archiveName, backupJsonName, formatBackupJson } from "../../formats/dir
 import { formatManifest, type Manifest, manifestName } from "../../formats/directory/manifest.ts";
 import type { EditReport } from "../../formats/edit/archive-edit.ts";
 import { type KeyFile, keyFileHint, Obfuscator } from "../../formats/edit/obfuscator.ts";
+import { savedText } from "../../formats/json/read-edited-json.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { editAndCheck, trustingIndex } from "./edit-and-check.ts";
@@ -185,7 +186,10 @@ async function commitWithKeys(staged: StagedDirectory, path: string, keys: Uint8
 async function keysOf(path: string | undefined): Promise<KeyFile> {
   if (path === undefined) return { version: 1, secret: randomBytes(32).toString("base64"), map: {} };
   try {
-    return Obfuscator.fromKeyFile(await readFile(path, "utf8"), path).toKeyFile();
+    return Obfuscator.fromKeyFile(
+      savedText(await readFile(path), { name: path, code: "BACKUP_INVALID" }),
+      path,
+    ).toKeyFile();
   } catch (error) {
     if (error instanceof RelightError) throw error;
     throw new RelightError("BACKUP_NOT_FOUND", `the key file ${path} cannot be read`, {

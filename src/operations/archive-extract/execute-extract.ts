@@ -7,6 +7,7 @@ import type { KnownMessages } from "../../formats/edit/with-limits.ts";
 import { HighwayHash } from "../../formats/filestore/highway-hash.ts";
 import { checksumText, consumerKey } from "../../formats/filestore/highway-keys.ts";
 import { decodeConsumerMeta } from "../../formats/filestore/meta-inf.ts";
+import { serverJson } from "../../formats/json/server-json.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { ConvertedArchive } from "../archive-convert/converted-archive.ts";
 import { emptyAsIn29 } from "./empty-as-in-29.ts";
@@ -116,7 +117,7 @@ async function settle(directory: string, stream: string, version: ServerVersion 
   const path = join(directory, "meta.inf");
   const { name, created, config } = decodeConsumerMeta(await readFile(path));
   const bytes = new TextEncoder().encode(
-    JSON.stringify({ Created: created, Name: name, ...settleConsumer(config, version).config }),
+    serverJson({ Created: created, Name: name, ...settleConsumer(config, version).config }),
   );
   const hash = new HighwayHash(consumerKey(stream, name));
   hash.update(bytes);

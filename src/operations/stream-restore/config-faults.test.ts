@@ -82,6 +82,7 @@ const cases: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
   "republish with random": republish("out.$1.{{random(3)}}"),
   "republish in partitions": republish("out.{{partition(3,1)}}"),
   "republish in partitions of the whole subject": republish("out.$1.{{partition(3)}}"),
+  "a misspelt retention": { retention: "limit" },
   sealed: { sealed: true },
 };
 

@@ -1,3 +1,4 @@
+import { configWords } from "../../formats/directory/config-values.ts";
 import { subjectsOverlap } from "../../formats/subjects/subject-overlap.ts";
 import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
@@ -198,6 +199,14 @@ const rules: readonly ConfigRule[] = [
     text: "its placement names a preferred server",
     cure: "Leave out placement.preferred.",
   },
+  ...Object.entries(configWords).map(
+    ([field, known]): ConfigRule => ({
+      until: 16,
+      broken: (config) => Boolean(config[field]) && !known.includes(String(config[field])),
+      text: `it does not know this value of ${field}`,
+      cure: `Set it to ${known.join(" or ")}.`,
+    }),
+  ),
   ...copyingRules,
 ];
 

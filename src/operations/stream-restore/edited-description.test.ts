@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { readBackup } from "../../backups/read-backup.ts";
 import { isRelightError } from "../../errors.ts";
+import { parseBackupJson } from "../../formats/directory/backup-json.ts";
 import { settleConfigValues } from "../../formats/directory/config-values.ts";
 import { archiveV2 } from "../../testing/natsarc-writer.ts";
 import { inTemporaryDirectory } from "../../testing/temporary-directory.ts";
@@ -36,6 +37,26 @@ describe("a backup whose backup.json was edited", () => {
     }
   });
 
+  it("has the values inside sources, placement and the like checked too", () => {
+    const read = (fields: string): unknown =>
+      parseBackupJson(Buffer.from(`{"config":{"name":"S",\n${fields}}}`), "f").config;
+    assert.deepEqual(read('"sources":{"name":"A","opt_start_seq":"7"},"placement":{"tags":"ssd"}'), {
+      name: "S",
+      sources: [{ name: "A", opt_start_seq: 7 }],
+      placement: { tags: ["ssd"] },
+    });
+    const times = '"sources":[{"opt_start_time":"2026-01-01"},\n{"opt_start_time":"2026-01-01T00:00:00Z"}]';
+    for (const wrong of [
+      times,
+      '"sources":[null]',
+      '"mirror":"A"',
+      '"metadata":{"a":1}',
+      '"max_msg_size":4294967296',
+    ]) {
+      assert.throws(() => read(wrong), /f, line 2: ".*has to be/);
+    }
+  });
+
   it("is accepted if only its formatting changed; otherwise the error names the changed fields and gives a hint", () =>
     inTemporaryDirectory(async (directory) => {
       const config = { name: "S", subjects: ["s"], max_msgs: 10 };
@@ -47,6 +68,10 @@ describe("a backup whose backup.json was edited", () => {
       const text = readFileSync(json, "utf8");
       writeFileSync(json, `\ufeff${text.replaceAll("\n", "\r\n")}`);
       assert.equal((await readBackup(path)).length, 1);
+      const manifest = join(path, "relight.json");
+      writeFileSync(manifest, `\ufeff${readFileSync(manifest, "utf8")}`, "utf16le");
+      writeFileSync(json, text.replace('"S"', '"NEW"'));
+      await assert.rejects(readBackup(path), { hint: /--as NEW/ });
       writeFileSync(json, text.replace('"max_msgs": 10', '"max_msgs": 20'));
       await assert.rejects(readBackup(path), (error) => {
         return (

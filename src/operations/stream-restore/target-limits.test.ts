@@ -31,6 +31,11 @@ describe("the plan of a restore", () => {
     assert.deepEqual(plan("2.14.6", {}, many).changes, []);
   });
 
+  it("sends a field that it does not know only to a server that it does not know", () => {
+    assert.match(plan("2.15.3", { max_msg: 5 }, []).changes.join(), /max_msg is left out/);
+    assert.equal(plan("2.16.0", { max_msg: 5 }, []).config.max_msg, 5);
+  });
+
   it("keeps to the limits of the account's tier", () => {
     const limits = { ...unlimitedAccount.limits, max_ack_pending: 10, storage_max_stream_bytes: 100 };
     const account = { ...unlimitedAccount, tiers: { R1: { ...unlimitedAccount, limits } } };

@@ -50,6 +50,10 @@ const cases: Readonly<Record<string, Case>> = {
     ...{ from: "2.9", to: "2.15", stream: queue, pending: [0], says: /which a work queue does not allow/ },
     consumers: [{ filter_subject: "s.*.a" }, { filter_subject: "s.b.*" }],
   },
+  "limits of the largest 64-bit integer": {
+    ...{ from: "2.15", to: "2.14", stream: { max_msgs: 2 ** 63 } },
+    ...{ consumers: [{ max_deliver: 2 ** 63 }], pending: [2] },
+  },
   "a source twice": {
     ...{ from: "2.9", to: "2.15", stream: { sources: [{ name: "X" }, { name: "X" }] }, consumers: [] },
     ...{ pending: [], says: /listed twice/ },
