@@ -233,10 +233,10 @@ for (const version of testedVersions(["2.10", "2.14"], "2.9", "2.11", "2.12")) {
       for (const durable_name of ["one", "two"]) await createConsumer(story.nc, "PLACE", { durable_name });
       await backupStream(story.session, { stream: "PLACE", directory: story.path("PLACE"), tool, force: true });
       // The second consumer cannot be created, so the restore fails at the very end.
-      const config = { ...before.info.config, name: "PLACE", max_consumers: 1 };
+      const config = { ...before.info.config, name: "PLACE", retention: "workqueue" as const };
       const failed = await restore("PLACE", { ifExists: "replace", config });
       assert.ok(failed.status === "failed", JSON.stringify(failed));
-      assert.match(failed.error.message, /maximum consumers limit reached.*was put back$/);
+      assert.match(failed.error.message, /not allowed on workqueue.*was put back$/);
       const now = await readStream(story.nc, "PLACE");
       assert.equal(now.messages.length, 50);
       assert.equal(now.consumers.length, 2);
