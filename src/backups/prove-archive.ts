@@ -95,7 +95,7 @@ export function prepareProof({ archiveBytes }: StoredStream): void {
   if (archiveBytes > smallBytes) ArchiveCheck.prepare();
 }
 
-/** Reads without the thread pool, which is slow for thousands of small files. Signals and pings get their turn first. */
+/** Reads without the thread pool, which is slow for thousands of small files. Signals and pings come first. */
 async function readWhole(path: string): Promise<Uint8Array> {
   await setImmediate();
   try {

@@ -4,8 +4,8 @@ const largest = String(2n ** 63n - 1n);
 const textOrNumber = /"(?:[^"\\]|\\.)*"|-?\d+/g;
 
 /**
- * JSON for a server or the `nats` CLI. Programs write the largest 64-bit integer for "no limit". Reading it rounds it up
- * to a number that Go refuses, so it is written as it was.
+ * JSON for a server or the `nats` CLI. Programs write the largest 64-bit integer for "no limit". Reading it rounds it
+ * up to a number that Go refuses, so it is written as it was.
  */
 export function serverJson(value: unknown, indent?: number): string {
   const json = JSON.stringify(value, undefined, indent);
