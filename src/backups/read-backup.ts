@@ -4,6 +4,7 @@ import { open, readdir, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { RelightError } from "../errors.ts";
+import { GarbageNudge } from "../files/garbage-nudge.ts";
 import { fileSystemError, findReplaced, replacedTarget } from "../files/staged-directory.ts";
 import { archiveNames, type BackupJson, backupJsonName, parseBackupJson } from "../formats/directory/backup-json.ts";
 import { type Manifest, manifestName, parseManifest } from "../formats/directory/manifest.ts";
@@ -73,7 +74,9 @@ export async function readAccountBackup(path: string, options: ReadBackupOptions
   const streams: StoredStream[] = [];
   const failures: { path: string; error: RelightError }[] = [];
   const { ours, passedOver } = await withoutSafetyBackups(path, names);
+  const garbage = new GarbageNudge({ everyBytes: 500 });
   for (const name of ours) {
+    garbage.used(1);
     const child = join(path, name);
     if (!statSync(child).isDirectory()) continue;
     const inside = await readdir(child);

@@ -3,6 +3,7 @@ import { openArchive } from "../../backups/open-archive.ts";
 import { prepareProof } from "../../backups/prove-archive.ts";
 import type { StoredStream } from "../../backups/read-backup.ts";
 import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
+import { GarbageNudge } from "../../files/garbage-nudge.ts";
 import { isNear } from "../../jetstream/is-near.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { DebtNotes } from "../debts/debt-notes.ts";
@@ -86,7 +87,9 @@ export async function restoreStreams(session: Session, options: RestoreStreamsOp
   const { restored } = origins;
   const prepared: PreparedRestore[] = [];
   await using opened = new AsyncDisposableStack();
+  const garbage = new GarbageNudge({ everyBytes: 500 });
   for (const stored of options.stored) {
+    garbage.used(1);
     try {
       const archive = opened.use(await openArchive(stored));
       const staged = opened.use(await stageEdit(archive.stored, target, options));
