@@ -1,10 +1,12 @@
 import { createHash } from "node:crypto";
-import { readFile } from "node:fs/promises";
+import { readFileSync } from "node:fs";
+import { setImmediate } from "node:timers/promises";
 import { RelightError } from "../errors.ts";
 import { fileSystemError } from "../files/file-system-error.ts";
 import { problemsSinceStart, stateAtStart } from "../formats/archive/losses-at-start.ts";
 import { refuseIncomplete } from "../formats/archive/refuse-incomplete.ts";
 import { type ArchiveFacts, archiveFacts } from "../formats/directory/archive-facts.ts";
+import { releaseRows } from "../formats/filestore/pending-columns.ts";
 import { ArchiveCheck } from "./check/archive-check.ts";
 import { limitedReport } from "./limited-report.ts";
 import type { StoredStream } from "./read-backup.ts";
@@ -76,7 +78,10 @@ export async function proveArchive(stored: StoredStream, options: ProveOptions):
     const report = limitedReport(stored, found);
     if (!stored.salvaged) refuseIncomplete(problemsSinceStart(report, stateAtStart(stored.state)));
     if (expected !== undefined && expected !== sha256) throw wrongHash(stored);
-    return { facts: archiveFacts(report), expired: report.expired };
+    const proven = { facts: archiveFacts(report), expired: report.expired };
+    // A conversion of the archive reads them again.
+    for (const { state } of report.consumers) if (state) [state.pending, state.redelivered].forEach(releaseRows);
+    return proven;
   } catch (error) {
     throw namingFile(stored, error);
   } finally {
@@ -90,10 +95,14 @@ export function prepareProof({ archiveBytes }: StoredStream): void {
   if (archiveBytes > smallBytes) ArchiveCheck.prepare();
 }
 
-function readWhole(path: string): Promise<Uint8Array> {
-  return readFile(path).catch((error: unknown) => {
+/** Reads without the thread pool, which is slow for thousands of small files. Signals and pings come first. */
+async function readWhole(path: string): Promise<Uint8Array> {
+  await setImmediate();
+  try {
+    return readFileSync(path);
+  } catch (error) {
     throw fileSystemError(`cannot read ${path}`, error);
-  });
+  }
 }
 
 /**

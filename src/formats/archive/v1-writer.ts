@@ -1,10 +1,11 @@
 import { emptyBlockIndex } from "../filestore/empty-block-index.ts";
 import { encodeConsumerState } from "../filestore/encode-consumer-state.ts";
 import { blockKey, checksumText, consumerKey, streamKey } from "../filestore/highway-keys.ts";
+import { serverJson } from "../json/server-json.ts";
 import type { Kernels } from "../kernels/kernels.ts";
 import { S2Encoder } from "../s2/s2-encoder.ts";
 import { tarPadding } from "../tar/tar-header.ts";
-import { tarEnd, tarFile, tarFileHeader } from "../tar/tar-writer.ts";
+import { tarEnd, tarFileHeader } from "../tar/tar-writer.ts";
 import type { ArchivedConsumer } from "./archive-report.ts";
 import type { EntryBatch } from "./archive-sink.ts";
 import { BlockMemory, type BlockTurns } from "./block-memory.ts";
@@ -80,7 +81,7 @@ export class V1Writer {
     const { config, created } = options;
     if (options.index && isIndexable(config)) this.#index = new StoreIndex(kernels);
     if (options.restoredOrigins) this.#sources = new SourceProgress(options.restoredOrigins);
-    const meta = encoder.encode(JSON.stringify({ Created: created, ...config }));
+    const meta = encoder.encode(serverJson({ Created: created, ...config }));
     this.#file("meta.inf", meta);
     this.#file("meta.sum", encoder.encode(this.#sum(streamKey(config.name), meta)));
   }
@@ -170,7 +171,7 @@ export class V1Writer {
 
   #consumer({ name, config, created, state }: ArchivedConsumer): void {
     const stream = this.#options.config.name;
-    const meta = encoder.encode(JSON.stringify({ Created: created ?? this.#options.created, Name: name, ...config }));
+    const meta = encoder.encode(serverJson({ Created: created ?? this.#options.created, Name: name, ...config }));
     this.#file(`obs/${name}/meta.inf`, meta);
     this.#file(`obs/${name}/meta.sum`, encoder.encode(this.#sum(consumerKey(stream, name), meta)));
     if (state) this.#file(`obs/${name}/o.dat`, encodeConsumerState(state));
@@ -204,7 +205,9 @@ export class V1Writer {
   }
 
   #file(name: string, content: Uint8Array): void {
-    this.#push(tarFile(name, content));
+    this.#push(tarFileHeader({ name, size: content.length }));
+    this.#push(content);
+    this.#push(new Uint8Array(tarPadding(content.length)));
   }
 
   #push(bytes: Uint8Array): void {

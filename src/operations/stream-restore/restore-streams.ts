@@ -3,6 +3,7 @@ import { openArchive } from "../../backups/open-archive.ts";
 import { prepareProof } from "../../backups/prove-archive.ts";
 import type { StoredStream } from "../../backups/read-backup.ts";
 import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
+import { GarbageNudge } from "../../files/garbage-nudge.ts";
 import { isNear } from "../../jetstream/is-near.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { DebtNotes } from "../debts/debt-notes.ts";
@@ -23,6 +24,7 @@ import { refusal } from "./restore-refusal.ts";
 import { RestoredOrigins } from "./restored-origins.ts";
 import { SafetyPlace } from "./safety-place.ts";
 import { stageEdit } from "./stage-edit.ts";
+import { targetStreams } from "./target-streams.ts";
 
 export interface RestoreStreamsOptions {
   readonly stored: readonly StoredStream[];
@@ -80,12 +82,14 @@ export async function restoreStreams(session: Session, options: RestoreStreamsOp
   for (const stored of options.stored) prepareProof(stored);
   const alone = options.stored.length === 1 && !options.dryRun;
   const [seen, local] = await Promise.all([options.target ?? observeTarget(session), alone && isNear(session)]);
-  const target = withHalfMade(seen, debts);
+  const target = withComing(withHalfMade(seen, debts), options);
   const origins = new RestoredOrigins(options.restored);
   const { restored } = origins;
   const prepared: PreparedRestore[] = [];
   await using opened = new AsyncDisposableStack();
+  const garbage = new GarbageNudge({ everyBytes: 500 });
   for (const stored of options.stored) {
+    garbage.used(1);
     try {
       const archive = opened.use(await openArchive(stored));
       const staged = opened.use(await stageEdit(archive.stored, target, options));
@@ -178,6 +182,14 @@ export async function foreseeRestore(
 ): Promise<RestorePlan> {
   const [target, debts] = await Promise.all([observeTarget(session), DebtNotes.open(session.api)]);
   return planRestore(source, withHalfMade(target, debts), wishes);
+}
+
+function withComing(target: RestoreTarget, { stored, wishes }: RestoreStreamsOptions): RestoreTarget {
+  const { byName } = targetStreams(target);
+  const coming = stored.flatMap(({ config }) =>
+    config && (wishes.ifExists === "replace" || !byName.has(config.name)) ? [[config.name, config] as const] : [],
+  );
+  return { ...target, coming: new Map(coming) };
 }
 
 function withHalfMade(target: RestoreTarget, { found }: DebtNotes): RestoreTarget {
