@@ -1,6 +1,6 @@
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import { scratchDirectory } from "../files/scratch-directory.ts";
 import type { StreamConfig } from "../jetstream/api-types.ts";
 import { archiveHead } from "./archive-head.ts";
 import { packSnapshot } from "./pack-snapshot.ts";
@@ -19,7 +19,7 @@ export interface OpenedArchive extends AsyncDisposable {
  */
 export async function openArchive(stored: StoredStream): Promise<OpenedArchive> {
   if (stored.container === "s2") return { stored: described(stored), [Symbol.asyncDispose]: async () => {} };
-  const directory = await mkdtemp(join(tmpdir(), "relight-tgz-"));
+  const directory = await scratchDirectory();
   const dispose = (): Promise<void> => rm(directory, { recursive: true, force: true });
   try {
     const archive = join(directory, "stream.tar.s2");

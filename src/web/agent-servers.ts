@@ -36,7 +36,6 @@ export function agentServers(settings: AgentSettings, view: RepositoryView, { as
     },
     openCluster: (signal) => openCluster(settings, [], signal),
     command: (words, to) => {
-      if (to === "repository") return asTyped(["relight", ...words]);
       const options = to === "cluster" ? clusterWords() : connectionWords(find(to.account)?.connection ?? {});
       return asTyped(["relight", ...words, ...options]);
     },

@@ -1,8 +1,10 @@
 import { join } from "node:path";
 import type { Command } from "commander";
+import { nameList } from "../../cluster/name-list.ts";
 import { ExitCode } from "../../errors.ts";
 import type { ExportStreamsOptions } from "../../operations/repository-restore/export-streams.ts";
 import type { LostMessages } from "../../operations/repository-restore/stream-reader.ts";
+import type { StreamEntry } from "../../repository/snapshot.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { restoreResultJson } from "../../results/restore-result-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
@@ -13,7 +15,7 @@ import { parseMoment, snapshotName, streamInRepository } from "../options/reposi
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { addRestoreOptions, type RestoreFlags, restoreWishes } from "../options/restore-options.ts";
 import { plural } from "../output/format-values.ts";
-import { printText } from "../output/print-text.ts";
+import { printMessage, printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { restoreCommand } from "../output/restore-command.ts";
 import { printRestoreResult, restoreReporter } from "../output/restore-report.ts";
@@ -73,7 +75,7 @@ export function registerRepositoryRestore(parent: Command): void {
         const { json = false } = flags;
         const repository = await openRepository(flags);
         const account = await accountName(session.api);
-        const states = await selectStreams(repository, { snapshot, at: flags.at, streams, account });
+        const states = await selectStreams(repository, { snapshot, at: flags.at, streams, onGone: printGone, account });
         const own = await oneStreamWishes(flags, states.length);
         using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
         const lost: LostMessages[] = [];
@@ -129,7 +131,7 @@ export function registerExportDirectory(parent: Command): void {
     await runCommand(command, {}, async ({ signal }) => {
       const { selectStreams } = await import("../../operations/repository-restore/select-streams.ts");
       const repository = await openRepository(flags);
-      const states = await selectStreams(repository, { snapshot, at: flags.at, streams });
+      const states = await selectStreams(repository, { snapshot, at: flags.at, streams, onGone: printGone });
       const { dryRun = false, force } = flags;
       const names = states.map(({ entry }) => entry.stream);
       const lost: LostMessages[] = [];
@@ -161,6 +163,11 @@ const exitCodeOfSalvage = (lost: readonly LostMessages[]): ExitCode =>
   lost.length > 0 ? ExitCode.incomplete : ExitCode.ok;
 
 const lostJson = ({ error, ...range }: LostMessages): object => ({ ...range, text: error.message });
+
+function printGone(entries: readonly StreamEntry[]): void {
+  const names = nameList(entries.map(({ stream }) => stream));
+  printMessage(`Left out, because the account no longer had them: ${names}. Name them to get their last backups.\n`);
+}
 
 function printLost(lost: readonly LostMessages[]): void {
   for (const { stream, first, last, messages, error } of lost) {

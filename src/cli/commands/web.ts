@@ -58,7 +58,6 @@ export function registerWeb(parent: Command): void {
           return await openClusterSession(command, signal);
         },
         command: (words, to) => {
-          if (to === "repository") return asTyped(["relight", ...words]);
           const further = to === "cluster" ? optionWords({ ...accountFlags(command), ...systemFlags(command) }) : [];
           return asTyped(["relight", ...words, ...connectionWords(connectionFlags(command)), ...further]);
         },

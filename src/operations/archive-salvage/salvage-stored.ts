@@ -1,10 +1,10 @@
 import { closeSync, openSync, writeSync } from "node:fs";
-import { mkdtemp, rm, stat } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { type OpenedArchive, openArchive } from "../../backups/open-archive.ts";
 import type { StoredStream } from "../../backups/read-backup.ts";
 import { readAhead } from "../../files/read-in-turns.ts";
+import { scratchDirectory } from "../../files/scratch-directory.ts";
 import { fileSystemError } from "../../files/staged-directory.ts";
 import { ArchiveInspector, type ArchiveReport } from "../../formats/archive/archive-inspector.ts";
 import { archiveName } from "../../formats/directory/backup-json.ts";
@@ -40,7 +40,7 @@ export async function whatIsReadable(stored: StoredStream, signal?: AbortSignal)
 export async function openSalvaged(source: StoredStream, signal?: AbortSignal): Promise<SalvagedArchive> {
   await using opened = await openArchive(source);
   const { stored } = opened;
-  const directory = await mkdtemp(join(tmpdir(), "relight-salvage-"));
+  const directory = await scratchDirectory();
   const dispose = (): Promise<void> => rm(directory, { recursive: true, force: true });
   try {
     const working = join(directory, "salvaged");

@@ -21,6 +21,7 @@ import {
 import { createStream } from "../../testing/stream-setup.ts";
 import { backupStream } from "../stream-backup/backup-stream.ts";
 import { BackupsAtHand } from "./backups-at-hand.ts";
+import { coversOfCluster } from "./covers-of-cluster.ts";
 import { withEarlierBackups } from "./earlier-backups.ts";
 import { dropFetched } from "./fetch-cover.ts";
 import { planWithDoubts } from "./plan-recovery.ts";
@@ -70,6 +71,15 @@ describe("the backups of a recovery", () => {
         await rm(server.path(`repository/packs/${pack}`));
     }
     assert.equal((await removal()).spoiled.length, 1);
+  });
+
+  it("count only in their own domain", async () => {
+    const found = await readBackupCovers([], repository);
+    const { later } = sketchRequest(emptied).picture;
+    const inHub = { ...later, servers: later.servers.map((one) => ({ ...one, domain: "hub" })) };
+    const inRepository = found.inRepository?.map((one) => ({ ...one, entry: { ...one.entry, account: "@hub" } })) ?? [];
+    assert.equal(coversOfCluster(found, inHub).covers.length, 0);
+    assert.equal(coversOfCluster({ ...found, inRepository }, inHub).covers.length, 2);
   });
 
   it("show a loss even if they cannot be restored", async () => {

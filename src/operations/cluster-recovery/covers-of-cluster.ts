@@ -3,6 +3,7 @@ import type { BackupCover } from "../../cluster/plan/plan-request.ts";
 import { isSeen } from "../../cluster/unseen.ts";
 import type { Manifest } from "../../formats/directory/manifest.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
+import { splitAccountName } from "../repository-backup/account-name.ts";
 import { neverRestorable } from "../stream-restore/never-restorable.ts";
 import type { BackupCovers, FoundCover } from "./read-backup-covers.ts";
 
@@ -30,9 +31,14 @@ export function coversOfCluster(
     }
     return null;
   };
+  const isDomainKnown = servers.some(({ domain }) => isSeen(domain));
+  const ofDomain = inRepository.filter(({ entry }) => {
+    const { domain } = splitAccountName(entry.account);
+    return !isDomainKnown || servers.some((server) => server.domain === domain);
+  });
   const judged = covers.map((one) => ({ ...one, why: whyNot(one) }));
   return {
-    covers: [...judged.filter(({ why }) => why === null), ...inRepository].map(({ cover }) => cover),
+    covers: [...judged.filter(({ why }) => why === null), ...ofDomain].map(({ cover }) => cover),
     refused: [
       ...refused,
       ...judged.flatMap(({ cover, why }) => (why === null ? [] : [`${cover.path} (${cover.stream}): ${why}`])),

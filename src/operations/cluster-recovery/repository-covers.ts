@@ -1,29 +1,18 @@
 import { settingsOf } from "../../cluster/observe/picture-stream.ts";
 import type { BackupCover } from "../../cluster/plan/plan-request.ts";
 import { isAmong } from "../../cluster/stream-identity.ts";
-import { isRelightError } from "../../errors.ts";
 import { keyOf, latestEntries } from "../../repository/latest-entries.ts";
+import { isDamage } from "../../repository/read-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
-import { decodeRecord, type StreamRecord } from "../../repository/stream-record.ts";
+import type { StreamRecord } from "../../repository/stream-record.ts";
+import { splitAccountName } from "../repository-backup/account-name.ts";
 
 /** A backup that is in a repository. Its record says all that a plan needs, so no message was read. */
 export interface RepositoryCover {
   readonly cover: BackupCover;
   readonly repository: Repository;
   readonly entry: StreamEntry;
-}
-
-/** What a plan can restore from these entries. Throws what reading the repository throws. */
-export async function repositoryCovers(
-  repository: Repository,
-  entries: readonly StreamEntry[],
-): Promise<readonly BackupCover[]> {
-  const covers: BackupCover[] = [];
-  for await (const [, content] of repository.readPieces(entries.map(({ record }) => record))) {
-    covers.push(coverOf(decodeRecord(content), repository.store.address));
-  }
-  return covers;
 }
 
 /**
@@ -45,14 +34,15 @@ export async function readRepositoryCovers(
     try {
       const last = await repository.readRecord(entry.record);
       add(entry, last, "single");
-      for (const { record: place, packs } of last.before) {
+      // A recovery does not undo a purge.
+      for (const { record: place, packs } of last.before.filter(({ isContinued }) => !isContinued)) {
         const record = await repository.readRecord(place);
         // Only a server makes a stream begin again under the same creation time.
         const role = isAmong(record.created, [last.created]) ? "single" : "superseded";
         add({ ...entry, record: place, packs, takenAt: record.takenAt }, record, role);
       }
     } catch (error) {
-      if (!isRelightError(error, "REPOSITORY_DAMAGED") && !isRelightError(error, "OBJECT_MISSING")) throw error;
+      if (!isDamage(error)) throw error;
       refused.push(`${address} (${keyOf(entry)}): ${error.message}`);
     }
   };
@@ -65,7 +55,8 @@ export async function readRepositoryCovers(
 const atOnce = 16;
 
 function coverOf(record: StreamRecord, path: string): BackupCover {
-  const { account, stream, created, takenAt, config, state, consumers, live, through } = record;
+  const { account } = splitAccountName(record.account);
+  const { stream, created, takenAt, config, state, consumers, live, through } = record;
   const { messages, first_seq: firstSeq, last_seq: lastSeq, first_ts: firstTime, last_ts: lastTime } = state;
   return {
     // Servers before 2.10 do not name the account.

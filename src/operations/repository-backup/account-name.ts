@@ -8,9 +8,13 @@ import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 export async function accountName(api: JetStreamApi): Promise<string> {
   // Without the answer, all streams would be stored again under another name.
   const { account = "", server } = await connectedAs(api, { timeoutMs: api.timeoutMs });
-  const domain = /^\$JS\.([^.]+)\.API$/.exec(server.api)?.[1];
-  return nameInDomain(account, domain ?? (server.api === "$JS.API" ? undefined : server.api.replaceAll(".", "_")));
+  if (server.api === "$JS.API") return account;
+  // The prefix of an imported API counts as a domain.
+  return `${account}@${/^\$JS\.([^.]+)\.API$/.exec(server.api)?.[1] ?? server.api}`;
 }
 
-export const nameInDomain = (account: string, domain: string | null | undefined): string =>
-  domain ? `${account}@${domain}` : account;
+/** The parts of what {@link accountName} returns. */
+export function splitAccountName(name: string): { readonly account: string; readonly domain: string | null } {
+  const at = name.lastIndexOf("@");
+  return at < 0 ? { account: name, domain: null } : { account: name.slice(0, at), domain: name.slice(at + 1) };
+}

@@ -1,6 +1,7 @@
-import { mkdtemp, rm } from "node:fs/promises";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { limitedReport } from "../../backups/limited-report.ts";
+import { scratchDirectory } from "../../files/scratch-directory.ts";
 import { archiveName } from "../../formats/directory/backup-json.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
@@ -35,7 +36,7 @@ export async function readBySnapshot<Sink extends MessageSink & { readonly taken
   info: StreamInfo,
   { openSink, signal, scratch }: SnapshotReading<Sink>,
 ): Promise<ReadSnapshot<Sink>> {
-  const path = await mkdtemp(join(scratch, "relight-snapshot-"));
+  const path = await scratchDirectory(scratch);
   try {
     const stream = info.config.name;
     const foreseen = await foreseenLive(session, info);

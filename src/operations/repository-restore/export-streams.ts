@@ -1,8 +1,8 @@
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { readBackup, type StoredStream } from "../../backups/read-backup.ts";
 import type { RelightError } from "../../errors.ts";
+import { scratchDirectory } from "../../files/scratch-directory.ts";
 import { isDamage } from "../../repository/read-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
@@ -55,7 +55,7 @@ export async function exportTemporarily(
   states: readonly StreamState[],
   options: ExportStreamsOptions,
 ): Promise<ExportedStreams> {
-  const directory = await mkdtemp(join(tmpdir(), "relight-restore-"));
+  const directory = await scratchDirectory();
   const dispose = (): Promise<void> => rm(directory, { recursive: true, force: true });
   try {
     const stored: StoredStream[] = [];

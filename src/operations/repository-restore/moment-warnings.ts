@@ -8,6 +8,10 @@ export async function momentWarnings(
   repository: Repository,
   { entry, next, until }: StreamState,
 ): Promise<readonly string[]> {
+  const [beforeLoss] = entry.beforeLosses ?? [];
+  if (until === undefined && beforeLoss !== undefined) {
+    return [`the stream had lost messages before this backup; to restore those instead, pass --at ${beforeLoss}`];
+  }
   if (until === undefined || until.toISOString() === entry.takenAt) return [];
   if (until.toISOString() < entry.takenAt) {
     return [`the oldest backup is from ${entry.takenAt}: messages that were deleted before it are missing`];

@@ -12,6 +12,8 @@ export interface StreamSelection {
   readonly at?: Date | undefined;
   /** Names such as "ORDERS" or "APP/ORDERS". Empty: all streams. */
   readonly streams: readonly string[];
+  /** Gets the streams that "all streams" leaves out, because they were gone by then. */
+  readonly onGone?: ((entries: readonly StreamEntry[]) => void) | undefined;
 }
 
 /**
@@ -21,7 +23,7 @@ export interface StreamSelection {
  */
 export async function findStreams(
   repository: Repository,
-  { streams, ...moment }: StreamSelection,
+  { streams, onGone, ...moment }: StreamSelection,
 ): Promise<readonly StreamState[]> {
   const states = [...(await statesOf(repository, moment)).values()];
   for (const name of streams) {
@@ -32,6 +34,8 @@ export async function findStreams(
   }
   const isMeant = (entry: StreamEntry, name: string): boolean =>
     isNamed(entry, name) && (entry.vanishedAt === null || !name.includes("*"));
+  const gone = states.map(({ entry }) => entry).filter(({ vanishedAt }) => vanishedAt !== null);
+  if (streams.length === 0 && gone.length > 0) onGone?.(gone);
   if (streams.length === 0) return states.filter(({ entry }) => entry.vanishedAt === null);
   return states.filter(({ entry }) => streams.some((name) => isMeant(entry, name)));
 }

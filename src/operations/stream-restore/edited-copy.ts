@@ -1,7 +1,7 @@
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { readBackup } from "../../backups/read-backup.ts";
+import { scratchDirectory } from "../../files/scratch-directory.ts";
 import type { ConsumerFacts } from "../../formats/directory/archive-facts.ts";
 import { editArchive } from "../archive-edit/edit-archive.ts";
 import { consumerSpec } from "./conversion-spec.ts";
@@ -35,7 +35,7 @@ export async function archiveToSend(
   const leaveOut = [...plan.consumerEdit.leaveOut, ...late];
   const same = leaveOut.length + change.length === 0;
   if (plan.route !== "as-is" || same) return { ...stored, [Symbol.asyncDispose]: async () => {} };
-  const directory = await mkdtemp(join(tmpdir(), "relight-edit-"));
+  const directory = await scratchDirectory();
   const dispose = (): Promise<void> => rm(directory, { recursive: true, force: true });
   try {
     const target = join(directory, "edited");

@@ -1,10 +1,10 @@
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { formatOf } from "../../backups/format-of.ts";
 import type { OpenedArchive } from "../../backups/open-archive.ts";
 import { readBackup, type StoredStream } from "../../backups/read-backup.ts";
 import { RelightError } from "../../errors.ts";
+import { scratchDirectory } from "../../files/scratch-directory.ts";
 import { editArchive } from "../archive-edit/edit-archive.ts";
 import { bucketRules } from "../archive-edit/edit-plan.ts";
 import { v2HasConsumersAhead } from "./consumers-ahead.ts";
@@ -46,7 +46,7 @@ export async function stageEdit(
   if (wishes.config && renamesBucket) {
     throw new RelightError("USAGE", "--config cannot be combined with a new name for a bucket");
   }
-  const directory = await mkdtemp(join(tmpdir(), "relight-edit-"));
+  const directory = await scratchDirectory();
   const dispose = (): Promise<void> => rm(directory, { recursive: true, force: true });
   try {
     const edited = join(directory, "edited");

@@ -1,22 +1,11 @@
 import { randomBytes } from "node:crypto";
-import { rm } from "node:fs/promises";
-import { dirname, join } from "node:path";
-import { clusterStatus } from "../../cluster/cluster-status.ts";
 import type { ClusterPlan } from "../../cluster/plan/cluster-plan.ts";
-import { planCluster } from "../../cluster/plan/plan-cluster.ts";
-import { defaultThresholds, noWords, type OperatorWords } from "../../cluster/plan/plan-request.ts";
+import { noWords, type OperatorWords } from "../../cluster/plan/plan-request.ts";
 import { RelightError } from "../../errors.ts";
-import { findLedgerPath } from "../../operations/cluster-ledger/find-ledger-path.ts";
-import { takeOverLedger } from "../../operations/cluster-ledger/shared-ledger.ts";
 import { applyRecovery } from "../../operations/cluster-recovery/apply-recovery.ts";
 import { planRecovery } from "../../operations/cluster-recovery/plan-recovery.ts";
 import type { RecoveryEvent } from "../../operations/cluster-recovery/recovery-request.ts";
-import { repositoryCovers } from "../../operations/cluster-recovery/repository-covers.ts";
-import { defaultDebtsDirectory } from "../../operations/debts/debt-files.ts";
-import { exportStream } from "../../operations/repository-restore/export-stream.ts";
-import { keyOf, latestEntries } from "../../repository/latest-entries.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { ClusterDocument, ClusterStep, JobDocument, RecoverOrder } from "../api.ts";
 import { clusterDocument, standaloneDocument, stepDocument, stepText } from "../documents/cluster-document.ts";
 import type { Jobs, RunningJob } from "./jobs.ts";
@@ -26,8 +15,6 @@ interface OpenPlan {
   readonly plan: ClusterPlan;
   readonly words: OperatorWords;
   readonly document: ClusterDocument;
-  /** The last backups of streams that come back from the repository. */
-  readonly lost: readonly StreamEntry[];
 }
 
 /**
@@ -52,30 +39,12 @@ export class RecoveryDesk {
     await using session = await this.#servers.openCluster(signal);
     const server = (session.system ?? session.account?.connection)?.info;
     if (server && !server.cluster) return standaloneDocument(server);
-    if (server?.cluster) {
-      await takeOverLedger(this.#repository, server.cluster, await findLedgerPath(server.cluster));
-    }
-    const planned = await planRecovery({
+    const { picture, ledger, file, plan } = await planRecovery({
+      repository: this.#repository,
       // It is closed here.
       connect: async () => ({ ...session, [Symbol.asyncDispose]: async () => {} }),
       ...{ ledger: undefined, backups: [], accept: [], words, signal, onWait: () => {}, onReading: () => {} },
     });
-    const { picture, ledger, file } = planned;
-    const well = clusterStatus(picture, ledger).streams.filter(({ light }) => light === "green");
-    const healthy = new Set(well.map(keyOf));
-    const entries = [...(await latestEntries(this.#repository)).values()];
-    const unwell = entries.filter((entry) => entry.vanishedAt === null && !healthy.has(keyOf(entry)));
-    const backups = await repositoryCovers(this.#repository, unwell);
-    const now = new Date().toISOString();
-    const request = { picture, ledger, backups, words, thresholds: defaultThresholds, now };
-    const plan = backups.length > 0 ? planCluster(request) : planned.plan;
-    const restored = new Set(
-      plan.steps.flatMap(({ kind, target, givesUp }) => [
-        ...(kind === "restore" ? [`${target.account}/${target.stream}`] : []),
-        ...givesUp.filter(({ backup }) => backup !== null).map(keyOf),
-      ]),
-    );
-    const lost = unwell.filter((entry) => restored.has(keyOf(entry)));
     const isForRelight = plan.steps.some(
       ({ by, state, kind }) => by === "relight" && state !== "blocked" && kind !== "wait",
     );
@@ -84,11 +53,11 @@ export class RecoveryDesk {
     );
     const document: ClusterDocument = {
       ...clusterDocument({ picture, ledger, known: file.before, plan }),
-      command: this.#commandOf(gone, lost),
+      command: this.#commandOf(gone),
       plan: isForRelight ? randomBytes(8).toString("hex") : null,
       confirm: gone.length > 0 ? gone : [cluster],
     };
-    this.#open = { plan, words, document, lost };
+    this.#open = { plan, words, document };
     return document;
   }
 
@@ -110,19 +79,11 @@ export class RecoveryDesk {
     return job;
   }
 
-  async #recover({ plan, words, lost }: OpenPlan, job: RunningJob, signal: AbortSignal, user: string): Promise<string> {
-    // It stays if the recovery is killed: what a removed server had may come back only from here.
-    const directory = join(dirname(defaultDebtsDirectory()), "recoveries", randomBytes(4).toString("hex"));
-    const backups: string[] = [];
-    for (const entry of lost) {
-      const path = join(directory, String(backups.length), entry.stream);
-      job.show({ text: `Reading ${keyOf(entry)} from the repository` });
-      await exportStream(this.#repository, { entry }, path, { signal });
-      backups.push(path);
-    }
+  async #recover({ plan, words }: OpenPlan, job: RunningJob, signal: AbortSignal, user: string): Promise<string> {
     const outcome = await applyRecovery(
       {
-        ...{ connect: () => this.#servers.openCluster(signal), words, backups, accept: [], ledger: undefined },
+        ...{ connect: () => this.#servers.openCluster(signal), words, backups: [], accept: [], ledger: undefined },
+        repository: this.#repository,
         ...{ only: new Set(plan.steps.map(({ id }) => id)), tool: this.#servers.tool },
         occasion: `${user} ordered it on the page`,
       },
@@ -133,16 +94,12 @@ export class RecoveryDesk {
       const hint = left.map(({ text, cure }) => `${text}: ${cure}`).join(" ");
       throw new RelightError("PARTIAL", summary, { hint: hint || "Look at the cluster again." });
     }
-    await rm(directory, { recursive: true, force: true });
     return summary;
   }
 
-  #commandOf(gone: readonly string[], lost: readonly StreamEntry[]): string {
+  #commandOf(gone: readonly string[]): string {
     const apply = ["cluster", "apply", ...(gone.length > 0 ? ["--gone", ...gone] : [])];
-    if (lost.length === 0) return this.#servers.command(apply, "cluster");
-    const exported = ["export-dir", "latest", "./lost", ...lost.map(keyOf), ...this.#servers.repositoryOptions];
-    const recovered = this.#servers.command([...apply, "--backups", "./lost"], "cluster");
-    return `${this.#servers.command(exported, "repository")} && ${recovered}`;
+    return this.#servers.command([...apply, ...this.#servers.repositoryOptions], "cluster");
   }
 }
 

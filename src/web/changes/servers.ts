@@ -8,7 +8,7 @@ export interface Servers {
   /** The same. */
   readonly openCluster: (signal: AbortSignal) => Promise<ClusterSession>;
   /** A command that a person can copy, with the options that lead to the same servers. Secrets are left out. */
-  readonly command: (words: readonly string[], to: { readonly account: string } | "cluster" | "repository") => string;
+  readonly command: (words: readonly string[], to: { readonly account: string } | "cluster") => string;
   /** Those that lead to the repository: "-r", "/backups/nats". */
   readonly repositoryOptions: readonly string[];
   /** Relight's name in manifests. */

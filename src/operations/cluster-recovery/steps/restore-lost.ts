@@ -1,9 +1,8 @@
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { rm } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { readBackup, type StoredStream } from "../../../backups/read-backup.ts";
 import { isRelightError, RelightError } from "../../../errors.ts";
+import { scratchDirectory } from "../../../files/scratch-directory.ts";
 import { joinBackups } from "../../archive-edit/join-backups.ts";
 import { allowsReplicas } from "../../stream-restore/account-limits.ts";
 import { observeTarget } from "../../stream-restore/observe-target.ts";
@@ -112,7 +111,7 @@ async function withMeanwhile(found: readonly StoredStream[], context: StepContex
   if (first === undefined || meanwhile.length === 0) {
     return { stored: found, added: 0, [Symbol.asyncDispose]: async () => {} };
   }
-  const directory = await mkdtemp(join(tmpdir(), "relight-joined-"));
+  const directory = await scratchDirectory();
   const dispose = (): Promise<void> => rm(directory, { recursive: true, force: true });
   try {
     const others = (await Promise.all(meanwhile.map((one) => readBackup(one.backup)))).flat();

@@ -1,0 +1,20 @@
+import { mkdir } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { partialName, removeDeadLeftovers } from "./dead-leftovers.ts";
+import { fileSystemError } from "./file-system-error.ts";
+
+const base = "scratch";
+
+/**
+ * Makes a private directory for temporary copies of messages. The caller removes it. Such copies are large and not
+ * encrypted, so this also removes those that killed processes left. Throws FILE_SYSTEM.
+ */
+export async function scratchDirectory(parent = tmpdir()): Promise<string> {
+  await removeDeadLeftovers(parent, base);
+  const path = join(parent, await partialName(base));
+  await mkdir(path, { mode: 0o700 }).catch((error: unknown) => {
+    throw fileSystemError(`cannot create a temporary directory in ${parent}`, error);
+  });
+  return path;
+}
