@@ -50,7 +50,7 @@ describe("commands in the README and docs/", () => {
       const typed = [...spans, ...lines];
       const faults = typed.filter((code) => code.startsWith("relight ")).map(faultOf);
       const flags = spans.map((span) => /^--[a-z0-9-]+/.exec(span)?.[0] ?? "").filter((flag) => flag !== "");
-      const called = typed.map((code) => /^npm run ([\w:]+)/.exec(code)?.[1] ?? "").filter((name) => name !== "");
+      const called = typed.map((code) => /^npm run ([\w:-]+)/.exec(code)?.[1] ?? "").filter((name) => name !== "");
       assert.deepEqual(
         [
           ...faults.filter((fault) => fault !== undefined),

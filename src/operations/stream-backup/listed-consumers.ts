@@ -1,3 +1,4 @@
+import type { ArchiveReport } from "../../formats/archive/archive-report.ts";
 import { nameList } from "../../cluster/name-list.ts";
 import { isRelightError } from "../../errors.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
@@ -60,3 +61,10 @@ export function mustInsertConsumers(error: unknown): boolean | undefined {
   // The leader has an older version, as during an upgrade.
   return isRelightError(error, "SNAPSHOT_UNSUPPORTED") && error.context.format === "v1" ? false : undefined;
 }
+
+/**
+ * Whether a v2 archive has no consumer, although the stream has durable ones. A 2.15 cluster takes them from the
+ * leader's copy of the stream's assignment, which can be from before the first consumer.
+ */
+export const lacksConsumers = (report: ArchiveReport, listed: ListedConsumers): boolean =>
+  report.format === "v2" && report.consumers.length === 0 && listed.consumers.some(({ config }) => config.durable_name);

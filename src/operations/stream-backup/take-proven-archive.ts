@@ -8,7 +8,7 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import type { Wire } from "../../jetstream/wire/wire.ts";
 import { captureArchive, needsCapture } from "./capture-archive.ts";
 import { type BackupVerdict, judgeBackup } from "./judge-backup.ts";
-import { type ListedConsumers, listedConsumers, mustInsertConsumers } from "./listed-consumers.ts";
+import { type ListedConsumers, lacksConsumers, listedConsumers, mustInsertConsumers } from "./listed-consumers.ts";
 import { type ReceivedArchive, type ReceiveOptions, receiveArchive } from "./receive-archive.ts";
 import { streamMovements } from "./stream-movement.ts";
 import { whileConnecting } from "./while-connecting.ts";
@@ -84,8 +84,14 @@ export async function takeProvenArchive(session: Session, options: TakeOptions, 
         noSnapshots !== undefined || needsCapture(session, before)
           ? await capture(session, options, { connection, before, attempt, why: noSnapshots })
           : await receive(session, options, { connection, before, stalls, insertListed });
-      const after = await session.api.findStream(stream);
       const { state, checked } = received;
+      if (insertListed === undefined && lacksConsumers(checked.report, consumers)) {
+        await rm(join(options.path, received.fileName), { force: true });
+        insertListed = true;
+        attempt--;
+        continue;
+      }
+      const after = await session.api.findStream(stream);
       const verdict = judgeBackup({ before, after, state, report: checked.report });
       if (!verdict.complete || after === undefined) {
         // The next archive may have the other format and so another name, and a backup has one archive.
