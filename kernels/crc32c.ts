@@ -3,10 +3,10 @@
 //
 // A CRC is the remainder of the message, read as a polynomial over GF(2), modulo P. This polynomial is a multiple of P:
 //     x^(8 * D3) + x^(8 * (D3 - D1)) + x^(8 * (D3 - D2)) + 1
-// So the remainder stays the same if a byte is removed and added, unchanged, D1, D2 and D3 bytes later. This is done for
-// every byte but the last D3, which leaves only those to the tables. The distances come from a search over the multiples
-// of P with four terms, whole bytes and no distance under 1024, which keeps loads away from stores that are still in
-// flight. A test proves the relation from the definition of the CRC.
+// So the remainder stays the same if a byte is removed and added, unchanged, D1, D2 and D3 bytes later. This is done
+// for every byte but the last D3, which leaves only those to the tables. The distances come from a search over the
+// multiples of P with four terms, whole bytes and no distance under 1024. That minimum keeps loads away from stores
+// that are still in flight. A test proves the relation from the definition of the CRC.
 
 const D1: usize = 1278;
 const D2: usize = 1565;

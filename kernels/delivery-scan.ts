@@ -34,8 +34,8 @@ function digits(): i64 {
 }
 
 /**
- * Scans complete deliveries, and returns the address after the last one. It stops before any other than the next one of the subscription:
- * `sid` is its number, `due` the number of its next delivery, and `through` the last message that is wanted.
+ * Scans complete deliveries, and returns the address after the last one. It stops at anything other than the next
+ * delivery of subscription `sid`. `due` is that delivery's number, and `through` is the last wanted message.
  *
  * Columns are as in `scanEntries`. Each subject is moved in front of the headers.
  */

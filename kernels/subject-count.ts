@@ -1,6 +1,6 @@
 // Counts messages by subject while records are built, for the subjects in an index.db. The caller's memory holds an
 // open-addressing table with slots of 32 bytes:
-//   u32 address of the subject, 0 where the slot is free | u32 length | u32 first block | u32 last block | u64 messages | u64 hash
+//   u32 subject address (0 in a free slot), u32 length, u32 first block, u32 last block, u64 messages, u64 hash
 
 const SLOT: usize = 32;
 const FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;

@@ -1,7 +1,8 @@
-// npm run build: compiles the TypeScript to dist/. scripts/run.mjs compiles the kernels before, if they are stale.
+// npm run build: compiles the TypeScript to dist/. scripts/run.mjs first compiles the kernels if they are stale.
 //
-// The exported modules become one file each, with types. The command line is bundled into dist/program: it starts in half the
-// time and with 15 MB less memory than from several hundred files. There are no source maps, as the sources are not shipped.
+// Each exported module becomes one file, with types. The command line is bundled into dist/program. The bundle starts
+// in half the time and uses 15 MB less memory than several hundred files. There are no source maps, because the sources
+// are not shipped.
 import { spawnSync } from "node:child_process";
 import { chmodSync, copyFileSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -25,7 +26,7 @@ async function bundle(): Promise<void> {
     "operations/archive-convert/convert-worker.ts",
     "operations/archive-edit/edit-worker.ts",
     "operations/archive-edit/pack-worker.ts",
-    "repository/squeeze-worker.ts",
+    "repository/compress-worker.ts",
   ];
   for (const [splitting, paths] of [
     [true, ["cli/main.ts"]],

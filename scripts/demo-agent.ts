@@ -1,5 +1,5 @@
-// npm run demo:agent: starts an agent, and a nats-server with busy streams for it. Prints the address of the agent's page.
-// Ctrl-C ends and removes everything.
+// npm run demo:agent: starts an agent and a nats-server with busy streams, and prints the address of the web page.
+// Ctrl-C stops both and removes their files.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";

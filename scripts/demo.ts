@@ -1,5 +1,5 @@
-// npm run demo: shows a repository on a temporary nats-server. Backs up a stream as it grows, damages it, restores the moment before, and
-// compares every message and consumer. Ends with exit code 1 if anything differs.
+// npm run demo: shows a repository on a temporary nats-server. It backs up a growing stream, damages it, and restores
+// its earlier state. It exits with 1 if any message or consumer differs.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";

@@ -1,5 +1,5 @@
-// npm run page:pictures [-- directory [pattern]]: makes docs/page.png, the picture in the README. With a directory, it makes pictures
-// of all views of the page there, in three widths, light and dark.
+// npm run page:pictures [-- directory [pattern]]: writes docs/page.png, the screenshot in the README. Given a
+// directory, it writes screenshots of all views there, in three widths, light and dark.
 import { mkdirSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";

@@ -1,7 +1,7 @@
-// npm runs this as `prepare`. It builds if npm makes a package from a clone, as for an install from a git URL.
+// npm runs this as `prepare`. It builds when npm packs a clone, for example to install from a git URL.
 //
-// It is plain JavaScript for old Nodes. The package contains it too, because npm also runs it when an unpacked package is
-// installed as a directory.
+// It is plain JavaScript, so that old Node versions can run it. It ships in the package, because npm also runs it when
+// it installs an unpacked package from a directory.
 import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, realpathSync, renameSync, unlinkSync } from "node:fs";
 import { dirname, join } from "node:path";

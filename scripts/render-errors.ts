@@ -6,13 +6,13 @@ const exitMeanings: Readonly<Record<keyof typeof ExitCode, string>> = {
   usage: "the command line, a context or a credentials file is invalid; nothing was done",
   incomplete:
     "a part is missing: some streams failed or did not answer, a damaged backup was salvaged in part, a backed-up stream was left incomplete by a killed restore, or a cluster needs a person",
-  noRepository: "reserved: there is no repository",
+  noRepository: "there is no repository",
   locked: "another run of Relight is working on the same cluster or file",
-  wrongKey: "reserved: the key does not fit the repository",
+  wrongKey: "the key does not fit the repository",
   damaged: "a backup is truncated, damaged or contradictory",
   unreachable: "the server, JetStream or the stream cannot be reached, or the user has no permission",
   drillFailed: "a drill did not recover everything",
-  diverged: "reserved: the source has another history than the backups",
+  diverged: "the source has another history than the backups",
   cancelled: "cancelled by Ctrl-C, SIGTERM or an AbortSignal",
 };
 

@@ -8,8 +8,8 @@ import { longLimits } from "./run-test-file.ts";
 export const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
 /**
- * Runs test files one after the other and reports each test. Needs a server of every version. Ends the process with 1 if one
- * is not available or a test fails. Paths are relative to the project.
+ * Runs test files in sequence and reports each test. Paths are relative to the project. Exits with 1 if a server
+ * version is not available or a test fails.
  */
 export async function runOnServers(versions: readonly string[], files: readonly string[]): Promise<void> {
   process.env.NODE_COMPILE_CACHE ??= join(root, "node_modules", ".cache", "node-compile");

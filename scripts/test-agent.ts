@@ -1,6 +1,7 @@
-// npm run test:agent -- [--minutes 60] [--seed 7] [--server-version 2.15]: two agents back up busy streams, while servers
-// restart, the store fails and agents are killed. Afterwards every stream has to restore as it was at each captured
-// moment, no alarm may be missing, and none may have been false. Takes a minute, and a while for the restores.
+// npm run test:agent -- [--minutes 60] [--seed 7] [--server-version 2.15]
+// Two agents back up busy streams while servers restart, the store fails and agents are killed. Afterwards every stream
+// must restore to each captured moment, and no alarm may be missing or false. By default it takes a minute, plus the
+// time for the restores.
 import { parseArgs } from "node:util";
 import { playAgentTrial } from "../src/testing/agent-trial/play-agent-trial.ts";
 

@@ -1,8 +1,9 @@
-// npm run test:s3: the tests of stores, against a real S3 server. An argument says which one:
+// npm run test:s3: runs the store tests against a real S3 server. The argument selects the server:
 //   (none)                  versitygw from $VERSITYGW, or built with Go
 //   minio                   MinIO from PATH, or from conda-forge with micromamba, mamba or conda
 //   /path/to/program        either of them
-//   http://127.0.0.1:9000   a server that runs. The credentials are those of the AWS variables. The tests make buckets, and remove them.
+//   http://127.0.0.1:9000   a running server, with credentials from the AWS variables
+// The tests create buckets and remove them.
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";

@@ -1,4 +1,4 @@
-/** An integer with thousands separators: "1,204,331". Not by Intl, which takes 25 ms to load: a third of a short command. */
+/** Formats an integer as "1,204,331". Intl is avoided because it takes 25 ms to load, a third of a short command. */
 export function groupDigits(integer: number): string {
   return String(integer).replace(/\B(?=(?:\d{3})+$)/g, ",");
 }

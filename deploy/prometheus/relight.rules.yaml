@@ -13,7 +13,8 @@ groups:
           summary: No Relight agent works
           description: No backups are made and no alarms are sent. Check that the agent is running, and read its log.
 
-      # These are the agent's own alarms. Leave the two rules out if it tells them itself, with `alarms` in its configuration.
+      # These two rules forward the agent's alarms. Omit them if the agent sends its own (`alarms` in its
+      # configuration).
       - alert: RelightAlarm
         expr: max by (job, kind) (relight_alarms{kind!~"slow-restore|no-drill|no-verification|no-copy|no-retention"})
         for: 2m

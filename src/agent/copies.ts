@@ -2,8 +2,8 @@ import { countText } from "../count-text.ts";
 import { asRelightError, RelightError } from "../errors.ts";
 import { copySnapshots } from "../operations/repository-copy/copy-snapshots.ts";
 import { copyReport, reportOf } from "../operations/repository-overview/facts.ts";
-import { despiteForgets } from "../repository/despite-forgets.ts";
 import type { Repository } from "../repository/repository.ts";
+import { retryIfForgotten } from "../repository/retry-if-forgotten.ts";
 import type { CopySettings, RepositorySettings } from "./configuration/settings.ts";
 import type { ShiftContext } from "./shift-context.ts";
 import { thinOut } from "./upkeep.ts";
@@ -39,7 +39,7 @@ export class Copies {
       this.#opened.set(name, target);
       await target.checkPlace();
       // The repository's own retention goes on meanwhile.
-      const { results } = await despiteForgets(() => copySnapshots(repository, target, { policy, tool, signal }));
+      const { results } = await retryIfForgotten(() => copySnapshots(repository, target, { policy, tool, signal }));
       const damaged = results.flatMap(({ id, status }) => (status === "failed" ? [id] : []));
       const copied = results.length - damaged.length;
       const isThin = view.now.getTime() - Date.parse(last.retainedAt ?? "") < retainEveryMs;

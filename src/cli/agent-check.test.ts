@@ -24,13 +24,13 @@ describe("relight agent --check", () => {
     assert.equal(nothing.code, 3, nothing.stdout);
     assert.match(
       nothing.stdout,
-      /FAILED {2}repository: .*elsewhere is no repository.*has 1 stream, and none is backed up/s,
+      /FAILED {2}repository: .*elsewhere is not a repository.*has 1 stream, and none is backed up/s,
     );
     const copies = (place: string): readonly string[] => [`copies: {offsite: {repository: ${place}}}`];
     const same = await check(account, "repository: repository", ...copies("repository"));
     assert.match(same.stdout, /FAILED {2}copy to offsite: .*repository is the repository that backups are written to/);
     const missing = await check(account, "repository: repository", ...copies("elsewhere"));
-    assert.match(missing.stdout, /FAILED {2}copy to offsite: .* is no repository\n.*relight init -r .*elsewhere\n/);
+    assert.match(missing.stdout, /FAILED {2}copy to offsite: .* is not a repository\n.*relight init -r .*elsewhere\n/);
     const wrong = await check(account, "repositry: repository");
     assert.equal(wrong.code, 2);
     assert.match(wrong.stderr, /relight\.yaml:2:1: there is no key "repositry"; did you mean "repository"\?/);

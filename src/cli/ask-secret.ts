@@ -2,7 +2,7 @@ import { createInterface } from "node:readline/promises";
 import { Writable } from "node:stream";
 import { RelightError } from "../errors.ts";
 
-/** Asks on the terminal, without showing what is typed. Throws USAGE where there is no terminal. `variable`: what could tell it instead. */
+/** Prompts on the terminal without echo. Without a terminal, it throws USAGE and suggests setting `variable`. */
 export async function askSecret(question: string, variable = "RELIGHT_PASSWORD"): Promise<string> {
   if (!process.stdin.isTTY) {
     throw new RelightError("USAGE", "the repository needs a password, and there is no terminal to ask on", {

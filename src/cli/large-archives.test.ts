@@ -17,8 +17,8 @@ const start = 1_790_000_000n * second;
 const source = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 
 /**
- * What V8 may hold, in MiB: the program and its modules, and not an object for each key, which took more than twice as much. Columns
- * lie outside of it.
+ * V8's heap limit in MiB. The program fits, but one object per key took more than twice as much. Columns are stored
+ * outside the heap.
  */
 const heapLimit = 48;
 

@@ -21,7 +21,7 @@ describe("a repository whose key is lost", () => {
     const identity = (index: number): readonly string[] => ["--identity", story.path(`key-${index}`)];
 
     // A recipient whom nobody could be is refused before anything is made.
-    assert.match(await relight(2, "init", ...place, "--recipient", `${own}x`), /no public age key/);
+    assert.match(await relight(2, "init", ...place, "--recipient", `${own}x`), /not a public age key/);
     await relight(0, "init", ...place, "--recipient", String(own), "--recipient", String(safe));
     await relight(0, "backup", ...place, ...identity(0), "-s", story.server.url);
     assert.match(await relight(12, "snapshots", ...place), /opens only with an age key\n.*--identity/);

@@ -18,8 +18,8 @@ export interface AccountSessions extends AsyncDisposable {
 }
 
 /**
- * Connects to every account that the flags name. Throws CONTEXT_INVALID, CREDENTIALS_INVALID, USAGE and CANCELLED, and if none can be reached
- * the error of the first.
+ * Connects to every account that the flags name. If none can be reached, it throws the first account's error. Also
+ * throws CONTEXT_INVALID, CREDENTIALS_INVALID, USAGE and CANCELLED.
  */
 export async function openAccountSessions(command: Command, signal: AbortSignal): Promise<AccountSessions> {
   const ordinary = resolveConnectionSettings(connectionFlags(command));

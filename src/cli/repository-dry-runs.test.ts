@@ -9,7 +9,9 @@ import { StoryServer } from "../testing/story-server.ts";
 import { buildProgram, everyCommand } from "./build-program.ts";
 import { commandPath } from "./command-path.ts";
 
-/** They change neither repositories nor streams. A drill only notes its result, and the page asks before each change. */
+/**
+ * These commands change no backups or streams. A drill only records its result, and the page asks before each change.
+ */
 const readers =
   /^(?:snapshots|show|verify|key list|ls|find|cat|export|diff|stats|drill (?:list|restore|verify-report)|check|web|web changes)$/;
 

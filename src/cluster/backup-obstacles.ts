@@ -4,8 +4,8 @@ import { nameList } from "./name-list.ts";
 import { pictureStream } from "./observe/picture-stream.ts";
 
 /**
- * Why a backup should wait a little: streams without a leader cannot be read, and reading slows down a replica that catches up. Of a replica
- * that is offline nobody knows when it comes back, so it is no reason. Pure.
+ * Lists reasons to delay a backup. A stream without a leader cannot be read, and reading slows down a replica that is
+ * catching up. An offline replica is not a reason, because it may stay offline indefinitely. Pure.
  */
 export function backupObstacles({ streams, missing }: Pick<StreamList, "streams" | "missing">): readonly string[] {
   const unseen = { unseen: "no-system-credential" } as const;

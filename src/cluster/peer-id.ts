@@ -3,8 +3,8 @@ import { createHash } from "node:crypto";
 const digits = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
 /**
- * The id of a server in every Raft group. It is computed from the name, so it survives a restart, a wipe or a replacement. A ghost, which
- * servers know only by its id, can be matched to a remembered name.
+ * Computes a server's id in every Raft group. The id depends only on the name, so it survives a restart, a wipe or a
+ * replacement. This lets us match a ghost, which servers know only by its id, to a remembered name.
  * Source: nats-server `server/events.go` (`getHash`).
  *
  * @example

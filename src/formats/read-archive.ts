@@ -24,7 +24,9 @@ const stepBytes = 4 * 1024;
  *
  * @example
  * const archive = await readArchive(() => createReadStream("stream.arc.s2"));
- * for await (const messages of archive.messages()) for (const { sequence, subject } of messages) console.log(sequence, subject);
+ * for await (const messages of archive.messages()) {
+ *   for (const { sequence, subject } of messages) console.log(sequence, subject);
+ * }
  */
 export async function readArchive(open: OpenArchive): Promise<ReadableArchive> {
   const inspector = new ArchiveInspector();

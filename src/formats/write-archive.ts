@@ -55,7 +55,10 @@ const never = "0001-01-01T00:00:00Z";
  * const file = await open("stream.tar.s2", "w");
  * await writeArchive(
  *   { format: "v1", config, created: new Date().toISOString(), messages },
- *   { write: async (piece) => void (await file.write(piece)), writeHead: async (head) => void (await file.write(head, 0, head.length, 0)) },
+ *   {
+ *     write: async (piece) => void (await file.write(piece)),
+ *     writeHead: async (head) => void (await file.write(head, 0, head.length, 0)),
+ *   },
  * );
  */
 export async function writeArchive(content: ArchiveContent, target: ArchiveTarget): Promise<WrittenArchive> {

@@ -1,8 +1,8 @@
 import { isAtLeast, type ServerVersion } from "./server-version.ts";
 
 /**
- * How the behaviour of server versions differs. Which fields and values of configurations they know is in config-fields.ts
- * and adapt-consumer.ts. Source: nats-server tags, and the behaviour of released binaries.
+ * How server versions differ in behaviour. See config-fields.ts and adapt-consumer.ts for the configuration fields and
+ * values that they support. Source: nats-server tags, and the behaviour of released binaries.
  */
 export interface VersionRules {
   /** The archive format that this server writes into a snapshot. */

@@ -2,22 +2,22 @@ import type { EntryRows, Kernels } from "../formats/kernels/kernels.ts";
 import { SpareMemory } from "../jetstream/spare-memory.ts";
 import { copyBytes } from "../workers/copy-bytes.ts";
 
-/** What an entry's head and the kernels may take besides its parts. */
+/** Extra space for an entry's header and for the kernels. */
 const headBytes = 64;
 
-/** So much goes to shared memory, which other threads read. */
+/** Segments of this size go to shared memory, so that other threads can read them. */
 const sharedBytes = 1024 * 1024;
-/** What cannot be compressed becomes a little larger, and takes the place of the content. Source: zstd.h (`ZSTD_compressBound`). */
-const mostSqueezed = ({ length }: Uint8Array): number => length + Math.ceil(length / 256);
-/** New memory for each segment would be garbage sooner than it is collected. */
+/** The compressed data overwrites the content, and can be slightly larger. Source: zstd.h (`ZSTD_compressBound`). */
+const compressBound = ({ length }: Uint8Array): number => length + Math.ceil(length / 256);
+/** Buffers are reused, because the garbage collector cannot keep up with a new one for each segment. */
 const spares = new SpareMemory<Uint8Array>((bytes) => new Uint8Array(new SharedArrayBuffer(bytes)), 8);
 
-/** Nobody needs this memory of a {@link BuildArea} any more. */
+/** Returns a buffer of a {@link BuildArea} to the pool. */
 export function reuse(built: Uint8Array): void {
   if (built.buffer instanceof SharedArrayBuffer) spares.give(new Uint8Array(built.buffer));
 }
 
-/** Builds the entries of one segment after the other, next to their messages. */
+/** Builds the entries of one segment at a time, in the same memory as their messages. */
 export class BuildArea {
   readonly #kernels: Kernels;
   #at: number;
@@ -42,12 +42,12 @@ export class BuildArea {
     return this.#used - before;
   }
 
-  /** Returns what was built, and begins anew. Pass it to {@link reuse} when it is not needed any more. */
+  /** Returns the entries and empties the area. Pass the result to {@link reuse} when you are done with it. */
   take(): Uint8Array {
     const built = this.#kernels.bytes.subarray(this.#at, this.#at + this.#used);
     this.#used = 0;
     if (built.length < sharedBytes) return built.slice();
-    const copy = spares.take(2 ** Math.ceil(Math.log2(mostSqueezed(built)))).subarray(0, built.length);
+    const copy = spares.take(2 ** Math.ceil(Math.log2(compressBound(built)))).subarray(0, built.length);
     copyBytes(built, copy);
     return copy;
   }
@@ -61,7 +61,7 @@ export class BuildArea {
   }
 }
 
-/** Without the head of the entry. */
+/** The size excludes the entry's header. */
 export const sizeOf = (
   { nameLength, headerLength, payloadLength }: Pick<EntryRows, "nameLength" | "headerLength" | "payloadLength">,
   row: number,

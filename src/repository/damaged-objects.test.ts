@@ -18,7 +18,7 @@ import { DiskStore } from "./store/disk-store.ts";
 const tool = "relight test";
 
 describe("a damaged repository", () => {
-  it("RP-30: whatever object is flipped, cut, removed or swapped, verify names it, and an export is exact or fails", async (context) => {
+  it("RP-30: verify reports any corrupt, truncated, missing or swapped object, and an export is exact or fails", async (context) => {
     await using story = await StoryServer.start("2.15");
     await story.fill("ONE", 1);
     await story.fill("TWO", 1);

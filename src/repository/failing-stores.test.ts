@@ -19,12 +19,14 @@ function stallingStore(store: Store, stall: () => Promise<void>): Store {
   });
 }
 
-describe("a backup whose store", () => {
-  it("stalls for 30 s in its middle goes on", { skip: !isLong && "takes a minute: npm run test:long" }, async () => {
+describe("a backup to an unreliable store", () => {
+  it("continues after the store stalls for 30 s", {
+    skip: !isLong && "takes a minute: npm run test:long",
+  }, async () => {
     await using story = await RepositoryStory.start("2.15");
     await story.server.fill("S", 1);
     await story.backUp();
-    // More than waits in memory, so that reading the stream has to wait, too.
+    // This exceeds the write buffers, so reading the stream has to wait too.
     const more = { messages: 100 * 64, size: 16 * 1024, kind: "random", subjects: ["S.0"] } as const;
     await fillStream(story.server.nc, "S", more);
     const store = stallingStore(story.store, () => sleep(30_000));
@@ -37,9 +39,9 @@ describe("a backup whose store", () => {
     assert.equal((await story.restored({})).messages.length, 101 * 64);
   });
 
-  it("stalls until the server's snapshot is over gets all of it: no snapshot waits for a store", async () => {
+  it("receives the server's whole snapshot while the store stalls", async () => {
     await using story = await RepositoryStory.start("2.15");
-    // No consumer may read a work queue. It has more than waits in memory.
+    // No consumer may read a work queue. This one is larger than the write buffers.
     await story.server.fill("QUEUE", 64, { retention: "workqueue" });
     const isOver = new Promise<void>((resolve) => {
       const subject = "$JS.EVENT.ADVISORY.STREAM.SNAPSHOT_COMPLETE.QUEUE";
@@ -49,7 +51,7 @@ describe("a backup whose store", () => {
     assert.equal((await story.restored({})).messages.length, 64 * 64);
   });
 
-  it("fails in its middle ends with the store's error, and the next one succeeds", async () => {
+  it("ends with the store's error if the store fails midway, and the next backup succeeds", async () => {
     await using story = await RepositoryStory.start("2.15");
     const streams = ["A", "B", "C", "D", "E", "F"];
     for (const name of streams) {
@@ -59,7 +61,8 @@ describe("a backup whose store", () => {
     await story.backUp();
     for (const name of streams) await story.publish(name, 10);
     let failures = 0;
-    // At its nth request the store fails for good. Each run reads the notes of those before it, so it makes more requests.
+    // The store fails permanently from request `at` on. Each run makes more requests, because it reads the notes of
+    // earlier runs.
     for (let at = 0, hasEnded = false; !hasEnded; at = Math.ceil(1.4 * at) + 1) {
       let requests = 0;
       const store = watchedStore(story.store, async (_, work) => {

@@ -1,22 +1,22 @@
 import { readAhead } from "../in-parallel.ts";
 import type { Catalogue, SnapshotName } from "./catalogue.ts";
-import { removeCutObjects } from "./cut-objects.ts";
-import { despiteForgets } from "./despite-forgets.ts";
 import { heldSnapshots } from "./holds.ts";
 import { keyOf } from "./latest-entries.ts";
 import { readableSnapshots, readUndamaged } from "./read-snapshots.ts";
 import { isReleased, readReleases } from "./releases.ts";
+import { retryIfForgotten } from "./retry-if-forgotten.ts";
 import type { StreamEntry } from "./snapshot.ts";
+import { removeTruncatedObjects } from "./truncated-objects.ts";
 
-/** Which snapshots to keep: each rule keeps some, and what no rule keeps is forgotten. */
+/** A retention policy. A snapshot is forgotten unless at least one rule keeps it. */
 export interface ForgetPolicy {
   readonly last?: number | undefined;
-  /** The last snapshot of each of so many hours, days, weeks (from Monday on) and months, in UTC. */
+  /** Keep the last snapshot of this many hours, days, weeks and months. Times are UTC, and weeks start on Monday. */
   readonly hourly?: number | undefined;
   readonly daily?: number | undefined;
   readonly weekly?: number | undefined;
   readonly monthly?: number | undefined;
-  /** All that are no older than this, in milliseconds. */
+  /** Keep all snapshots up to this age, in milliseconds. */
   readonly withinMs?: number | undefined;
   /** Ids of snapshots to forget. All others are kept. */
   readonly only?: readonly string[] | undefined;
@@ -24,7 +24,7 @@ export interface ForgetPolicy {
 
 export interface ForgetDecision {
   readonly snapshot: SnapshotName;
-  /** Why it is kept; empty: it is forgotten. */
+  /** Why the snapshot is kept. Empty if it is forgotten. */
   readonly reasons: readonly string[];
 }
 
@@ -65,16 +65,18 @@ export function planForget(
 }
 
 /**
- * Deletes snapshots by a policy, and never the last backup of a stream that nobody released: the newest snapshot names every stream, also those that vanished, and
- * runs that overlapped may each have the last backup of some. Throws what reading the snapshots throws, before anything is deleted.
+ * Deletes snapshots by a policy, but keeps the last backup of each stream until it is released. The newest snapshot
+ * lists every stream, including vanished ones. Overlapping runs may each hold some of the last backups.
+ *
+ * If reading the snapshots fails, it throws before it deletes anything.
  */
 export async function forgetSnapshots(
   catalogue: Catalogue,
   policy: ForgetPolicy,
   { dryRun = false }: { readonly dryRun?: boolean | undefined } = {},
 ): Promise<readonly ForgetDecision[]> {
-  if (!dryRun) await removeCutObjects(catalogue);
-  const decisions = await despiteForgets(() => decide(catalogue, policy));
+  if (!dryRun) await removeTruncatedObjects(catalogue);
+  const decisions = await retryIfForgotten(() => decide(catalogue, policy));
   const forgotten = decisions.filter(({ reasons }) => reasons.length === 0);
   if (dryRun || forgotten.length === 0) return decisions;
   for (const { snapshot } of forgotten) await catalogue.store.delete(snapshot.name);
@@ -106,7 +108,7 @@ async function decide(catalogue: Catalogue, policy: ForgetPolicy): Promise<reado
   });
 }
 
-/** The snapshots that took the last backup of a stream before it lost something, each with one such stream. */
+/** Finds the snapshots that hold the last backup before a loss, and one affected stream for each. */
 async function lastBeforeLosses(
   catalogue: Catalogue,
   names: readonly SnapshotName[],

@@ -2,8 +2,8 @@
 const leastBytes = 64 * 1024;
 
 /**
- * Gives back the memory of what the compression or the encryption made, which nobody needs any more. As garbage it would cost a collection of
- * the whole heap for every few of them.
+ * Frees the output buffer of compression or encryption at once. Otherwise every few buffers would trigger a full
+ * garbage collection.
  */
 export function freeMemory({ buffer, length }: Uint8Array): void {
   if (length >= leastBytes && buffer instanceof ArrayBuffer) buffer.transfer(0);

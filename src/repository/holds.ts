@@ -8,12 +8,12 @@ interface HoldOptions {
   readonly dryRun?: boolean | undefined;
 }
 
-/** Ids of the snapshots that a person keeps. */
+/** Returns the ids of the snapshots that are on hold. */
 export async function heldSnapshots(catalogue: Catalogue): Promise<ReadonlySet<string>> {
   return new Set((await catalogue.store.list(prefix)).map(({ name }) => name.slice(prefix.length)));
 }
 
-/** Keeps a snapshot, whatever the policy of a forget. Returns its id. Throws SNAPSHOT_NOT_FOUND. */
+/** Protects a snapshot from every forget policy, and returns its id. Throws SNAPSHOT_NOT_FOUND. */
 export async function holdSnapshot(
   catalogue: Catalogue,
   wanted: string,

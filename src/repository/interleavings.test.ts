@@ -46,7 +46,7 @@ async function backUp(
   }
 }
 
-describe("a repository on which several work at once", () => {
+describe("a repository with concurrent writers", () => {
   it(`RP-51, RP-53: loses nothing that a snapshot names, in ${interleavings} interleavings of backups, prunes and forgets`, async () => {
     let deleted = 0;
     for (let seed = 0; seed < interleavings; seed++) {
@@ -93,7 +93,7 @@ describe("a repository on which several work at once", () => {
     const world = new ModelWorld(() => 0);
     const [one, other] = ["a", "b"].map((name) => new ModelCatalogue(world, name)) as [ModelCatalogue, ModelCatalogue];
     const play = async <Result>(work: Promise<Result>): Promise<Result> => {
-      // What fails is told below.
+      // The outcome is checked below.
       await world.play([work.then(() => {}).catch(() => {})]);
       world.time += 2 * graceMs;
       return await work;

@@ -5,8 +5,8 @@ import type { Run } from "./run.ts";
 import type { Snapshot, StreamEntry } from "./snapshot.ts";
 
 /**
- * Adds a snapshot that was made elsewhere or earlier, with what the repository knew of other streams by then: `latest` and the next backup
- * look for every stream in the newest snapshots.
+ * Adds a copied or imported snapshot, and includes the entries that other streams had at its time. `latest` and the
+ * next backup expect the newest snapshots to list every stream.
  */
 export async function publishEarlier(run: Run, snapshot: Omit<Snapshot, "addedBytes">): Promise<Snapshot> {
   const own = new Set(snapshot.streams.map(keyOf));
@@ -14,7 +14,7 @@ export async function publishEarlier(run: Run, snapshot: Omit<Snapshot, "addedBy
   return await run.publish({ ...snapshot, streams: [...snapshot.streams, ...others] });
 }
 
-/** Makes a snapshot of this moment if the newest ones do not have the last backup of these streams, and of those that were known before. */
+/** Writes a new snapshot if the newest ones lack the last backup of a given or previously known stream. */
 export async function keepLatest(
   run: Run,
   catalogue: Catalogue,

@@ -22,7 +22,7 @@ const holder = async (): Promise<{ readonly recipients: string[]; readonly unloc
 };
 
 describe("the keys of a repository that are rotated or removed", () => {
-  it("RP-22: after a rotation older data opens, and who has only the old keys opens nothing that is written then", async () => {
+  it("RP-22: after a rotation older data opens, and the old keys cannot open new data", async () => {
     await inTemporaryDirectory(async (directory) => {
       const place = new DiskStore(directory);
       const [owner, next] = [await holder(), await holder()];
@@ -45,7 +45,7 @@ describe("the keys of a repository that are rotated or removed", () => {
     });
   });
 
-  it("RP-24: after a rotation that was interrupted, no key is removed that alone opens a snapshot", async () => {
+  it("RP-24: after an interrupted rotation, the only key that opens a snapshot cannot be removed", async () => {
     await inTemporaryDirectory(async (directory) => {
       const place = new DiskStore(directory);
       const [owner, next] = [await holder(), await holder()];

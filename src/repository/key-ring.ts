@@ -5,11 +5,14 @@ import type { Store } from "./store/store.ts";
 
 const prefix = "keys/";
 
-/** The files in `keys/`: each has the repository's own keys, for somebody else. Whoever holds a ring has opened one of them. */
+/**
+ * Manages the files in `keys/`. Each file holds the repository's keys, encrypted for one holder. A ring is obtained by
+ * opening one of these files.
+ */
 export class KeyRing {
   readonly #store: Store;
   readonly keys: RepositoryKeys;
-  /** Of the file that was opened. */
+  /** The id of the key file that was opened. */
   readonly id: string;
 
   private constructor(store: Store, keys: RepositoryKeys, id: string) {
@@ -18,7 +21,7 @@ export class KeyRing {
     this.id = id;
   }
 
-  /** Without a holder anybody can open it. */
+  /** Without a holder, the key file is not encrypted. */
   static async make(store: Store, holder: KeyHolder | undefined): Promise<KeyRing> {
     const keys: RepositoryKeys = { catalogue: [await newKeyPair()], messages: [await newKeyPair()] };
     return new KeyRing(store, keys, await write(store, keys, holder));
@@ -34,21 +37,21 @@ export class KeyRing {
     const files = [...(await store.list(prefix))].sort((a, b) => b.modified.getTime() - a.modified.getTime());
     if (files.length === 0)
       throw new RelightError("OBJECT_MISSING", `${store.address} has no file in ${prefix}`, {
-        hint: "Put back a copy of one: nothing can be read without it.",
+        hint: "Restore a key file from a copy. The repository cannot be read without one.",
       });
     let damage: unknown;
     const kinds = new Set<string>();
     for (const { name } of files) {
       try {
         const file = await store.get(name);
-        // Anybody can write a file that is not encrypted, and would then read all that we write with its keys.
+        // Anybody could plant an unencrypted key file, and then read everything that we write with its keys.
         const isForeign = isEncrypted && keyKind(file) === "nothing: not encrypted";
         if (isForeign || isDamaged(name, file)) throw damagedKey(name);
         const keys = await unlockKeys(file, unlock);
         if (keys) return new KeyRing(store, keys, name.slice(prefix.length));
         kinds.add(keyKind(file));
       } catch (error) {
-        // Another one may open. A rotation removes files at any time.
+        // Try the next file. A rotation can remove files at any time.
         if (isRelightError(error, "REPOSITORY_DAMAGED")) damage = error;
         else if (!isRelightError(error, "OBJECT_MISSING")) throw error;
       }
@@ -59,7 +62,7 @@ export class KeyRing {
     throw new RelightError("WRONG_KEY", `${store.address} does not open with this ${given}, only with ${others}`);
   }
 
-  /** Lets somebody else open the repository. `messages` false: only to write and to list backups, not to read them. Returns the key's id. */
+  /** Adds a key and returns its id. With `messages` false, the key can write and list backups but not read them. */
   async add(holder: KeyHolder, { messages = true }: { readonly messages?: boolean } = {}): Promise<string> {
     const { keys } = this;
     const known = messages ? keys : { ...keys, messages: keys.messages.map(({ recipient }) => ({ recipient })) };
@@ -78,8 +81,10 @@ export class KeyRing {
   }
 
   /**
-   * Makes new keys for everything that is written from now on, and one file with these and the older ones; removes all other files, as
-   * their owners could not read what is written then. Returns the file's id. Throws LOCKED, and WRONG_KEY for a key that reads no messages.
+   * Creates new keys for future data, writes them to one file with the old keys, and returns that file's id. Removes
+   * all other key files, because they cannot decrypt future data.
+   *
+   * Throws LOCKED, and WRONG_KEY for a write-only key.
    */
   async rotate(holder: KeyHolder): Promise<string> {
     this.checkReads();
@@ -95,7 +100,10 @@ export class KeyRing {
     return id;
   }
 
-  /** Throws USAGE for the file that was opened: so one that reads messages always stays. Throws WRONG_KEY for a key that reads none. */
+  /**
+   * Throws USAGE for the key in use, so that a key that reads messages always remains. Throws WRONG_KEY if the key in
+   * use is write-only.
+   */
   async remove(id: string, { dryRun = false }: { readonly dryRun?: boolean } = {}): Promise<void> {
     const others = await this.others();
     if (id === this.id) {
@@ -117,11 +125,11 @@ export class KeyRing {
     if (!dryRun) await this.#store.delete(`${prefix}${id}`);
   }
 
-  /** Throws WRONG_KEY for a key that reads no messages: it may not remove others. */
+  /** Throws WRONG_KEY for a write-only key, which may not remove other keys. */
   checkReads(): void {
     if (this.keys.messages.every(({ identity }) => identity !== undefined)) return;
-    throw new RelightError("WRONG_KEY", "a key that reads no messages cannot remove others", {
-      hint: "Open the repository with a key that reads messages: else the last one of those could be removed.",
+    throw new RelightError("WRONG_KEY", "a write-only key cannot remove other keys", {
+      hint: "Open the repository with a key that reads messages. This ensures that one such key remains.",
     });
   }
 }
@@ -134,10 +142,10 @@ async function write(store: Store, keys: RepositoryKeys, holder: KeyHolder | und
 
 const idDigits = 12;
 
-/** The id is a hash, so that a damaged file shows without its password. */
+/** The id is a hash, so damage to the file can be detected without its password. */
 const idOf = (file: Uint8Array): string => createHash("sha256").update(file).digest("hex").slice(0, idDigits);
 
-/** Shorter ids are random, and say nothing. */
+/** Shorter ids are random, so they cannot reveal damage. */
 const isDamaged = (name: string, file: Uint8Array): boolean =>
   name.length === prefix.length + idDigits && name !== prefix + idOf(file);
 

@@ -1,8 +1,8 @@
 import { createCipheriv, createHash } from "node:crypto";
 
 /**
- * Names content by a hash that nobody can compute without the repository's key. BLAKE2b takes the key in front and is fast on every
- * machine; SHA-256 is four times slower where the processor has no instructions for it.
+ * Identifies content by a hash that requires the repository's key. BLAKE2b takes the key as a prefix and is fast on
+ * every machine. SHA-256 is four times slower without processor support.
  */
 export class KeyedHash {
   readonly #key: Buffer;
@@ -12,8 +12,8 @@ export class KeyedHash {
   }
 
   /**
-   * The name of a segment, some times faster: BLAKE2b of a Poly1305 tag. Whoever does not know the key cannot make two contents of one
-   * tag, and the tag itself stays secret.
+   * Hashes a segment as BLAKE2b of a Poly1305 tag, which is several times faster. The tag stays secret, and nobody can
+   * construct a collision without the key.
    */
   ofSegment(content: Uint8Array): string {
     const tagging = createCipheriv("chacha20-poly1305", this.#key.subarray(0, 32), Buffer.alloc(12), {

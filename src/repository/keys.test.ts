@@ -8,7 +8,7 @@ import { Repository } from "./repository.ts";
 import { DiskStore } from "./store/disk-store.ts";
 
 describe("the keys of a repository", () => {
-  it("RP-20: lie in a standard age file, which opens with its password and no other", async () => {
+  it("RP-20: are stored in a standard age file, which opens with its password and no other", async () => {
     const keys = { catalogue: [await newKeyPair()], messages: [await newKeyPair()] };
     const file = await lockKeys(keys, { password: "secret" });
     const age = new Decrypter();
@@ -20,7 +20,7 @@ describe("the keys of a repository", () => {
     assert.equal(keyKind(file), "password");
   });
 
-  it("RP-21: a key that only writes opens the catalogue, and no message", async () => {
+  it("RP-21: a write-only key opens the catalogue but no messages", async () => {
     await inTemporaryDirectory(async (directory) => {
       const store = new DiskStore(directory);
       const [owner, host] = [await newKeyPair(), await newKeyPair()];

@@ -10,32 +10,33 @@ export interface KeyPair {
 }
 
 /**
- * The repository's own keys, newest first: new data is encrypted with the first, and older data opens with the others. A backup host needs
- * the catalogue's identity and only the recipient of the messages: then it can write and list backups, and read no message.
+ * The repository's keys, newest first. The first encrypts new data, and the others decrypt older data. A backup host
+ * needs only the catalogue's identity and the messages' recipient. It can then write and list backups, but cannot read
+ * messages.
  */
 export interface RepositoryKeys {
   readonly catalogue: readonly KeyPair[];
   readonly messages: readonly KeyPair[];
 }
 
-/** What opens a file in `keys/`. */
+/** The credentials for a file in `keys/`. */
 export interface Unlock {
   readonly password?: string | undefined;
   /** Secret age keys: "AGE-SECRET-KEY-1...". */
   readonly identities?: readonly string[] | undefined;
-  /** Is called when a key file is being opened: deriving a key from a password takes some tenths of a second. */
+  /** Called while a key file is being opened. Deriving a key from a password takes a few tenths of a second. */
   readonly meanwhile?: (() => void) | undefined;
 }
 
-/** Who shall be able to open a new file in `keys/`: who knows the password, or has the identity of one of the recipients. */
+/** The password or the public age keys that a new file in `keys/` is encrypted for. */
 export type KeyHolder = { readonly password: string } | { readonly recipients: readonly string[] };
 
-/** log2 of the rounds that every guess at a password takes: 64 MiB and some tenths of a second. */
+/** The scrypt cost, as log2. Each password guess takes 64 MiB and a few tenths of a second. */
 const workFactor = 16;
 
 const ageMagic = "age-encryption.org/v1\n";
 
-/** Takes 50 ms to load, which can pass while another thread derives a key from a password. */
+/** The library takes 50 ms to load. A lazy import overlaps that with the key derivation in another thread. */
 const age = (): Promise<typeof import("age-encryption")> => import("age-encryption");
 
 export async function newKeyPair(): Promise<KeyPair> {
@@ -44,7 +45,7 @@ export async function newKeyPair(): Promise<KeyPair> {
   return { identity, recipient: await identityToRecipient(identity) };
 }
 
-/** Encrypts for a holder. Throws USAGE for a recipient that is no public age key. */
+/** Encrypts for a holder. Throws USAGE if a recipient is not a public age key. */
 export async function encrypterFor(holder: KeyHolder): Promise<Encrypter> {
   const encrypter = new (await age()).Encrypter();
   if ("password" in holder) {
@@ -56,7 +57,7 @@ export async function encrypterFor(holder: KeyHolder): Promise<Encrypter> {
     try {
       encrypter.addRecipient(recipient);
     } catch (error) {
-      throw new RelightError("USAGE", `"${recipient}" is no public age key`, {
+      throw new RelightError("USAGE", `"${recipient}" is not a public age key`, {
         cause: error,
         hint: "It begins with age1. `age-keygen -y` prints the public key of a secret one.",
       });
@@ -65,14 +66,14 @@ export async function encrypterFor(holder: KeyHolder): Promise<Encrypter> {
   return encrypter;
 }
 
-/** The content of a file in `keys/`. Without a holder it is not encrypted: anybody can read the repository then. */
+/** Encodes a file for `keys/`. Without a holder it is not encrypted, so anybody can read the repository. */
 export async function lockKeys(keys: RepositoryKeys, holder: KeyHolder | undefined): Promise<Uint8Array> {
   const text = JSON.stringify({ format: "relight-keys", formatVersion: 1, ...keys }, undefined, 2);
   if (holder === undefined) return new TextEncoder().encode(text);
   return await gathered((await encrypterFor(holder)).encrypt(streamed(Buffer.from(text))));
 }
 
-/** Undefined where it is for somebody else. Throws REPOSITORY_DAMAGED. */
+/** Returns undefined if the file is encrypted for somebody else. Throws REPOSITORY_DAMAGED. */
 export async function unlockKeys(file: Uint8Array, unlock: Unlock): Promise<RepositoryKeys | undefined> {
   const begin = new TextDecoder().decode(file.subarray(0, 4096));
   let text = begin;
@@ -94,7 +95,7 @@ export async function unlockKeys(file: Uint8Array, unlock: Unlock): Promise<Repo
     const { format, catalogue, messages } = JSON.parse(text) as RepositoryKeys & { readonly format: string };
     if (format === "relight-keys" && catalogue.length > 0 && messages.length > 0) return { catalogue, messages };
   } catch {
-    // What is no JSON is as wrong as what has no keys.
+    // Invalid JSON gets the same error as a file without keys.
   }
   throw new RelightError("REPOSITORY_DAMAGED", "a key file holds no keys");
 }
@@ -106,14 +107,16 @@ export async function wrapDataKey(key: Uint8Array, { recipient }: KeyPair): Prom
   return await gathered(encrypter.encrypt(streamed(key)));
 }
 
-/** Throws WRONG_KEY where none of the keys has the identity for it. */
+/** Throws WRONG_KEY if none of the keys can decrypt the data key. */
 export async function unwrapDataKey(wrapped: Uint8Array, keys: readonly KeyPair[]): Promise<Uint8Array> {
   const decrypter = new (await age()).Decrypter();
   for (const { identity } of keys) if (identity !== undefined) decrypter.addIdentity(identity);
   try {
     return await gathered(decrypter.decrypt(streamed(wrapped)));
   } catch (error) {
-    throw new RelightError("WRONG_KEY", "no key at hand opens this part of the repository", { cause: error });
+    throw new RelightError("WRONG_KEY", "none of the available keys opens this part of the repository", {
+      cause: error,
+    });
   }
 }
 
@@ -128,7 +131,7 @@ const streamed = (bytes: Uint8Array): ReadableStream<Uint8Array> =>
 
 const gathered = async (stream: Promise<ReadableStream<Uint8Array>>): Promise<Buffer> => await buffer(await stream);
 
-/** What opens a file in `keys/`, as anybody can see. */
+/** Returns the kind of credential that a key file needs. This requires no secret. */
 export function keyKind(file: Uint8Array): "password" | "age key" | "nothing: not encrypted" {
   const begin = new TextDecoder().decode(file.subarray(0, 4096));
   if (!begin.startsWith(ageMagic)) return "nothing: not encrypted";

@@ -1,9 +1,9 @@
 import type { Catalogue } from "./catalogue.ts";
-import { despiteForgets } from "./despite-forgets.ts";
 import { readUndamaged } from "./read-snapshots.ts";
+import { retryIfForgotten } from "./retry-if-forgotten.ts";
 import type { Snapshot, StreamEntry } from "./snapshot.ts";
 
-/** Of runs that overlapped, neither saw the other: so many of the last ones are looked at. */
+/** How many of the newest snapshots are merged. Overlapping runs do not see each other's results. */
 export const newestRuns = 4;
 
 /** The last readable backup of each stream, by "ACCOUNT/STREAM". `until`: as of that moment. */
@@ -11,7 +11,7 @@ export async function latestEntries(
   repository: Catalogue,
   until = new Date(8.64e15),
 ): Promise<Map<string, StreamEntry>> {
-  return await despiteForgets(async () => {
+  return await retryIfForgotten(async () => {
     const names = (await repository.snapshots()).filter(({ time }) => time <= until);
     while (names.length > 0) {
       const read = await Promise.all(names.splice(-newestRuns).map((name) => readUndamaged(repository, name)));
@@ -22,21 +22,21 @@ export async function latestEntries(
   });
 }
 
-/** The same for a restore, which must not take an older state in silence. Throws REPOSITORY_DAMAGED. */
+/** Like {@link latestEntries}, but throws REPOSITORY_DAMAGED: a restore must not silently use an older state. */
 export async function exactEntries(repository: Catalogue, until?: Date): Promise<Map<string, StreamEntry>> {
-  await despiteForgets(async () => {
+  await retryIfForgotten(async () => {
     const newest = (await repository.snapshots()).findLast(({ time }) => until === undefined || time <= until);
     if (newest) await repository.readSnapshot(newest);
   });
   return await latestEntries(repository, until);
 }
 
-/** What the newest snapshots together know last of each stream. Pure. `snapshots`: oldest first. */
+/** Merges snapshots into the latest entry of each stream. `snapshots` is sorted oldest first. Pure. */
 export function mergeEntries(snapshots: readonly Snapshot[]): Map<string, StreamEntry> {
   const newest = snapshots.at(-1);
   const entries = new Map<string, StreamEntry>();
   for (const snapshot of snapshots) {
-    // An older run that ended before the newest began is known to it.
+    // The newest run already includes every run that ended before it began.
     if (newest && snapshot !== newest && snapshot.finished < newest.started) continue;
     for (const entry of snapshot.streams) {
       const key = keyOf(entry);

@@ -5,42 +5,42 @@ export const leasePrefix = "leases/";
 
 /** How long a lease lasts after it was renewed, by the store's clock. */
 const lastsMs = 20_000;
-/** Its holder relies on it for less, as clocks run differently. */
+/** The holder trusts the lease for a shorter time, because clocks drift. */
 const reliableMs = 15_000;
-/** How often the holder renews it, and how often others ask for it: another one has it within 30 s of its holder's death. */
+/** The intervals for renewing and polling. They let another agent take over within 30 s of the holder's death. */
 export const renewEveryMs = 8_000;
 export const askEveryMs = 5_000;
 
 type LeaseStore = Pick<Store, "list" | "get" | "put" | "delete" | "now">;
 type Clocks = () => readonly number[];
 
-/** One of them stops while the host sleeps, and the other one can be set. */
+/** Both clocks are needed: the monotonic one stops while the host sleeps, and the wall clock can be changed. */
 const ownClocks: Clocks = () => [performance.now(), Date.now()];
 
 /**
- * The right to do the agent's work, which one process has at a time. Whoever wrote the object with the highest number has it, until that is
- * 20 s old. An empty object gives it up. See RP-70 in docs/repository.md.
+ * Lets one process at a time do the agent's work. The writer of the highest-numbered object holds the lease until that
+ * object is 20 s old. An empty object releases the lease. See RP-70 in docs/repository.md.
  */
 export class Lease {
   readonly #store: LeaseStore;
   readonly #holder: Uint8Array;
   readonly #clocks: Clocks;
-  /** Of the last object that this process wrote. */
+  /** The number of the last object that this process wrote. */
   #number = 0;
-  /** Of an object that may have been written, although the store failed. */
+  /** The number of an object that may have been written although the store reported an error. */
   #tried = 0;
-  /** What the clocks said before it was written; undefined: this process does not have the lease. */
+  /** The clock readings from before the last write. Undefined if this process does not hold the lease. */
   #since: readonly number[] | undefined;
   #asking: Promise<boolean> | undefined;
 
-  /** `holder` tells people who has the lease. It has to be different in every process. */
+  /** `holder` identifies this process to people, and must be unique. */
   constructor(store: LeaseStore, holder: Uint8Array, clocks = ownClocks) {
     this.#store = store;
     this.#holder = holder;
     this.#clocks = clocks;
   }
 
-  /** Takes the lease if nobody has it, or renews it. Returns whether this process has it. Throws what the store throws. */
+  /** Acquires a free lease, or renews ours. Returns whether this process holds it. Throws the store's errors. */
   async ask(): Promise<boolean> {
     this.#asking ??= this.#ask().finally(() => {
       this.#asking = undefined;
@@ -48,9 +48,9 @@ export class Lease {
     return await this.#asking;
   }
 
-  /** To be called before anything is written that another agent might write, too. Throws LEASE_LOST, and what the store throws. */
+  /** Call this before any write that another agent might also make. Throws LEASE_LOST and the store's errors. */
   async confirm(): Promise<void> {
-    // After a sleep the first answer may be old, too.
+    // After the host has slept, the first answer may be stale too.
     for (let attempt = 0; attempt < 3; attempt++) {
       if (this.#since === undefined) break;
       if (this.#age(this.#since) < reliableMs) return;
@@ -59,14 +59,14 @@ export class Lease {
     throw new RelightError("LEASE_LOST", "another agent works on this repository now");
   }
 
-  /** Who has it, as it wrote; undefined: nobody. */
+  /** Returns the `holder` value of the current lease, or undefined if the lease is free. */
   async holder(): Promise<Uint8Array | undefined> {
     const last = (await this.#store.list(leasePrefix)).at(-1);
     if (last === undefined || last.bytes === 0) return undefined;
     return await this.#store.get(last.name).catch(() => undefined);
   }
 
-  /** Gives it up, so that another agent need not wait. */
+  /** Releases the lease, so that another agent need not wait for it to expire. */
   async release(): Promise<void> {
     await this.#asking?.catch(() => {});
     if (this.#since === undefined) return;
@@ -94,7 +94,7 @@ export class Lease {
     }
     this.#number = this.#tried;
     this.#since = began;
-    // Others may still try to write the numbers that follow on recent ones.
+    // Keep recent objects: other agents may still try to write the numbers that follow them.
     const old = found.filter(
       ({ modified }) => (last as StoredObject).modified.getTime() - modified.getTime() > lastsMs,
     );

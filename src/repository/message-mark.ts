@@ -2,7 +2,7 @@ import type { EntryBatch } from "../formats/archive/archive-sink.ts";
 import type { KeyedHash } from "./keyed-hash.ts";
 import type { MessageMark } from "./stream-record.ts";
 
-/** Messages at the end of a stream that are marked. */
+/** How many messages at the end of a stream get a mark. */
 export const marked = 4;
 
 /** A keyed hash of one message, with its sequence and time. */
@@ -15,7 +15,7 @@ export function markOf({ kernels, rows }: EntryBatch, row: number, hash: KeyedHa
   return hash.of(head, kernels.bytes.subarray(at, at + name + headers + payload)).slice(0, 16);
 }
 
-/** Of the last messages of a batch. */
+/** Returns the marks of the last messages in a batch. */
 export function lastMarks(batch: EntryBatch, hash: KeyedHash): readonly MessageMark[] {
   const from = Math.max(0, batch.count - marked);
   return Array.from({ length: batch.count - from }, (_, index) => {

@@ -11,7 +11,7 @@ import { DiskStore } from "./store/disk-store.ts";
 const pieceBytes = 400_000;
 
 describe("reading packs", () => {
-  it("costs one piece for one piece, and little more than all for all, in whatever way they are read", () =>
+  it("downloads little more than the requested pieces, for any access pattern", () =>
     inTemporaryDirectory(async (directory) => {
       const key = await newKeyPair();
       const disk = new DiskStore(directory);

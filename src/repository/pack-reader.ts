@@ -4,22 +4,22 @@ import { type PiecePlace, packPrefix } from "./pack-writer.ts";
 import { ObjectReader } from "./sealed-object.ts";
 import type { Store } from "./store/store.ts";
 
-/** More than the head of a pack has. */
+/** An upper bound for the size of a pack's header. */
 const headBytes = 1024;
-/** Packs whose head is kept at hand. */
+/** How many pack headers are cached. */
 const keptHeads = 1000;
-/** Bytes of packs that are kept at hand. */
+/** How many bytes of packs are cached. */
 const keptBytes = 64 * 1024 * 1024;
-/** A pack of which this many pieces are asked for one by one is read whole. */
+/** After this many requests for single pieces, the whole pack is read. */
 const manyPieces = 3;
-/** To read over so many bytes is faster than another request. */
+/** Reading through a gap of this size is faster than making another request. */
 const gapBytes = 1024 * 1024;
-/** So much is read at once, or a single piece. */
+/** The maximum size of one read, unless a single piece is larger. */
 const runBytes = 16 * 1024 * 1024;
 
 interface KnownPack {
   readonly head: Promise<ObjectReader>;
-  /** Pieces that were asked for. */
+  /** How many pieces were requested. */
   pieces: number;
 }
 
@@ -37,12 +37,12 @@ interface ReadRun<Place> {
   readonly bytes: Uint8Array;
 }
 
-/** Reads pieces of packs, and no more of the packs than is worth it. */
+/** Reads pieces from packs, and chooses between range reads and whole packs. */
 export class PackReader {
   readonly #store: Store;
   readonly #keys: readonly KeyPair[];
   readonly #known = new Map<string, KnownPack>();
-  /** Of packs that were read whole. `bytes`: 0 until it is there. */
+  /** The cache of whole packs. `bytes` is 0 until the pack has arrived. */
   readonly #contents = new Map<string, { readonly content: Promise<Uint8Array>; bytes: number }>();
 
   constructor(store: Store, keys: readonly KeyPair[]) {
@@ -62,13 +62,13 @@ export class PackReader {
     try {
       return await head.read(offset, bytes);
     } catch (error) {
-      // Somebody may mend it.
+      // Drop the pack from the cache, because somebody may repair it.
       this.#contents.delete(pack);
       throw error;
     }
   }
 
-  /** Reads pieces in the given order. Those that are neighbours come at once, and the next ones while the caller works. */
+  /** Reads pieces in the given order. Neighbours share a request, and the next ones are prefetched. */
   async *readAll<Place extends PiecePlace>(places: readonly Place[]): AsyncGenerator<readonly [Place, Uint8Array]> {
     for await (const { run, head, bytes } of readAhead(runsOf(places), 2, (run) => this.#readRun(run))) {
       for (const place of run.places) {
@@ -142,7 +142,7 @@ function runsOf<Place extends PiecePlace>(places: readonly Place[]): readonly Pi
   return runs;
 }
 
-/** The value of a key, which is made where it is missing. What was used last stays longest. */
+/** Looks up a key in an LRU cache, and creates the value if it is missing. */
 function keep<Value>(map: Map<string, Value>, key: string, most: number, make: () => Value): Value {
   const value = map.get(key) ?? make();
   map.delete(key);

@@ -1,10 +1,10 @@
 import { randomBytes } from "node:crypto";
+import { compress } from "./compress.ts";
 import type { KeyPair } from "./keys.ts";
 import { ObjectWriter } from "./sealed-object.ts";
-import { squeeze } from "./squeeze.ts";
 import type { Store } from "./store/store.ts";
 
-/** Where a piece lies. */
+/** The location of a piece. */
 export interface PiecePlace {
   /** The name of its pack, without "packs/". */
   readonly pack: string;
@@ -12,14 +12,14 @@ export interface PiecePlace {
   readonly length: number;
 }
 
-/** For `sort`: in the order in which a store reads them fastest. */
+/** Sorts pieces into the order that a store reads fastest. */
 export const byPlace = (a: PiecePlace, b: PiecePlace): number =>
   a.pack === b.pack ? a.offset - b.offset : a.pack < b.pack ? -1 : 1;
 
 export const packPrefix = "packs/";
-/** A pack is written once it has so many bytes. */
+/** A pack is written when it reaches this size. */
 const packBytes = 16 * 1024 * 1024;
-/** Packs that may be on their way to the store at once. */
+/** How many packs may be uploaded in parallel. */
 const atOnce = 2;
 
 /** Collects pieces in packs and writes those, so that many small streams do not become many objects. */
@@ -28,7 +28,7 @@ export class PackWriter {
   readonly #key: KeyPair;
   #open: Promise<ObjectWriter> | undefined;
   readonly #underWay = new Set<Promise<void>>();
-  /** Bytes of all packs that were begun. */
+  /** The total size of all packs, including unfinished ones. */
   storedBytes = 0;
 
   constructor(store: Store, key: KeyPair) {
@@ -36,17 +36,17 @@ export class PackWriter {
     this.#key = key;
   }
 
-  /** Resolves when the piece has a place; it is durable only after `finish`. Waits while the store is behind. */
+  /** Returns the piece's location. The piece is durable only after `finish`. Waits if the store falls behind. */
   async add(content: Uint8Array): Promise<PiecePlace> {
-    const squeezed = await squeeze(content);
+    const compressed = await compress(content);
     while (this.#underWay.size >= atOnce) await Promise.race(this.#underWay);
     for (;;) {
       this.#open ??= ObjectWriter.begin(`${packPrefix}${randomBytes(16).toString("hex")}`, this.#key);
       const open = this.#open;
       const pack = await open;
-      // Somebody else may have filled it meanwhile.
+      // A concurrent call may have filled the pack.
       if (this.#open !== open) continue;
-      const place = pack.add(squeezed);
+      const place = pack.add(compressed);
       if (pack.bytes >= packBytes) this.#close(pack);
       return { pack: pack.name.slice(packPrefix.length), ...place };
     }
@@ -56,7 +56,7 @@ export class PackWriter {
   async finish(): Promise<void> {
     const open = this.#open;
     const pack = await open;
-    // Somebody else may have closed it meanwhile.
+    // A concurrent call may have closed the pack.
     if (pack && this.#open === open) this.#close(pack);
     await Promise.all(this.#underWay);
   }
@@ -66,7 +66,7 @@ export class PackWriter {
     this.storedBytes += pack.bytes;
     const put = this.#store.put(pack.name, pack.finish());
     this.#underWay.add(put);
-    // A failure is met by whoever waits next, and stays for `finish`.
+    // A failed write throws in the next call that waits, and again in `finish`.
     put.then(
       () => this.#underWay.delete(put),
       () => {},

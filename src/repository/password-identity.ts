@@ -3,12 +3,13 @@ import { promisify } from "node:util";
 import type { Identity } from "age-encryption";
 
 const derive = promisify<string, Buffer, number, object, Buffer>(scrypt);
-/** More would take longer than anybody waits. */
+/** A higher scrypt cost would take unreasonably long. */
 const mostRounds = 22;
 
 /**
- * Opens an age file with a password as the age library does, some times faster: with Node's own scrypt. Another thread begins to derive the key
- * at once. `header`: the beginning of the file. Source: the age format, "The scrypt recipient type" (c2sp.org/age).
+ * Opens an age file with a password. It uses Node's scrypt, which is several times faster than the age library's, and
+ * starts at once in another thread. `header` is the beginning of the file.
+ * Source: the age format, "The scrypt recipient type" (c2sp.org/age).
  */
 export function passwordIdentity(password: string, header: string): Identity {
   const [line, salt = "", factor = ""] = /(?<=\n-> )scrypt (\S+) ([1-9]\d?)(?=\n)/.exec(header) ?? [];
@@ -16,7 +17,7 @@ export function passwordIdentity(password: string, header: string): Identity {
   const rounds = 2 ** Number(factor);
   const isUsable = line !== undefined && Number(factor) <= mostRounds;
   const deriving = isUsable && derive(password, salted, 32, { N: rounds, r: 8, p: 1, maxmem: 256 * 8 * rounds });
-  // Whoever needs the key gets the error.
+  // The error is thrown later, when the key is awaited.
   if (deriving) deriving.catch(() => {});
   return {
     async unwrapFileKey(stanzas) {

@@ -17,12 +17,15 @@ const prefix = "snapshots/prune-";
 /** Notes that are read in parallel. */
 const atOnce = 8;
 
-/** Of a run that has not ended. */
+/** The prefix for notes of unfinished runs. */
 export const pendingPrefix = "snapshots/pending-";
-/** A run that was killed leaves its note. A process that sleeps for longer between its last check and its snapshot is not provided for. */
+/**
+ * How long the note of a killed run stays valid. A process that sleeps longer than this between its last check and its
+ * snapshot is not protected.
+ */
 export const pendingMs = 30 * 24 * 3_600_000;
 
-/** True for objects that only runs, prunes and agents need, for a while. */
+/** True for the temporary objects of runs, prunes and agents. */
 export const isNote = (name: string): boolean =>
   [prefix, pendingPrefix, leasePrefix].some((one) => name.startsWith(one));
 
@@ -36,7 +39,7 @@ export async function readPruneNotes(catalogue: Catalogue): Promise<readonly Pru
   );
 }
 
-/** What runs that have not ended need: packs by name, and all that were stored since the first of them began. */
+/** Finds the packs that unfinished runs need: those they list, and all stored since the earliest run began. */
 export async function pendingPacks(
   catalogue: Catalogue,
   now: Date,
@@ -67,7 +70,7 @@ export async function readNotes<Content, Note>(
     try {
       notes.push(noteOf(object, (await catalogue.readNote(object.name)) as Content));
     } catch (error) {
-      // Who wrote it has ended since.
+      // The note's writer has finished since the listing.
       if (!isRelightError(error, "OBJECT_MISSING")) throw error;
     }
   });

@@ -1,10 +1,10 @@
 import { isRelightError } from "../errors.ts";
 import { inParallel } from "../in-parallel.ts";
 import type { Catalogue, PackObject } from "./catalogue.ts";
-import { removeCutObjects } from "./cut-objects.ts";
 import { isNote, pendingPacks, readPruneNotes, writePruneNote } from "./prune-notes.ts";
 import { packsOf } from "./snapshot.ts";
 import type { StoredObject } from "./store/store.ts";
+import { removeTruncatedObjects } from "./truncated-objects.ts";
 
 export interface PruneOptions {
   /** How long a pack that no snapshot needs is kept from now on. */
@@ -13,37 +13,37 @@ export interface PruneOptions {
   readonly onProgress?: PruneListener | undefined;
 }
 
-/** Snapshots that were read, then packs that were deleted. */
+/** Reports progress: first snapshots read, then packs deleted. */
 export type PruneListener = (what: "snapshots" | "packs", done: number, total: number) => void;
 
 export interface PruneResult {
   /** Packs that a snapshot needs. */
   readonly kept: { readonly packs: number; readonly bytes: number };
   readonly deleted: { readonly packs: number; readonly bytes: number };
-  /** Packs that the store does not let go yet; a later prune deletes them. */
+  /** Packs that the store refuses to delete yet. A later prune deletes them. */
   readonly locked: { readonly packs: number; readonly bytes: number };
   /** Packs that nothing needs, and that a prune after `graceMs` deletes. */
   readonly noted: { readonly packs: number; readonly bytes: number };
-  /** Objects that are needed and whose lock was renewed, where the store locks them. */
+  /** How many needed objects had their lock renewed, if the store locks objects. */
   readonly renewedLocks: number;
 }
 
-/** Requests to the store. */
+/** How many requests go to the store in parallel. */
 const atOnce = 8;
 
 export const defaultGraceMs = 24 * 3_600_000;
 
 /**
- * Deletes packs that no snapshot names: in two steps, as a backup that runs now may need what no snapshot names yet. The first prune writes
- * down which packs are not needed. One that runs after the time of grace, by the store's clock, deletes those that are still not needed.
+ * Deletes unreferenced packs in two steps, because a running backup may still need them. The first prune records them
+ * in a note. A prune after the grace period, by the store's clock, deletes those that are still unreferenced.
  *
- * Throws what reading the repository throws, before anything is deleted: what a damaged snapshot needs is not known.
+ * If reading the repository fails, it throws before it deletes anything: a damaged snapshot could need any pack.
  */
 export async function pruneRepository(
   repository: Catalogue,
   { graceMs, dryRun = false, onProgress }: PruneOptions,
 ): Promise<PruneResult> {
-  if (!dryRun) await removeCutObjects(repository);
+  if (!dryRun) await removeTruncatedObjects(repository);
   const notes = await readPruneNotes(repository);
   const now = await repository.store.now();
   const isDue = new Set(notes.filter((note) => note.due <= now).flatMap((note) => note.packs));
@@ -64,7 +64,7 @@ export async function pruneRepository(
   // A store that locks objects keeps them without an error.
   const there = new Set(due.length === 0 ? [] : (await repository.packs()).map(({ id }) => id));
   const locked = due.filter(({ id }) => there.has(id));
-  // A note is done with when everything in it was deleted, or is needed again.
+  // A note is obsolete when each of its packs is deleted or needed again.
   const left = new Set([...noted, ...locked].map(({ id }) => id));
   for (const note of notes) {
     if (!note.packs.some((pack) => left.has(pack))) await repository.store.delete(note.name);
@@ -75,17 +75,20 @@ export async function pruneRepository(
   return { ...result, deleted: total(due.filter(({ id }) => !there.has(id))), locked: total(locked), renewedLocks };
 }
 
-/** Tells the packs that snapshots or runs need from all others. `now`: from before. Throws what reading the repository throws. */
+/**
+ * Separates the packs that snapshots or runs need from the rest. `now` must be read before the call. Throws if reading
+ * the repository fails.
+ */
 export async function splitPacks(
   repository: Catalogue,
   now: Date,
   onProgress?: PruneListener,
 ): Promise<{ readonly needed: readonly PackObject[]; readonly spare: readonly PackObject[] }> {
   const packs = await repository.packs();
-  // After the clock, and the notes of runs before the snapshots that they become.
+  // The order matters: read the clock, then the notes of runs, then the snapshots that replace those notes.
   const pending = await pendingPacks(repository, now);
   const names = new Set([...pending.packs, ...(await neededPacks(repository, onProgress))]);
-  // Some stores know whole seconds only.
+  // Some stores report only whole seconds.
   const since = pending.since ? pending.since.getTime() - 1_000 : Number.POSITIVE_INFINITY;
   const isNeeded = ({ id, modified }: PackObject): boolean => names.has(id) || modified.getTime() >= since;
   return { needed: packs.filter(isNeeded), spare: packs.filter((pack) => !isNeeded(pack)) };

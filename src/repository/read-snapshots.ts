@@ -3,7 +3,7 @@ import { readAhead } from "../in-parallel.ts";
 import type { Catalogue, SnapshotName } from "./catalogue.ts";
 import type { Snapshot } from "./snapshot.ts";
 
-/** Whether the error says that an object is missing, or is not what was written. */
+/** Whether the error means that an object is missing or corrupt. */
 export const isDamage = (error: unknown): error is RelightError =>
   isRelightError(error, "REPOSITORY_DAMAGED") || isRelightError(error, "OBJECT_MISSING");
 

@@ -6,8 +6,8 @@ import type { Catalogue } from "./catalogue.ts";
 const atOnce = 8;
 
 /**
- * To be called before a key is removed: after a rotation that was interrupted, another file may have keys that this one lacks, and somebody may
- * have used them. Throws WRONG_KEY if a snapshot opens only with those.
+ * Call this before removing a key. After an interrupted rotation, another key file may hold keys that ours lacks.
+ * Throws WRONG_KEY if a snapshot needs those keys.
  */
 export async function refuseLosingKeys(catalogue: Pick<Catalogue, "snapshots" | "readSnapshot">): Promise<void> {
   const names = await catalogue.snapshots();
@@ -16,7 +16,7 @@ export async function refuseLosingKeys(catalogue: Pick<Catalogue, "snapshots" | 
       await catalogue.readSnapshot(name);
     } catch (error) {
       if (!isRelightError(error, "WRONG_KEY")) return;
-      throw new RelightError("WRONG_KEY", `the keys were rotated since: ${name.name} opens only with a newer key`, {
+      throw new RelightError("WRONG_KEY", `the keys have been rotated: ${name.name} opens only with a newer key`, {
         cause: error,
         hint: "Open the repository with the key that was added last. `relight key list` shows when.",
       });

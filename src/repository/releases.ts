@@ -7,7 +7,7 @@ import type { StreamEntry } from "./snapshot.ts";
 export interface Release {
   readonly account: string;
   readonly stream: string;
-  /** Backups that were taken until then; RFC 3339. A later stream of the same name is another one. */
+  /** The release covers backups up to this time (RFC 3339), and not a later stream of the same name. */
   readonly until: string;
 }
 

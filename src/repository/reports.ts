@@ -12,14 +12,14 @@ export interface ReportName {
   readonly time: Date;
 }
 
-/** The kind of what somebody did on the page. The agent lets it pass without a lease. */
+/** The report kind for changes made on the web page. The agent writes these without a lease. */
 export const changeKind = "page-change";
 
 type Reports = Pick<Catalogue, "store" | "readNote" | "writeNote">;
 
 const prefix = "reports/";
 
-/** `kind`: small letters, digits and hyphens. Throws what the store throws. */
+/** `kind` consists of lowercase letters, digits and hyphens. Throws the store's errors. */
 export async function writeReport(repository: Reports, kind: string, content: object): Promise<ReportName> {
   const id = `${snapshotId(await repository.store.now())}-${kind}`;
   const report = reportName(`${prefix}${id}`);
@@ -28,7 +28,7 @@ export async function writeReport(repository: Reports, kind: string, content: ob
   return report;
 }
 
-/** Oldest first. Default: of every kind. */
+/** Lists reports, oldest first. Without `kind`, it lists all of them. */
 export async function listReports(repository: Reports, kind?: string): Promise<readonly ReportName[]> {
   const objects = await repository.store.list(prefix);
   return objects.flatMap(({ name }) => {

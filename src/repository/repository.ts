@@ -1,6 +1,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import { isRelightError, RelightError } from "../errors.ts";
 import type { Catalogue, PackObject, SnapshotName } from "./catalogue.ts";
+import { compress } from "./compress.ts";
 import { KeyRing } from "./key-ring.ts";
 import { KeyedHash } from "./keyed-hash.ts";
 import type { KeyHolder, KeyPair, Unlock } from "./keys.ts";
@@ -8,7 +9,6 @@ import { PackReader } from "./pack-reader.ts";
 import { PackWriter, type PiecePlace, packPrefix } from "./pack-writer.ts";
 import { ObjectReader, ObjectWriter } from "./sealed-object.ts";
 import { decodeSnapshot, encodeSnapshot, type Snapshot } from "./snapshot.ts";
-import { squeeze } from "./squeeze.ts";
 import type { Store } from "./store/store.ts";
 import { decodeRecord, type StreamRecord } from "./stream-record.ts";
 
@@ -38,11 +38,11 @@ export class Repository implements Catalogue {
     this.keyRing = keyRing;
     const { keys } = keyRing;
     this.#packs = new PackReader(store, [...keys.messages, ...keys.catalogue]);
-    // The oldest key stays: names must not change when keys are rotated.
+    // Use the oldest key, because hashes must not change when keys are rotated.
     this.hash = new KeyedHash(keys.catalogue.at(-1)?.identity ?? "");
   }
 
-  /** Makes a repository. Without a holder nothing in it is secret. Throws REPOSITORY_EXISTS and what the store throws. */
+  /** Creates a repository. Without a holder, anybody can read it. Throws REPOSITORY_EXISTS and the store's errors. */
   static async init(store: Store, holder: KeyHolder | undefined): Promise<Repository> {
     await Repository.refuseUsed(store);
     const config: Config = {
@@ -52,20 +52,20 @@ export class Repository implements Catalogue {
       created: new Date().toISOString(),
       encryption: holder === undefined ? "none" : "age",
     };
-    // The configuration last: without it there is no repository.
+    // The configuration is written last, because it marks the repository as complete.
     const keyRing = await KeyRing.make(store, holder);
     await store.put(configName, encodeConfig(config));
     return new Repository(store, config, keyRing);
   }
 
-  /** Throws REPOSITORY_EXISTS where a repository cannot be made, and what the store throws. */
+  /** Throws REPOSITORY_EXISTS if the store is already in use, and the store's errors. */
   static async refuseUsed(store: Store): Promise<void> {
     if ((await store.list("")).length > 0) {
       throw new RelightError("REPOSITORY_EXISTS", `${store.address} is not empty`);
     }
   }
 
-  /** What anybody can see. Throws REPOSITORY_NOT_FOUND, REPOSITORY_DAMAGED. */
+  /** Reads the configuration, which needs no key. Throws REPOSITORY_NOT_FOUND, REPOSITORY_DAMAGED. */
   static look(store: Store): Promise<Config> {
     return readConfig(store);
   }
@@ -81,15 +81,15 @@ export class Repository implements Catalogue {
   }
 
   /**
-   * Whoever keeps a repository open asks this now and then: where a volume is gone, its mount point would take everything, and nobody could
-   * read it. Throws REPOSITORY_NOT_FOUND.
+   * Throws REPOSITORY_NOT_FOUND if the repository is gone. Long-running callers check this regularly: the mount point
+   * of a lost volume would accept backups that nobody can read.
    */
   async checkPlace(): Promise<void> {
     const found = await readConfig(this.store).catch((error: unknown) => {
       if (!isRelightError(error, "REPOSITORY_NOT_FOUND")) throw error;
     });
     if (found?.id === this.config.id) return;
-    const what = found ? "another repository now" : "no repository any more";
+    const what = found ? "another repository now" : "not a repository any more";
     throw new RelightError("REPOSITORY_NOT_FOUND", `${this.store.address} is ${what}`, {
       hint: "Is its volume still mounted? Was it moved or deleted?",
     });
@@ -117,7 +117,7 @@ export class Repository implements Catalogue {
       if (!isRelightError(error, "REPOSITORY_DAMAGED")) throw error;
       throw new RelightError("REPOSITORY_DAMAGED", error.message, {
         ...{ context: error.context, cause: error },
-        hint: `Use another snapshot of: relight snapshots. Delete this one with: relight forget ${id}`,
+        hint: `List the other snapshots with: relight snapshots. Delete this one with: relight forget ${id}`,
       });
     }
   }
@@ -131,7 +131,7 @@ export class Repository implements Catalogue {
 
   async writeNote(name: string, content: object): Promise<void> {
     const object = await ObjectWriter.begin(name, this.#catalogueKey);
-    object.add(await squeeze(Buffer.from(JSON.stringify(content))));
+    object.add(await compress(Buffer.from(JSON.stringify(content))));
     await this.store.put(object.name, object.finish());
   }
 
@@ -140,19 +140,17 @@ export class Repository implements Catalogue {
     return found.map((object) => ({ ...object, id: object.name.slice(packPrefix.length) }));
   }
 
-  /** Makes a run visible; returns the object's name. Everything that the snapshot names has to be durable. */
+  /** Makes a run visible, and returns the object's name. All packs of the snapshot must already be durable. */
   async writeSnapshot(snapshot: Snapshot): Promise<string> {
     const name = `snapshots/${snapshot.id}`;
     await this.writeNote(name, encodeSnapshot(snapshot));
     return name;
   }
 
-  /** For records. */
   recordWriter(): PackWriter {
     return new PackWriter(this.store, this.#catalogueKey);
   }
 
-  /** For messages. */
   messageWriter(): PackWriter {
     const [key] = this.keyRing.keys.messages;
     return new PackWriter(this.store, key as KeyPair);
@@ -167,7 +165,7 @@ export class Repository implements Catalogue {
     return this.#packs.read(place);
   }
 
-  /** Many pieces with their places, in the given order: faster than one by one. Throws the same. */
+  /** Reads many pieces in the given order. It is faster than `readPiece`, and throws the same errors. */
   readPieces<Place extends PiecePlace>(places: readonly Place[]): AsyncIterable<readonly [Place, Uint8Array]> {
     return this.#packs.readAll(places);
   }
@@ -177,7 +175,7 @@ export class Repository implements Catalogue {
   }
 }
 
-/** When an object was made, by its name. Undefined for a note of a prune or a hold. */
+/** Parses the creation time in an object's id. Returns undefined for prune notes and holds. */
 export function timeOf(id: string): Date | undefined {
   const [, year, month, day, hour, minute, second] = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d+)Z/.exec(id) ?? [];
   if (year === undefined) return undefined;
@@ -199,9 +197,12 @@ async function readConfig(store: Store): Promise<Config> {
     if (config.format === "relight-repository" && config.formatVersion === 1 && isWhole) return config;
   } catch (error) {
     if (isRelightError(error, "OBJECT_MISSING")) {
-      throw new RelightError("REPOSITORY_NOT_FOUND", `${store.address} is no repository`, { cause: error });
+      throw new RelightError("REPOSITORY_NOT_FOUND", `${store.address} is not a repository`, { cause: error });
     }
     if (isRelightError(error)) throw error;
   }
-  throw new RelightError("REPOSITORY_DAMAGED", `${store.address}/${configName} is damaged, or of a newer release`);
+  throw new RelightError(
+    "REPOSITORY_DAMAGED",
+    `${store.address}/${configName} is damaged, or was written by a newer release`,
+  );
 }

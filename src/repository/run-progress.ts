@@ -23,10 +23,10 @@ export const encodeProgress = ({ entries, parts }: RunProgress): StoredProgress 
   parts: parts.map((part) => Buffer.from(encodeRecord(part)).toString("base64")),
 });
 
-/** A run that still works writes a note more often. */
+/** A note of this age is abandoned: an active run writes notes more often. */
 const abandonedMs = 24 * 3_600_000;
 
-/** The progress of all runs that have not ended: killed ones, and those that still work. */
+/** Reads the progress of all unfinished runs, both killed and active. */
 export async function readProgress(
   catalogue: Catalogue,
   now: Date,
@@ -37,7 +37,7 @@ export async function readProgress(
   for (const { name, modified } of await catalogue.store.list(pendingPrefix)) {
     try {
       const stored = (await catalogue.readNote(name)) as StoredProgress;
-      // A note without a beginning is of a run that is about to write its snapshot, and is kept for long.
+      // A note without `since` belongs to a run that is about to write its snapshot, so it is kept longer.
       const lastsMs = stored.since ? abandonedMs : pendingMs;
       if (now.getTime() - modified.getTime() > lastsMs) abandoned.push(name);
       entries.push(...(stored.entries ?? []));

@@ -1,14 +1,14 @@
 import { randomBytes } from "node:crypto";
 import { RelightError } from "../errors.ts";
 import type { Catalogue, PieceWriter } from "./catalogue.ts";
-import { removeCutObjects } from "./cut-objects.ts";
 import { keyOf, latestEntries } from "./latest-entries.ts";
 import { pendingPrefix, readPruneNotes } from "./prune-notes.ts";
 import { encodeProgress, type RunProgress, readProgress } from "./run-progress.ts";
 import { packsOf, type Snapshot, type StreamEntry, snapshotId } from "./snapshot.ts";
 import { packsOfRecord, type StreamRecord } from "./stream-record.ts";
+import { removeTruncatedObjects } from "./truncated-objects.ts";
 
-/** What a run finds when it begins. */
+/** The state of the repository at the start of a run. */
 interface RunStart {
   readonly started: Date;
   readonly working: string;
@@ -18,25 +18,23 @@ interface RunStart {
 }
 
 /**
- * One backup run, as far as the repository goes: begin, add pieces, commit. It can overlap with other runs, with a prune and with a forget;
- * docs/repository.md says why nothing is lost (RP-50 to RP-53).
+ * The repository's side of one backup run: begin, add pieces, commit. A run can safely overlap with other runs, prunes
+ * and forgets. See RP-50 to RP-53 in docs/repository.md.
  */
 export class Run implements AsyncDisposable {
   readonly #repository: Catalogue;
-  /** The note that tells prunes to keep what is stored while this run works. It has the run's progress, too. */
+  /** The note that stops prunes from deleting packs stored during this run. It also holds the run's progress. */
   #working: string;
   readonly #known: ReadonlyMap<string, StreamEntry>;
   readonly #interrupted: RunStart["interrupted"];
   /** The note has progress that no snapshot has yet, so the next run needs it. */
   #isResumable = false;
-  /** For messages. */
   readonly messages: PieceWriter;
-  /** For old messages that are written again. They are likely to outlive new ones, so they get packs of their own. */
+  /** Stores compacted messages. They get separate packs, because they are likely to outlive new messages. */
   readonly survivors: PieceWriter;
-  /** For records. */
   readonly records: PieceWriter;
 
-  /** By the store's clock, as hosts may differ. */
+  /** Taken from the store's clock, because the clocks of hosts may differ. */
   readonly started: Date;
   /** The size of each pack that was there at the start and is not due to be pruned. */
   readonly packBytes: ReadonlyMap<string, number>;
@@ -56,7 +54,7 @@ export class Run implements AsyncDisposable {
   }
 
   static async begin(repository: Catalogue): Promise<Run> {
-    await removeCutObjects(repository);
+    await removeTruncatedObjects(repository);
     const started = await repository.store.now();
     const working = newNoteName();
     await repository.writeNote(working, { packs: [], since: started.toISOString() });
@@ -82,7 +80,7 @@ export class Run implements AsyncDisposable {
     });
   }
 
-  /** What is known last of every stream, as far as its packs stay. What needs a pack that a prune deletes has to be stored again. */
+  /** The latest entry of each stream. An entry is left out if a prune may delete its packs, so it is stored again. */
   get known(): ReadonlyMap<string, StreamEntry> {
     return this.#known;
   }
@@ -91,12 +89,12 @@ export class Run implements AsyncDisposable {
     return this.#known.get(keyOf({ account, stream }));
   }
 
-  /** What a run that did not end has stored of a stream. */
+  /** Returns the part of a stream that an unfinished run has stored. */
   findPart(account: string, stream: string): StreamRecord | undefined {
     return this.#interrupted.parts.get(keyOf({ account, stream }));
   }
 
-  /** Makes durable what was added, and writes down how far the run is. `progress` names only pieces that have a place. */
+  /** Makes the added pieces durable, and records a checkpoint. `progress` may list only pieces with a location. */
   async note(progress: RunProgress): Promise<void> {
     await this.#finishPacks();
     const next = newNoteName();
@@ -108,7 +106,7 @@ export class Run implements AsyncDisposable {
     await this.#repository.store.delete(last);
   }
 
-  /** Makes a snapshot of this moment visible. Throws what `publish` throws. */
+  /** Publishes a snapshot with the current time. Throws the errors of `publish`. */
   async commit(content: Omit<Snapshot, "id" | "started" | "finished" | "addedBytes">): Promise<Snapshot> {
     await this.#finishPacks();
     const finished = await this.#repository.store.now();
@@ -119,13 +117,16 @@ export class Run implements AsyncDisposable {
   }
 
   /**
-   * Makes everything durable, and then the snapshot visible, which may be older than this run. Throws PACKS_PRUNED where a prune may have
-   * deleted something that it needs, as while this process slept: then nothing was committed, and another run stores it again.
+   * Makes all pieces durable, and then writes the snapshot, whose time may be earlier than this run.
+   *
+   * Throws PACKS_PRUNED if a prune may have deleted a needed pack, for example while this process slept. Nothing is
+   * committed in that case, and the next run stores the data again.
    */
   async publish(content: Omit<Snapshot, "addedBytes">): Promise<Snapshot> {
     const stored = await this.#finishPacks();
     const snapshot: Snapshot = { ...content, addedBytes: stored - this.#publishedBytes };
-    // A prune that begins from now on sees what is needed. One that began before deletes only what was due then, which the check finds.
+    // This note protects our packs from prunes that start later. An earlier prune deletes only packs that were already
+    // due, and the check below detects those.
     const pending = `${pendingPrefix}${randomBytes(8).toString("hex")}`;
     await this.#repository.writeNote(pending, { packs: [...packsOf(snapshot)], snapshot: snapshot.id });
     try {
@@ -136,7 +137,7 @@ export class Run implements AsyncDisposable {
     }
     this.#publishedBytes = stored;
     this.#isResumable = false;
-    // Best effort: what was taken over from killed runs only delays prunes.
+    // Best effort: a leftover note of a killed run only delays prunes.
     for (const name of this.#interrupted.abandoned) await this.#repository.store.delete(name).catch(() => {});
     return snapshot;
   }
@@ -147,10 +148,10 @@ export class Run implements AsyncDisposable {
     return writers.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
   }
 
-  /** The run has ended, with a snapshot or without. */
+  /** Ends the run, whether or not it has committed. */
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#isResumable) return;
-    // Best effort: a note that stays only delays what a prune frees.
+    // Best effort: a leftover note only delays prunes.
     await this.#repository.store.delete(this.#working).catch(() => {});
   }
 

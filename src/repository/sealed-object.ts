@@ -1,20 +1,20 @@
 import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { RelightError } from "../errors.ts";
+import { decompress } from "./compress.ts";
 import { freeMemory } from "./free-memory.ts";
 import { type KeyPair, unwrapDataKey, wrapDataKey } from "./keys.ts";
-import { unsqueeze } from "./squeeze.ts";
 
 const magic = Buffer.from("RELIGHT2");
-/** The head of these objects has no checksum. */
+/** Objects with this magic have no header checksum. */
 const olderMagic = Buffer.from("RELIGHT1");
 const checksumBytes = 4;
 const tagBytes = 16;
 const cipher = "aes-256-gcm";
 
 /**
- * Writes an object: a head with the object's own key, and pieces behind it, each encrypted by itself. A piece opens only in the object and
- * at the offset that it was written for.
+ * Writes an object: a header with the object's data key, followed by separately encrypted pieces. A piece decrypts only
+ * in its original object and at its original offset.
  */
 export class ObjectWriter {
   readonly name: string;
@@ -41,13 +41,13 @@ export class ObjectWriter {
     return this.#bytes;
   }
 
-  /** Appends what `squeeze` made; returns where it lies. */
-  add(squeezed: Uint8Array): { readonly offset: number; readonly length: number } {
+  /** Appends the output of `compress`, and returns its location. */
+  add(compressed: Uint8Array): { readonly offset: number; readonly length: number } {
     const offset = this.#bytes;
     const sealing = createCipheriv(cipher, this.#key, nonceOf(offset)).setAAD(Buffer.from(this.name));
-    const sealed = [sealing.update(squeezed), sealing.final(), sealing.getAuthTag()];
+    const sealed = [sealing.update(compressed), sealing.final(), sealing.getAuthTag()];
     this.#parts.push(...sealed);
-    const length = squeezed.length + tagBytes;
+    const length = compressed.length + tagBytes;
     this.#bytes += length;
     return { offset, length };
   }
@@ -60,7 +60,7 @@ export class ObjectWriter {
   }
 }
 
-/** Opens the pieces of an object. */
+/** Decrypts the pieces of an object. */
 export class ObjectReader {
   readonly #name: string;
   readonly #key: Uint8Array;
@@ -73,7 +73,7 @@ export class ObjectReader {
     this.start = start;
   }
 
-  /** `bytes`: the object, or at least its head. Throws REPOSITORY_DAMAGED, WRONG_KEY. */
+  /** `bytes` must contain at least the object's header. Throws REPOSITORY_DAMAGED, WRONG_KEY. */
   static async open(name: string, bytes: Uint8Array, keys: readonly KeyPair[]): Promise<ObjectReader> {
     const head = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
     const size = head.length < magic.length + 2 ? 0 : head.readUInt16LE(magic.length);
@@ -93,22 +93,22 @@ export class ObjectReader {
     try {
       const opening = createDecipheriv(cipher, this.#key, nonceOf(offset)).setAAD(Buffer.from(this.#name));
       opening.setAuthTag(sealed.subarray(end));
-      const squeezed = Buffer.concat([opening.update(sealed.subarray(0, end)), opening.final()]);
-      return await unsqueeze(squeezed);
+      const compressed = Buffer.concat([opening.update(sealed.subarray(0, end)), opening.final()]);
+      return await decompress(compressed);
     } catch (error) {
       throw damaged(this.#name, offset, error);
     }
   }
 }
 
-/** age cannot tell a damaged file from one for another key. */
+/** The checksum is needed because age cannot distinguish a damaged file from a wrong key. */
 function checksumOf(wrapped: Uint8Array): Buffer {
   const checksum = Buffer.alloc(checksumBytes);
   checksum.writeUInt32LE(crc32(wrapped));
   return checksum;
 }
 
-/** Unique for the object's key, as no two pieces begin at the same place. */
+/** The nonce is unique for the object's key, because no two pieces have the same offset. */
 function nonceOf(offset: number): Buffer {
   const nonce = Buffer.alloc(12);
   nonce.writeBigUInt64BE(BigInt(offset), 4);

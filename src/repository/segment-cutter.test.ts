@@ -7,7 +7,7 @@ import { KeyedHash } from "./keyed-hash.ts";
 import { SegmentCutter } from "./segment-cutter.ts";
 
 describe("cutting segments", () => {
-  it("gives the same segments, however many readings the messages come from", () => {
+  it("gives the same segments, however the messages are split into reads", () => {
     const messages = [200, 200_000, 50_000, 900_000, 200_000].map((size) => randomBytes(size));
     const cut = (readings: readonly (readonly number[])[]): readonly string[] => {
       const segments: string[] = [];

@@ -6,10 +6,10 @@ import type { KeyedHash } from "./keyed-hash.ts";
 import { lastMarks, marked } from "./message-mark.ts";
 import type { MessageMark, Segment } from "./stream-record.ts";
 
-/** A segment that has no place yet. */
+/** A segment that is not stored yet. */
 export interface CutSegment extends Omit<Segment, "pack" | "offset" | "length"> {
   readonly content: Uint8Array;
-  /** Of the last messages up to its end. */
+  /** The marks of the last messages up to the segment's end. */
   readonly marks: readonly MessageMark[];
 }
 
@@ -17,25 +17,25 @@ const leastBytes = 1024 * 1024;
 const mostBytes = 8 * 1024 * 1024;
 
 /**
- * Cuts messages into segments. Where it cuts depends on the messages alone, not on where the reading began, so the same messages read again
- * soon give the same segments, which are stored already.
+ * Cuts messages into segments. The boundaries depend only on the messages, not on where reading began. Reading the same
+ * messages again therefore soon gives segments that are already stored.
  */
 export class SegmentCutter {
   readonly #hash: KeyedHash;
   readonly #take: (segment: CutSegment) => void;
-  /** What was built in other memory than `#area`. */
+  /** Entries that were built outside the current `#area`. */
   #parts: Uint8Array[] = [];
   #bytes = 0;
   #messages = 0;
   #first = 0;
   #firstTime = 0;
   #last = 0;
-  /** Where entries are built, in the memory of the messages. */
+  /** One build area for each memory that messages arrive in. */
   readonly #areas = new Map<Kernels, BuildArea>();
   #area: BuildArea | undefined;
-  /** All messages that came. */
+  /** The sequences of all messages received. */
   readonly taken = new SequenceRanges();
-  /** The last of them. */
+  /** The marks of the last messages received. */
   marks: readonly MessageMark[] = [];
 
   constructor(hash: KeyedHash, take: (segment: CutSegment) => void) {
@@ -47,7 +47,7 @@ export class SegmentCutter {
     const { rows, count } = batch;
     if (count === 0) return;
     for (let from = 0; from < count; ) {
-      // Fetching a column takes longer than reading a value from it. Building entries may move them.
+      // Columns are cached because fetching one is slower than reading a value. Building entries may move them.
       const { sequence, nameLength, headerLength, payloadLength } = rows;
       const columns = { nameLength, headerLength, payloadLength };
       let to = from;
@@ -57,7 +57,7 @@ export class SegmentCutter {
         const size = sizeOf(columns, to);
         bytes += size;
         this.taken.append(sequence[to] as number);
-        cut = bytes >= leastBytes && (isBorder(sequence[to] as number, size) || bytes >= mostBytes);
+        cut = bytes >= leastBytes && (isBoundary(sequence[to] as number, size) || bytes >= mostBytes);
         to++;
       }
       this.#build(batch, from, to);
@@ -73,7 +73,7 @@ export class SegmentCutter {
     this.marks = [...this.marks, ...fresh].slice(-marked);
   }
 
-  /** The messages have ended. */
+  /** Ends the last segment. */
   flush(): void {
     if (this.#messages === 0) return;
     const content = this.#content();
@@ -107,8 +107,8 @@ export class SegmentCutter {
   }
 }
 
-/** On average once in so many bytes, whatever the size of the messages. */
-function isBorder(sequence: number, size: number): boolean {
+/** Picks boundaries so that the average segment size does not depend on the message size. */
+function isBoundary(sequence: number, size: number): boolean {
   const mixed = Math.imul(sequence ^ (sequence / 0x1_0000_0000), 0x9e37_79b1) >>> 0;
   return mixed / 0x1_0000_0000 < size / leastBytes;
 }

@@ -3,18 +3,18 @@ import { moveRow } from "../formats/edit/move-row.ts";
 import { EntryRows, Kernels } from "../formats/kernels/kernels.ts";
 import type { SequenceRanges } from "../formats/sequence-ranges.ts";
 
-/** Hands out the messages of segments, in batches that are valid during the call. */
+/** Decodes segments into batches of messages. A batch is valid only during the callback. */
 export class SegmentReader {
-  /** The batches lie in their memory. */
+  /** The kernels whose memory holds the batches. */
   readonly kernels = Kernels.create();
   readonly #rows = new EntryRows(this.kernels, 2048);
   #at = 0;
   #capacity = 0;
 
-  /** Returns how many messages it found, or undefined where these are no entries to their end. */
+  /** Returns the number of messages, or undefined if the content does not decode to its end. */
   read(content: Uint8Array, take: (batch: EntryBatch) => void): number | undefined {
     if (content.length > this.#capacity) {
-      // Doubled, as memory that is left behind is lost.
+      // Double the capacity, because the old allocation cannot be freed.
       const capacity = Math.max(content.length, 2 * this.#capacity);
       this.#at = this.kernels.enlarge(this.#at, 0, capacity);
       this.#capacity = capacity;

@@ -1,19 +1,18 @@
 import { randomBytes } from "node:crypto";
 import type { PiecePlace } from "./pack-writer.ts";
 
-/** What one run says of one stream. */
+/** One stream in a snapshot. */
 export interface StreamEntry {
   readonly account: string;
   readonly stream: string;
-  /** Its record. */
   readonly record: PiecePlace;
-  /** All packs that its record and its messages lie in. */
+  /** All packs that hold the stream's record and messages. */
   readonly packs: readonly string[];
   readonly messages: number;
   readonly lastSequence: number;
   /** When the stream was looked at last; RFC 3339. */
   readonly takenAt: string;
-  /** Since when the account has no such stream; null: it has. The last backup of it is kept until a person releases it. */
+  /** When the stream was found missing, or null if it exists. Its last backup is kept until it is released. */
   readonly vanishedAt: string | null;
   /** The `takenAt` of the last backup before each loss that nobody has released. `forget` keeps their snapshots. */
   readonly beforeLosses?: readonly string[] | undefined;
@@ -27,11 +26,11 @@ export interface Unexpected {
   readonly text: string;
 }
 
-/** Whether the server has lost something that the backup before this run has. */
+/** Whether the server has lost data that the previous backup contains. */
 export const isLoss = ({ code }: Pick<Unexpected, "code">): boolean =>
   code !== "consumers-missing" && code !== "failed";
 
-/** One run. Its object appears last, when all that it names is durable. */
+/** The result of one run. It is written last, when all its packs are durable. */
 export interface Snapshot {
   /** "20261218T170500.123Z-5f1c9a02": when it was made, and a random part. */
   readonly id: string;
@@ -66,7 +65,7 @@ type StoredEntry = readonly [
   ...beforeLosses: string[],
 ];
 
-/** Short, as a run in which nothing changed still names every stream. */
+/** The encoding is compact, because even a run without changes lists every stream. */
 export function encodeSnapshot({ id: _id, streams, ...rest }: Snapshot): object {
   const packs = [...new Set(streams.flatMap((one) => [one.record.pack, ...one.packs]))];
   const index = new Map(packs.map((name, at) => [name, at]));

@@ -9,13 +9,13 @@ export interface Segment extends PiecePlace {
   /** The time of its first message, in seconds since 1970. */
   readonly firstTime: number;
   readonly messages: number;
-  /** Of its entries, before compression. */
+  /** The size of the entries before compression. */
   readonly bytes: number;
   /** Keyed hash of the entries: the same messages have the same name. */
   readonly name: string;
 }
 
-/** Tells one message from any other under the same sequence. */
+/** Distinguishes a message from any other message with the same sequence. */
 export interface MessageMark {
   readonly sequence: number;
   /** Keyed hash of the whole message. */
@@ -39,13 +39,13 @@ export interface StreamRecord {
   readonly config: StreamConfig;
   readonly state: StreamState;
   readonly consumers: readonly StoredConsumer[];
-  /** By sequence. They may hold messages that are gone since. */
+  /** Sorted by sequence. Segments may contain messages that have since been deleted. */
   readonly segments: readonly Segment[];
-  /** The last sequence that was looked at: the next run goes on behind it. */
+  /** The last sequence covered. The next run continues after it. */
   readonly through: number;
   /** The messages that the stream had at that moment. */
   readonly live: SequenceRanges;
-  /** Of the last messages: by them the next run knows that it is the same stream, as servers can use sequences again after a crash. */
+  /** The next run recognises the stream by these last messages, because servers can reuse sequences after a crash. */
   readonly marks: readonly MessageMark[];
   /** The last records before each loss, newest first. They are kept until a person releases them. */
   readonly before: readonly EarlierStream[];
@@ -69,7 +69,7 @@ export const isOtherBranch = (one: StreamRecord, other: StreamRecord): boolean =
 const replaces = (later: StreamRecord, earlier: StreamRecord): boolean =>
   later.before.some(({ isContinued, takenAt }) => !isContinued && takenAt >= earlier.takenAt);
 
-/** JSON, a line feed, and the live messages: those take the most of a large bucket's record. */
+/** Encodes JSON, a line feed, and the live sequences. The sequences make up most of a large bucket's record. */
 export function encodeRecord({ live, ...record }: StreamRecord): Uint8Array {
   const stored = { format: "relight-stream", formatVersion: 1, ...record };
   return Buffer.concat([Buffer.from(`${JSON.stringify(stored)}\n`), live.toBytes()]);
@@ -81,7 +81,7 @@ export function decodeRecord(bytes: Uint8Array): StreamRecord {
   return { ...record, live: SequenceRanges.fromBytes(bytes.subarray(border + 1)) };
 }
 
-/** The packs that a stream's messages lie in, also those of earlier streams of its name. */
+/** Returns the packs that hold a stream's messages, including those of earlier streams with the same name. */
 export const packsOfRecord = ({ segments, before }: StreamRecord): readonly string[] => [
   ...new Set([...segments.map(({ pack }) => pack), ...before.flatMap(({ record, packs }) => [record.pack, ...packs])]),
 ];

@@ -1,7 +1,10 @@
 import type { Store } from "../repository/store/store.ts";
 import { watchedStore } from "./watched-store.ts";
 
-/** What a crash leaves of the object that is being written: nothing, or its beginning under its name, as on a disk that loses what it has confirmed. */
+/**
+ * What a crash leaves of the object being written: nothing, or a truncated object. A disk that loses confirmed writes
+ * causes the latter.
+ */
 export type CrashEnd = "nothing" | "half" | "no bytes";
 
 /** A store whose host crashes at its nth change. From then on nothing changes. */

@@ -47,9 +47,9 @@ export async function createConsumer(
 }
 
 /**
- * Sends a request while a cluster or a stream is new. The server may not know the stream yet, or the peers for it. And
- * after the deletion of an account's last stream it removes their directory, even if a new stream just needs it. Such an
- * answer means that nothing was done, so the request is repeated.
+ * Sends a request to a new cluster or stream, and retries errors that mean nothing was done. The server may not know
+ * the stream or its peers yet. It also removes an account's directory after the last stream is deleted, even if a new
+ * stream needs it.
  */
 async function settingUp<T>(nc: NatsConnection, subject: string, body: object): Promise<T> {
   const until = Date.now() + patienceMs;

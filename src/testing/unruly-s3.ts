@@ -18,8 +18,11 @@ interface Answer {
 }
 
 /**
- * What goes wrong with one request. "busy": 503, and nothing is done. "cut": the connection ends after half of the answer. "lost": it is
- * carried out, and the connection ends without an answer. "twice": it is carried out twice, and the second answer is sent. Or another answer.
+ * A fault for one request: a custom answer, or one of these.
+ * - "busy": the server answers 503 and does nothing.
+ * - "cut": the connection ends after half of the answer.
+ * - "lost": the request is executed, but the connection ends without an answer.
+ * - "twice": the request is executed twice, and the second answer is sent.
  */
 export type S3Fault = "busy" | "cut" | "lost" | "twice" | Answer;
 

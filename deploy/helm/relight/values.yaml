@@ -11,7 +11,8 @@ image:
   # [{ name: registry }]
   pullSecrets: []
 
-# relight.yaml of the agent, without `listen`. `relight agent example` prints all keys. Files are those of `secrets.files`.
+# The agent's relight.yaml, without `listen`. `relight agent example` prints all keys. File names refer to
+# `secrets.files`.
 configuration: |
   server: nats://nats:4222
   repository: /backups/nats
@@ -33,14 +34,15 @@ environment: {}
 secrets:
   # Each entry becomes a variable: RELIGHT_PASSWORD, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY
   environment: ""
-  # Each entry becomes a file beside relight.yaml, in /etc/relight: credentials, contexts, users of the page, certificates
+  # Each entry becomes a file in /etc/relight, beside relight.yaml: credentials, contexts, web users, certificates.
   files: ""
 
 # Names of PersistentVolumeClaims that you have made.
 claims:
   # /backups, for a repository that is not in a bucket.
   backups: ""
-  # /var/lib/relight, which gets a backup of each stream that a restore on the page replaces. Default: lost with the pod.
+  # The volume for /var/lib/relight. A restore on the web page saves the stream that it replaces there. By default, its
+  # content is lost with the pod.
   state: ""
 
 # Drills and restores need space for a copy of the streams.

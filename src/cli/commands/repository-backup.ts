@@ -33,14 +33,14 @@ export function registerRepositoryBackup(parent: Command): void {
       .argument("[streams...]", "", streamInRepository)
       .summary("back up streams into a repository: only what changed")
       .description(
-        "Backs up the account's streams, or those that are named, into a repository. It reads and stores only what changed since\n" +
+        "Backs up the account's streams, or the named ones, into a repository. It reads and stores only what changed since\n" +
           "the last backup. It reports streams that are gone, were created anew, went back or lost messages.",
       ),
   )
     .option("--exclude <stream>", "leave out this stream; may be repeated", collect)
-    .option("--expect-purges <stream>", "this stream is purged on purpose, which is no loss; may be repeated", collect)
+    .option("--expect-purges <stream>", "do not report purges of this stream as losses; may be repeated", collect)
     .option("--allow-empty", "succeed when the account has no streams, which is an error otherwise")
-    .option("--dry-run", "say which streams have changed, and about how much is new; store nothing")
+    .option("--dry-run", "list the changed streams and estimate the new data; store nothing")
     .option("--no-progress", "log lines instead of a progress bar")
     .option("--json", "JSON lines on stdout, the last one a summary")
     .addHelpText(
@@ -49,7 +49,7 @@ export function registerRepositoryBackup(parent: Command): void {
         "  relight backup -r /backups/nats\n" +
         "  relight backup ORDERS INVOICES -r /backups/nats --json\n" +
         "  relight backup --context app --account-context billing audit -r /backups/nats\n" +
-        "\nExit codes: 0 all backed up, 3 some failed, 1 all failed, 16 a stream has lost what it had, 14 server\n" +
+        "\nExit codes: 0 all backed up, 3 some failed, 1 all failed, 16 a stream has lost data, 14 server\n" +
         "unreachable, 12 wrong password, 10 no repository, 130 cancelled.\n",
     );
   addAccountOptions(addConnectionOptions(command)).action(async (streams: readonly string[], flags: Flags) => {
@@ -113,7 +113,7 @@ export function registerRepositoryBackup(parent: Command): void {
   });
 }
 
-/** The command that restores streams as they were before a run found that they were lost. */
+/** Builds the command that restores streams to their state before a loss. */
 function restoreOf(streams: readonly string[], { started }: Snapshot, { repository }: Flags): string {
   const before = new Date(Date.parse(started) - 1).toISOString();
   return asTyped(["relight", "restore", before, ...streams, ...(repository ? ["-r", repository] : [])]);

@@ -26,16 +26,16 @@ export function registerRepositoryCheck(parent: Command): void {
       .command("check")
       .summary("find out whether a backup would work")
       .description(
-        "Tries what a backup relies on: the repository, its key and its store, the server, the user's permissions, and the clocks.\n" +
-          "It reads no messages and changes nothing. To verify what is stored already: relight verify.",
+        "Tests everything a backup needs: the repository, its key and its store, the server, the user's permissions, and the clocks.\n" +
+          "It reads no messages and changes nothing. To check existing backups, use relight verify.",
       ),
   )
-    .option("--allow-empty", "an account without streams is all right")
+    .option("--allow-empty", "accept an account without streams")
     .option("--json", "one JSON document on stdout")
     .addHelpText(
       "after",
       `${examples("check -r /backups/nats", "check --context app --account-context billing -r s3://backups/nats")}\n` +
-        "Exit codes: 0 all is right, else that of the first check that failed: 10 no repository, 12 wrong password, 14 the\n" +
+        "Exit codes: 0 all checks passed. Otherwise the first failure decides: 10 no repository, 12 wrong password, 14 the\n" +
         "server or the store cannot be reached or refuses something, 1 anything else.\n",
     );
   addAccountOptions(addConnectionOptions(command)).action(async ({ json, allowEmpty, ...flags }: Flags) => {

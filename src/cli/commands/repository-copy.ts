@@ -28,8 +28,8 @@ export function registerCopy(parent: Command): void {
         ])
         .summary("copy snapshots to another repository")
         .description(
-          "Copies all snapshots, or those that are named, to another repository, which has its own keys. Every message is verified\n" +
-            "on the way. What is there already is not copied again, and a copy that was interrupted goes on.",
+          "Copies all snapshots, or the named ones, to another repository, which has its own keys. Every message is verified\n" +
+            "during the copy. Data that the target already has is skipped, and an interrupted copy resumes.",
         ),
     ),
   )

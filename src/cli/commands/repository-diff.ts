@@ -30,8 +30,8 @@ export function registerRepositoryDiff(parent: Command): void {
       .argument("[streams...]", "", streamInRepository)
       .summary("show what changed between two snapshots or times")
       .description(
-        "Shows the streams that differ: how many messages were added and removed, and the changes of settings and consumers. Of streams\n" +
-          "that are named it also lists the messages, or the keys of a bucket or its objects.",
+        "Shows the streams that differ: how many messages were added and removed, and the changes of settings and consumers. If you name\n" +
+          "streams, it also lists the messages, keys or objects that differ.",
       )
       .option("--messages", "list the messages of a bucket, not its keys or objects")
       .option("--json", "JSON lines on stdout, the last one a summary"),

@@ -28,11 +28,11 @@ export function registerRepositoryFind(parent: Command): void {
     .argument("[streams...]", "", streamToSearch)
     .summary("find messages, and the snapshots that have them")
     .description(
-      "Shows the messages that pass all filters, with the snapshots that have them. It reads what all snapshots have of the streams\n" +
-        "that are named, or of all streams; with --snapshot or --at only what there was at that moment.",
+      "Shows the messages that pass all filters, with the snapshots that have them. It searches the named streams, or all\n" +
+        "streams, in every snapshot. Use --snapshot or --at to search a single moment.",
     )
-    .option("--snapshot <id>", "search only this one", snapshotName)
-    .option("--at <time>", "search only what there was at this moment", parseMoment)
+    .option("--snapshot <id>", "search only this snapshot", snapshotName)
+    .option("--at <time>", "search only the messages that existed at this time", parseMoment)
     .option("--limit <n>", "stop after this many messages", parsePositive)
     .option("--no-progress", "log lines instead of a progress bar")
     .option("--json", "JSON lines");
@@ -77,7 +77,7 @@ export function registerRepositoryFind(parent: Command): void {
 }
 
 function details({ message, snapshots: { count, first, last } }: FoundMessage): string {
-  // This much of an id names a snapshot.
+  // This prefix of the id is enough to identify a snapshot.
   const [from, to] = [first, last].map((id) => id.replace(/\..*/, ""));
   return `${messageDetails(message)}            in ${plural(count, "snapshot")}: ${from}${count > 1 ? ` to ${to}` : ""}\n`;
 }

@@ -16,10 +16,7 @@ interface Flags extends RepositoryFlags {
 
 export function registerHold(parent: Command): void {
   const command = addRepositoryOptions(
-    parent
-      .command("hold")
-      .argument("<snapshot>", "", snapshotName)
-      .summary("keep a snapshot, whatever `forget` is told"),
+    parent.command("hold").argument("<snapshot>", "", snapshotName).summary("protect a snapshot from `forget`"),
   )
     .option("--dry-run", "say which snapshot would be held; change nothing")
     .option("--json", "one JSON document on stdout")
@@ -29,7 +26,7 @@ export function registerHold(parent: Command): void {
       const { holdSnapshot } = await import("../../repository/holds.ts");
       const id = await holdSnapshot(await openRepository(flags), wanted, { dryRun });
       if (json) printJson(summaryJson("hold", ExitCode.ok, { dry_run: dryRun, snapshot: id }));
-      else printText(`${dryRun ? "Would hold" : "Held"} ${id}. To let go of it: relight release ${id}\n`);
+      else printText(`${dryRun ? "Would hold" : "Held"} ${id}. To end the hold: relight release ${id}\n`);
       return ExitCode.ok;
     });
   });
@@ -70,7 +67,7 @@ export function registerRelease(parent: Command): void {
         printText(`Nothing to release: no earlier ${entry.stream} is kept.\n`);
         return ExitCode.ok;
       }
-      printText(`${dryRun ? "Would release" : "Released"} what is kept of ${entry.account}/${entry.stream}:\n`);
+      printText(`${dryRun ? "Would release" : "Released"} the kept backups of ${entry.account}/${entry.stream}:\n`);
       for (const { takenAt, messages, reason } of kept) {
         printText(`  ${plural(messages, "message")} as of ${takenAt}: ${reason}\n`);
       }
@@ -84,5 +81,5 @@ export function registerRelease(parent: Command): void {
   });
 }
 
-/** Ids of snapshots have digits and few letters; names of streams may, too, but not with an account. */
+/** A snapshot id has digits and a few letters. A stream name can look the same, unless it includes its account. */
 const isSnapshot = (name: string): boolean => /^(?:latest|\d[0-9a-fTZ.-]*)$/.test(name);

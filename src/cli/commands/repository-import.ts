@@ -21,10 +21,10 @@ export function registerImport(parent: Command): void {
     parent
       .command("import")
       .argument("<directories...>")
-      .summary("make snapshots of backup directories")
+      .summary("import backup directories as snapshots")
       .description(
-        "Makes a snapshot of each backup in the directories, with the time of it. It takes what `nats stream backup`, `nats account backup`,\n" +
-          "`relight stream backup` and `relight account backup` write. What several of them have is stored once.",
+        "Imports each backup as a snapshot with its original time. It reads the output of `nats stream backup`, `nats account backup`,\n" +
+          "`relight stream backup` and `relight account backup`. Data that several backups share is stored once.",
       ),
   )
     .option("--account <name>", "account of the streams (default: the only one in the repository, else $G)")

@@ -29,12 +29,12 @@ export function registerInit(parent: Command): void {
       .command("init")
       .summary("make a repository for incremental, encrypted backups")
       .description(
-        "Makes a repository in an empty place. Its backups can be read only with the password or with the secret key of a\n" +
+        "Creates a repository in an empty location. Its backups can be read only with the password or with the secret key of a\n" +
           "recipient. If both are lost, so are the backups.",
       ),
   )
     .option("--recipient <key>", "public age key whose owner can open the repository, instead of a password", collect)
-    .option("--no-encryption", "anybody who can read the place can read the messages")
+    .option("--no-encryption", "let anybody with access to the store read the messages")
     .option("--dry-run", "say whether a repository can be made there; change nothing")
     .option("--json", "one JSON document on stdout")
     .addHelpText(
@@ -74,8 +74,8 @@ interface KeyFlags extends RepositoryFlags {
 }
 
 export function registerKey(parent: Command): void {
-  const key = parent.command("key").description("who can open a repository");
-  const add = addRepositoryOptions(key.command("add").summary("let somebody else open the repository"))
+  const key = parent.command("key").description("manage the keys that open a repository");
+  const add = addRepositoryOptions(key.command("add").summary("add a password or an age key to the repository"))
     .option("--new-password-file <file>", "file with the new key's password (default: ask)")
     .option("--recipient <key>", "public age key whose owner can open the repository", collect)
     .option("--write-only", "the new key can write and list backups, but read no messages")
@@ -130,7 +130,7 @@ export function registerKey(parent: Command): void {
     });
   });
   const remove = addRepositoryOptions(
-    key.command("remove <id>").summary("remove a key; it may have been copied before"),
+    key.command("remove <id>").summary("remove a key; earlier copies of it still work"),
   )
     .option("--dry-run", "say whether the key can be removed; change nothing")
     .option("--json", "one JSON document on stdout");

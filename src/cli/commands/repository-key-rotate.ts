@@ -26,15 +26,15 @@ export function registerKeyRotate(parent: Command): void {
   const command = addRepositoryOptions(
     parent
       .command("rotate")
-      .summary("encrypt everything that is written from now on with new keys")
+      .summary("encrypt all future backups with new keys")
       .description(
-        "Makes new keys for everything that is written from now on. Older backups stay as they are: whoever copied the old keys can\n" +
-          "still read those. To encrypt them anew, use `relight copy` to another repository, and delete this one.",
+        "Creates new keys for all future backups. Older backups do not change, so anybody who copied the old keys can\n" +
+          "still read them. To re-encrypt them, use `relight copy` to another repository, and delete this one.",
       ),
   )
-    .option("--new-password-file <file>", "file with the password from now on (default: as before)")
+    .option("--new-password-file <file>", "file with the new password (default: keep the current one)")
     .option("--recipient <key>", "public age key whose owner can open the repository from now on", collect)
-    .option("--remove-others", "remove all other keys, as they would not open what is written from now on")
+    .option("--remove-others", "remove all other keys, because they cannot open future backups")
     .option("--dry-run", "say which keys would be removed; change nothing")
     .option("--json", "one JSON document on stdout")
     .addHelpText(
@@ -55,9 +55,9 @@ export function registerKeyRotate(parent: Command): void {
       await refuseLosingKeys(repository);
       const others = await keyRing.others();
       if (others.length > 0 && !flags.removeOthers && !dryRun) {
-        const message = `${plural(others.length, "other key")} would not open what is written from now on: ${others.join(", ")}`;
+        const message = `${plural(others.length, "other key")} would not open future backups: ${others.join(", ")}`;
         throw new RelightError("USAGE", message, {
-          hint: "Pass --remove-others, and let their owners in again with relight key add.",
+          hint: "Pass --remove-others, then give their owners new keys with relight key add.",
         });
       }
       const id = dryRun ? null : await keyRing.rotate(await holderOf(flags));

@@ -26,10 +26,10 @@ export interface RepositoryMessageFlags extends MessageFlags, RepositoryFlags {
 
 export function registerRepositoryList(parent: Command): void {
   const command = addSnapshotArguments(parent.command("ls"))
-    .summary("list messages, keys or objects as they were")
+    .summary("list the messages, keys or objects in a backup")
     .description(
       "Lists the messages that streams had at a snapshot or at any moment, the keys of a KV bucket with their revisions, or the\n" +
-        "objects of an object store. Without the name of a stream it lists the streams.",
+        "objects of an object store. If you name no stream, it lists the streams.",
     )
     .option("--messages", "list the messages of a bucket too")
     .option("--limit <n>", "stop after this many messages of each stream", parsePositive)
@@ -60,9 +60,9 @@ export function registerRepositoryExport(parent: Command): void {
     .summary("write messages to stdout as JSON lines")
     .description(
       "Writes every message that passes the filters as a line of JSON: stream, seq, time, subject, headers, data (text) or\n" +
-        "data_base64. Without the name of a stream it writes those of all streams.",
+        "data_base64. If you name no stream, it exports all streams.",
     )
-    .option("--base64", "every payload as base64")
+    .option("--base64", "encode every payload as base64")
     .option("--json", "has no effect: the output is always JSON lines");
   addRepositoryOptions(addSelectOptions(command)).addHelpText(
     "after",
@@ -82,10 +82,10 @@ export function registerRepositoryCat(parent: Command): void {
       .argument("<message>")
       .summary("write one payload, value or object to stdout")
       .description(
-        "Writes the payload of the message with this sequence to stdout, and nothing else. Of a bucket it also takes the name of a key\n" +
-          "or an object, and writes what it was at that moment.",
+        "Writes the payload of the message with this sequence to stdout, and nothing else. For a bucket, you can also name a key\n" +
+          "or an object to get its content at that moment.",
       )
-      .option("--at <time>", "as of this moment, in place of the snapshot's", parseMoment)
+      .option("--at <time>", "use this time instead of the snapshot's", parseMoment)
       .option("--key", keyHelp)
       .option("--json", "the whole message as one JSON document"),
   );
@@ -116,7 +116,7 @@ const addSnapshotArguments = (command: Command): Command =>
   command
     .argument("<snapshot>", "", snapshotName)
     .argument("[streams...]", "", streamInRepository)
-    .option("--at <time>", "as of this moment, in place of the snapshot's", parseMoment);
+    .option("--at <time>", "use this time instead of the snapshot's", parseMoment);
 
 /** Prints messages of streams at one moment, with the stream's name above them if there can be several. */
 export async function printStreams(

@@ -39,15 +39,11 @@ export function registerRepositoryRestore(parent: Command): void {
           .argument("[streams...]", "", streamInRepository)
           .summary("restore streams from a repository, as of any moment")
           .description(
-            "Restores the streams of a snapshot, or those that are named, as `relight stream restore` does. `latest` is what the\n" +
-              "repository has last of each stream. With --at, messages are exact to the moment; what was deleted between two\n" +
-              "backups is as the earlier one has it.",
+            "Restores the streams of a snapshot, or the named ones, as `relight stream restore` does. `latest` selects the\n" +
+              "last backup of each stream. With --at, new messages are exact to that time. Deletions between two\n" +
+              "backups are not applied, except for those by limits and rollups.",
           )
-          .option(
-            "--at <time>",
-            "as of this moment, e.g. 2026-12-18T03:10:00Z, in place of the snapshot's",
-            parseMoment,
-          ),
+          .option("--at <time>", "use this time instead of the snapshot's, e.g. 2026-12-18T03:10:00Z", parseMoment),
       ),
       { one: "a stream", all: "the streams", safety: "the current one" },
     ),
@@ -114,11 +110,11 @@ export function registerExportDirectory(parent: Command): void {
       .argument("[streams...]", "", streamInRepository)
       .summary("write streams as ordinary backup directories")
       .description(
-        "Writes each stream into <dir>/<stream>, which `nats stream restore` and all commands of `relight archive` take.",
+        "Writes each stream into <dir>/<stream>. `nats stream restore` and all `relight archive` commands can read it.",
       ),
   )
-    .option("--at <time>", "as of this moment, in place of the snapshot's", parseMoment)
-    .option("-f, --force", "replace the streams' backups that are in the directory already")
+    .option("--at <time>", "use this time instead of the snapshot's", parseMoment)
+    .option("-f, --force", "replace existing backups of these streams in the directory")
     .option("--salvage", salvageHelp)
     .option("--dry-run", "say what would be written; write nothing")
     .option("--no-progress", "log lines instead of a progress bar")

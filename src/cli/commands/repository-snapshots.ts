@@ -57,7 +57,7 @@ export function registerShow(parent: Command): void {
       .command("show")
       .argument("<snapshot>", "", snapshotName)
       .summary("list the streams of a snapshot, or of `latest`")
-      .option("--at <time>", "as of this moment, in place of the snapshot's", parseMoment),
+      .option("--at <time>", "use this time instead of the snapshot's", parseMoment),
   ).option("--json", "one JSON document on stdout");
   command.addHelpText("after", examples("show latest -r /backups/nats"));
   command.action(async (snapshot: string, flags: JsonFlags & { readonly at?: Date }) => {
@@ -86,16 +86,20 @@ export function registerForget(parent: Command): void {
       .argument("[snapshots...]")
       .summary("delete snapshots by a policy, or by their ids")
       .description(
-        "Deletes the named snapshots, or those that no --keep option keeps. The last backup of every stream stays, also of one that the account no\n" +
-          "longer has. Space is freed by `relight prune`.",
+        "Deletes the named snapshots, or those that no --keep option keeps. The last backup of every stream stays, even if the stream no\n" +
+          "longer exists. Run `relight prune` to free the space.",
       ),
   )
-    .option("--keep-last <n>", "keep the last n", parsePositive)
-    .option("--keep-hourly <n>", "keep the last one of each of the last n hours that have any", parsePositive)
+    .option("--keep-last <n>", "keep the last n snapshots", parsePositive)
+    .option(
+      "--keep-hourly <n>",
+      "keep the newest snapshot per hour, for the last n hours with snapshots",
+      parsePositive,
+    )
     .option("--keep-daily <n>", "the same for days, in UTC", parsePositive)
     .option("--keep-weekly <n>", "the same for weeks", parsePositive)
     .option("--keep-monthly <n>", "the same for months", parsePositive)
-    .addOption(durationOption("--keep-within <time>", "keep all that are no older than this, e.g. 48h"))
+    .addOption(durationOption("--keep-within <time>", "keep all snapshots up to this age, e.g. 48h"))
     .option("--dry-run", "say what would be deleted; change nothing")
     .option("--json", "one JSON document on stdout")
     .addHelpText(
@@ -153,10 +157,10 @@ export function registerPrune(parent: Command): void {
   const command = addRepositoryOptions(
     parent
       .command("prune")
-      .summary("free the space of what no snapshot needs, in two steps")
+      .summary("delete data that no snapshot needs, in two steps")
       .description(
-        "Deletes what no snapshot needs any more. A backup that runs now may still need it, so the first prune only writes down what is\n" +
-          "not needed, and a prune after the time of grace deletes it.",
+        "Deletes data that no snapshot needs. A running backup may still use that data, so the first prune only\n" +
+          "marks it. A prune after the grace period deletes it.",
       ),
   )
     .addOption(durationOption("--grace <time>", "time between the two steps", "24h"))
@@ -190,7 +194,7 @@ export function registerPrune(parent: Command): void {
         `Needed: ${size(kept)}\nDeleted: ${size(deleted)}\nNot needed, and deleted by a later prune: ${size(noted)}\n`,
       );
       if (locked.packs > 0) {
-        printText(`Not deleted yet, as the store refuses: ${size(locked)}. They are locked, or you may not delete.\n`);
+        printText(`The store refused to delete ${size(locked)}. They are locked, or you lack the permission.\n`);
       }
       if (renewedLocks > 0) printText(`Locked anew: ${plural(renewedLocks, "object")}\n`);
       return ExitCode.ok;

@@ -21,7 +21,7 @@ export function registerRepositoryStats(parent: Command): void {
       .command("stats")
       .summary("show what a repository holds, and how it grows")
       .description(
-        "Shows how much the snapshots hold and what that takes in the repository, how fast it grows, what a prune would free, and the\n" +
+        "Shows the original and stored size of the snapshots, the repository's growth, the space that a prune would free, and the\n" +
           "largest streams. The messages themselves are not read.",
       )
       .option("--limit <n>", "show this many streams", parsePositive, 10)

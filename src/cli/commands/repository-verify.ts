@@ -28,15 +28,18 @@ export function registerRepositoryVerify(parent: Command): void {
   const command = addRepositoryOptions(
     parent
       .command("verify")
-      .summary("check that everything is there and undamaged")
+      .summary("check a repository for missing or damaged data")
       .description(
-        "Checks the snapshots and that no pack is missing or short. With --read-data it also reads every message. With --against-live it\n" +
+        "Checks the snapshots and that no pack is missing or truncated. With --read-data it also reads every message. With --against-live it\n" +
           "also compares the last backups with the running streams, and stores nothing.",
       ),
   )
     .option("--read-data", "read all messages, and compare them with what was stored")
-    .option("--subset <percent>", "the same for this share of the data, chosen at random, e.g. 5%", parsePercent)
-    .option("--against-live", "compare the last backups with the running streams; with --read-data all messages")
+    .option("--subset <percent>", "like --read-data, for a random share of the data, e.g. 5%", parsePercent)
+    .option(
+      "--against-live",
+      "compare the last backups with the running streams; add --read-data to compare all messages",
+    )
     .option("--exclude <stream>", "with --against-live: leave out this stream; may be repeated", collect)
     .option("--no-progress", "log lines instead of a progress bar")
     .option("--json", "one JSON document on stdout")
@@ -85,12 +88,12 @@ function printVerified({ damages, snapshots, packs, messages }: VerifiedReposito
     const where = snapshots.length === 1 ? `in snapshot ${last}` : `in ${snapshots.length} snapshots, up to ${last}`;
     printText(`         needed by ${shortNameList(streams)}\n         ${where}\n`);
   }
-  const told = `${plural(snapshots, "snapshot")}, ${plural(packs, "pack")}, ${plural(messages, "message")} read`;
+  const counts = `${plural(snapshots, "snapshot")}, ${plural(packs, "pack")}, ${plural(messages, "message")} read`;
   printText(
-    damages.length > 0 ? `${plural(damages.length, "object")} damaged (${told})\n` : `Nothing is wrong (${told})\n`,
+    damages.length > 0 ? `${plural(damages.length, "object")} damaged (${counts})\n` : `Nothing is wrong (${counts})\n`,
   );
   if (damages.some(({ object }) => object.startsWith("packs/"))) {
-    printText("New backups store again what the streams still have of them.\n");
+    printText("The next backup stores the damaged messages again, if the streams still have them.\n");
   }
 }
 
@@ -131,7 +134,7 @@ const words: Readonly<Record<LiveStream["verdict"], string>> = {
   unproven: "UNPROVEN",
 };
 
-/** Empty where nothing changed since the backup. */
+/** Returns no lines if nothing changed since the backup. */
 function liveLines({ stream, verdict, problems, newer, removed, config, consumers }: LiveStream): string {
   const changes = [
     ...(newer > 0 ? [`${plural(newer, "message")} ${verdict === "ok" ? "since the backup" : "without a backup"}`] : []),

@@ -25,7 +25,7 @@ export function registerUser(parent: Command): void {
         throw new RelightError("USAGE", "there is no terminal to ask for a password on", { hint: `Set ${variable}.` });
       }
       const password = given ?? (await askSecret(`Password of ${name}: `, variable));
-      const again = given ?? (await askSecret("The same again: ", variable));
+      const again = given ?? (await askSecret("Repeat the password: ", variable));
       if (password !== again) throw new RelightError("USAGE", "the two passwords differ");
       if (password.length < 8) throw new RelightError("USAGE", "a password needs 8 characters");
       process.stdout.write(`${await userLine(name, password)}\n`);

@@ -52,8 +52,8 @@ export const connectionVariables = connectionOptions.flatMap(({ flags, variable 
 );
 
 /**
- * Adds the connection flags of the nats CLI to a command. The help names the environment variables;
- * `resolveConnectionSettings` reads them. `hideHelp` is for the program, which accepts the flags before the command too.
+ * Adds the connection flags of the nats CLI to a command. The help lists the environment variables, which
+ * `resolveConnectionSettings` reads. `hideHelp` is for the root program, which also accepts the flags.
  *
  * @example
  * const command = addConnectionOptions(new Command("ls"));

@@ -2,13 +2,16 @@ import { InvalidArgumentError } from "commander";
 import { isStreamName } from "../../formats/directory/backup-json.ts";
 import { timeIn } from "../../repository/moment.ts";
 
-/** With these words other tools say what to back up; `relight backup` takes names of streams. */
+/** Other tools take these words as subcommands, but `relight backup` takes stream names. */
 const otherTools = ["stream", "account", "restore", "info", "edit", "lookup", "validate", "verify"];
 
-/** Names of streams, "ORDERS", "APP/ORDERS" or "APP/*". Throws commander's InvalidArgumentError, so that a habit is corrected. */
+/**
+ * Parses "ORDERS", "APP/ORDERS" or "APP/*". Throws commander's InvalidArgumentError, so that the syntax of other tools
+ * gets a correction.
+ */
 export function streamInRepository(name: string, previous: readonly string[] | undefined): readonly string[] {
   const parts = name.split("/");
-  // The account is empty where the server did not name it. A dot in front is a path.
+  // The account is empty if the server did not report it. A leading dot means a path.
   const isName = isStreamName((parts.at(-1) ?? "").replaceAll("*", "_"));
   if (parts.length > 2 || !isName || name.startsWith(".") || otherTools.includes(name)) {
     throw new InvalidArgumentError(`"${name}" is not the name of a stream.`);

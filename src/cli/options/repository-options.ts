@@ -27,19 +27,19 @@ export interface RepositoryFlags {
 export function addRepositoryOptions(command: Command): Command {
   return command
     .option("-r, --repository <place>", "a directory, or s3://bucket/prefix (default: $RELIGHT_REPOSITORY)")
-    .option("--s3-endpoint <url>", "S3 server that is not Amazon's (default: $AWS_ENDPOINT_URL)")
+    .option("--s3-endpoint <url>", "URL of an S3 server other than Amazon's (default: $AWS_ENDPOINT_URL)")
     .option("--password-file <file>", "file with the repository's password (default: $RELIGHT_PASSWORD)")
     .option("--password-command <command>", "shell command that prints the password")
     .option("--identity <file>", "file with a secret age key, instead of a password; may be repeated", collect)
-    .option("--limit-upload <size>", "send at most so much per second, e.g. 10MiB", parseRate)
-    .option("--limit-download <size>", "receive at most so much per second", parseRate);
+    .option("--limit-upload <size>", "maximum upload per second, e.g. 10MiB", parseRate)
+    .option("--limit-download <size>", "maximum download per second", parseRate);
 }
 
 /** The end of a command's help. */
 export const examples = (...lines: readonly string[]): string =>
   `\nExamples:\n${lines.map((line) => `  relight ${line}\n`).join("")}`;
 
-/** Throws USAGE where none is named. */
+/** Throws USAGE if no repository is given. */
 export function repositoryAddress({ repository = process.env.RELIGHT_REPOSITORY }: RepositoryFlags): string {
   if (repository) return repository;
   throw new RelightError("USAGE", "no repository is named", {
@@ -47,7 +47,7 @@ export function repositoryAddress({ repository = process.env.RELIGHT_REPOSITORY 
   });
 }
 
-/** The place that the flags name. Throws USAGE. */
+/** Opens the store that the flags name. Throws USAGE. */
 export async function storeOf(flags: RepositoryFlags): Promise<Store> {
   const { openStore } = await import("../../repository/store/open-store.ts");
   const { limitedStore } = await import("../../repository/store/limited-store.ts");
@@ -55,7 +55,7 @@ export async function storeOf(flags: RepositoryFlags): Promise<Store> {
   return limitedStore(store, { upload: flags.limitUpload, download: flags.limitDownload });
 }
 
-/** What tells the password of a repository where no flag does. */
+/** Where the password comes from if no flag gives it. */
 interface PasswordSource {
   readonly variable: string;
   readonly question: string;
@@ -65,11 +65,11 @@ const ownPassword: PasswordSource = { variable: "RELIGHT_PASSWORD", question: "P
 
 interface Opening extends Pick<Unlock, "meanwhile"> {
   readonly source?: PasswordSource;
-  /** Sees all requests to the store. */
+  /** Intercepts all requests to the store. */
   readonly wrap?: ((store: Store) => Store) | undefined;
 }
 
-/** Throws what opening it throws: REPOSITORY_NOT_FOUND, WRONG_KEY. */
+/** Throws REPOSITORY_NOT_FOUND, WRONG_KEY. */
 export async function openRepository(
   flags: RepositoryFlags,
   { source = ownPassword, wrap = (store) => store, meanwhile }: Opening = {},
@@ -99,16 +99,17 @@ async function takesPassword(store: Store): Promise<boolean> {
   return false;
 }
 
-/** Who can open a new key: a password that is given or asked for twice. Throws USAGE, WRONG_KEY. */
+/** Returns the password for a new key. If none is given, it prompts twice. Throws USAGE, WRONG_KEY. */
 export async function newPassword(flags: RepositoryFlags): Promise<KeyHolder> {
   const given = await givenPassword(flags);
   if (given !== undefined) return { password: given };
   const password = await askSecret("New password: ");
-  if (password !== (await askSecret("The same again: "))) throw new RelightError("USAGE", "the two passwords differ");
+  if (password !== (await askSecret("Repeat the password: ")))
+    throw new RelightError("USAGE", "the two passwords differ");
   return { password };
 }
 
-/** Whoever has what these flags name; without any, a new password is asked for. */
+/** Returns the holder of the credentials in the flags. Without credentials, it prompts for a new password. */
 export async function sameHolder(flags: RepositoryFlags): Promise<KeyHolder> {
   if (!flags.identity?.length) return await newPassword(flags);
   const { identityToRecipient } = await import("age-encryption");
@@ -127,13 +128,13 @@ async function givenPassword(
       ? (await promisify(execFile)("sh", ["-c", passwordCommand])).stdout
       : process.env[variable];
   if (password === undefined) return undefined;
-  // Editors and commands end a line that is not part of the password.
+  // Editors and commands add a line ending, which is not part of the password.
   const text = password.replace(/\r?\n$/, "");
   if (text !== "") return text;
   throw new RelightError("USAGE", "the password is empty");
 }
 
-/** As age writes them: comments begin with "#". */
+/** Reads an age identity file, in which comments begin with "#". */
 async function readIdentities(path: string): Promise<readonly string[]> {
   const lines = (await readText(path)).split(/\r?\n/).map((line) => line.trim());
   const keys = lines.filter((line) => line.startsWith("AGE-SECRET-KEY-"));

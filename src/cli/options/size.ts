@@ -17,7 +17,10 @@ export function parseSize(text: string): number {
   return size;
 }
 
-/** Parses "10MiB" or "10MiB/s". Throws commander's InvalidArgumentError, also for a number alone: other tools take kibibytes then. */
+/**
+ * Parses "10MiB" or "10MiB/s". Throws commander's InvalidArgumentError. A bare number is rejected, because other tools
+ * read it as kibibytes.
+ */
 export function parseRate(text: string): number {
   if (!/^\s*[\d.]+\s*$/.test(text)) return parseSize(text.replace(/\/s\s*$/, ""));
   throw new InvalidArgumentError(`"${text}" has no unit. Write ${text.trim()}KiB or ${text.trim()}MiB.`);

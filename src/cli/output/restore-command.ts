@@ -20,9 +20,10 @@ interface Typed {
 }
 
 /**
- * Makes the command that restores a directory into the same account later, from any directory and shell. It has the
- * connection that was typed, or that of the environment or the selected context; with `allFlags` the other flags too.
- * `source`: the arguments of a restore from a repository. Its directories are temporary, so it is repeated as it was typed.
+ * Builds a command that restores a directory into the same account later, from any directory and shell. It includes the
+ * connection from the flags, the environment or the selected context. `allFlags` adds the other flags.
+ * `source` holds the arguments of a restore from a repository. They are repeated as typed, because such a restore uses
+ * temporary directories.
  */
 export function restoreCommand(
   command: Command,

@@ -233,8 +233,8 @@ export class Kernels {
   }
 
   /**
-   * Scans what a server sends to a client, as long as it is complete deliveries of one consumer to the subscription `sid`, numbered from `due`
-   * on, of messages up to `through`. Moves each subject in front of its message's headers.
+   * Scans complete deliveries of one consumer to subscription `sid`, from delivery `due` up to message `through`. Stops
+   * at anything else. Moves each subject in front of its message's headers.
    */
   scanDeliveries(at: number, end: number, rows: EntryRows, { sid, due, through }: Deliveries): DeliveryScan {
     const exports = this.#exports;

@@ -10,8 +10,8 @@ export class DeliveryScanner {
   #need = 0;
 
   /**
-   * `wanted`: is asked for before each batch. `take`: gets the batch, which is valid during the call, and how many messages the consumer has
-   * left. Returns the number of bytes that were taken from the start.
+   * Returns how many bytes it consumed. `wanted` is called before each batch. `take` receives the batch, which is valid
+   * only during the call, and the number of messages that the consumer has left.
    */
   scan(bytes: Uint8Array, wanted: () => Deliveries, take: (batch: EntryBatch, pending: number) => void): number {
     // A large message arrives in many parts: do not copy it for each of them.

@@ -40,8 +40,8 @@ export interface Wire {
     options: {
       readonly callback: (error: Error | null, message: WireMessage) => void;
       /**
-       * Takes whole messages of this subscription from the start of what arrived, and returns their bytes. `sid`: the subscription's number.
-       * Connections that are not `transient` do not call it.
+       * Consumes complete messages of subscription `sid` from the start of `bytes`, and returns their total size. Only
+       * `transient` connections call it.
        */
       readonly bulk?: ((bytes: Uint8Array, sid: number) => number) | undefined;
     },

@@ -20,7 +20,7 @@ const pairs: Readonly<Record<string, readonly string[]>> = isLong
   : { "2.14": ["2.15"], "2.15": ["2.9"] };
 const sources = Object.keys(pairs);
 
-/** Only 2.15 makes snapshots of streams in memory. The short run takes every second kind from each of its two sources. */
+/** Only 2.15 can snapshot memory streams. The short run takes every second kind from each of its two sources. */
 const kindsOf = (source: string): string[] =>
   streamKinds
     .map(({ name }) => name)

@@ -84,8 +84,8 @@ export async function* readBatches(
 }
 
 /**
- * The live messages of a v1 archive as its index lists them, which takes a hundredth of the time. Undefined unless the index was right when the
- * archive was verified.
+ * Reads the live sequences of a v1 archive from its index, which is a hundred times faster than a scan. Returns
+ * undefined unless the index was correct when the archive was verified.
  */
 function liveByProvenIndex({ archive, manifest, salvaged }: StoredStream): SequenceRanges | undefined {
   if (!manifest?.content.indexMatches || salvaged) return undefined;

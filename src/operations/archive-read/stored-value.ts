@@ -29,10 +29,7 @@ export async function findValue(
   return found;
 }
 
-/**
- * Yields the parts of an object, whose description was found. Throws ARCHIVE_DAMAGED at the end if they are not what was
- * uploaded.
- */
+/** Yields the parts of a described object. Throws ARCHIVE_DAMAGED at the end if they differ from the upload. */
 export async function* objectContent(
   { name, config, read }: MessageSource,
   description: ArchivedMessage,

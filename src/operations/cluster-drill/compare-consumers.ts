@@ -2,7 +2,10 @@ import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import { countMessages } from "./sequence-difference.ts";
 import type { StreamContent } from "./stream-content.ts";
 
-/** Compares consumers with what they were. `restored`: they may resume at their acknowledgement floor, which a note says. Pure. */
+/**
+ * Compares consumers with their earlier state. With `restored`, a consumer may resume at its acknowledgement floor, and
+ * a note reports that. Pure.
+ */
 export function compareConsumers(
   before: readonly ConsumerInfo[],
   after: Pick<StreamContent, "consumers" | "silentConsumers">,

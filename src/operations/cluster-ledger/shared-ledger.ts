@@ -14,8 +14,8 @@ export async function shareLedger(repository: Repository, ledger: Ledger): Promi
 }
 
 /**
- * Takes over what another host has remembered of a cluster, where that is newer than what this one has in the file. What this host still owes
- * to streams stays. Throws what the repository and `changeLedgerFile` throw.
+ * Adopts another host's ledger of a cluster if it is newer than the local file. Restores that this host still owes are
+ * kept. Throws the errors of the repository and of `changeLedgerFile`.
  */
 export async function takeOverLedger(repository: Repository, cluster: string, path: string): Promise<void> {
   const report = (await listReports(repository, clusterLedger)).at(-1);

@@ -19,7 +19,8 @@ describe("processes that back up, forget and prune at the same moment", () => {
     const place = ["-r", story.store.address, "--json"];
     const run = async (...args: string[]): Promise<void> => {
       const { code, stdout, stderr } = await runRelight(directory, [...args, ...place]);
-      // Without a time of grace a prune may take what a backup was going to use. Then the backup says so, and stores nothing.
+      // Without a grace period, a prune may delete packs that a backup needs. The backup then reports that, and stores
+      // nothing.
       const isRefused = args[0] === "backup" && stdout.includes('"PACKS_PRUNED"');
       assert.ok(code === 0 || isRefused, `${args.join(" ")}: ${stdout}${stderr}`);
     };

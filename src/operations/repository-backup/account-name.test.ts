@@ -7,7 +7,7 @@ import { selectStreams } from "../repository-restore/select-streams.ts";
 import { backupToRepository } from "./backup-to-repository.ts";
 
 describe("one account in two domains", () => {
-  it("RP-47: has other streams in each, and a restore takes those of one", async () => {
+  it("RP-47: has separate streams in each domain, and a restore selects one domain", async () => {
     await using story = await RepositoryStory.start("2.15");
     await using edge = await StoryServer.start("2.15", { domain: "edge" });
     for (const name of ["ORDERS", "USERS"]) await story.server.fill(name, 1);

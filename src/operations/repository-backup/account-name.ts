@@ -2,8 +2,8 @@ import { connectedAs } from "../../jetstream/connected-as.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 
 /**
- * The name under which a repository has the streams of a connection: "APP", or "APP@hub" in the JetStream domain "hub".
- * An account has other streams in each domain. The first part is empty if the server does not name the account.
+ * Returns the account's name in a repository: "APP", or "APP@hub" in the JetStream domain "hub". An account has
+ * separate streams in each domain. The first part is empty if the server does not report the account.
  */
 export async function accountName(api: JetStreamApi): Promise<string> {
   // Without the answer, all streams would be stored again under another name.

@@ -22,11 +22,11 @@ export interface FailedStream {
   readonly error: RelightError;
 }
 
-/** The streams of an account, as far as a backup is to have them. */
+/** The streams of an account that are selected for a backup. */
 export interface AccountStreams {
   /** The largest first. */
   readonly streams: readonly StreamInfo[];
-  /** Those that do not answer. */
+  /** Streams that do not answer. */
   readonly silent: readonly FailedStream[];
   /** Which of the wanted names the account has. */
   readonly found: ReadonlySet<string>;
@@ -42,7 +42,7 @@ export async function accountStreams(
 ): Promise<AccountStreams> {
   const { streams, missing, offline } = await session.api.streams();
   const before = [...known.values()].filter((entry) => entry.account === account);
-  // Streams that the last backup had are lost, which the run reports.
+  // If the last backup had streams, the run reports them as lost.
   const areLost = before.some(({ vanishedAt }) => vanishedAt === null);
   if (streams.length + missing.length === 0 && !areLost && !allowEmpty) throw await noStreams(session.api);
   const isOneOf = (names: readonly string[], stream: string): boolean =>

@@ -18,7 +18,7 @@ export class ArchiveReading implements RunningCheck {
   #wake: (() => void) | undefined;
   failed = false;
 
-  /** `live`: the messages that the sink gets of a v1 archive. */
+  /** `live` selects the messages of a v1 archive that go to the sink. */
   constructor(path: string, live: SequenceRanges, sink: MessageSink) {
     const meanwhile = { live, messages: (batch: EntryBatch) => sink.messages(batch) };
     this.#inspector = new ArchiveInspector({}, Kernels.create(), meanwhile);

@@ -7,7 +7,7 @@ import { backupToRepository } from "./backup-to-repository.ts";
 const mebibyte = 2 ** 20;
 
 describe("the progress of a backup", () => {
-  it("counts what is new: of the next backup only what came since", async () => {
+  it("counts only the data that is new since the last backup", async () => {
     await using story = await RepositoryStory.start("2.15");
     await story.server.fill("S", 4);
     const progressOf = async (): Promise<{ readonly done: number; readonly total: number }> => {

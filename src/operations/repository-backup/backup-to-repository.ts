@@ -27,16 +27,16 @@ export interface RepositoryBackupOptions extends BackupSelection, ProgressOption
 export interface RepositoryBackup {
   readonly snapshot: Snapshot;
   readonly results: readonly StreamInRun[];
-  /** Accounts of which no stream could be backed up. */
+  /** Accounts in which no stream could be backed up. */
   readonly failedAccounts: readonly FailedAccount[];
 }
 
 /**
- * Backs up the streams of one or several accounts into a repository. If a stream or an account fails, the others continue, and the snapshot
- * keeps the entry of its last successful backup.
+ * Backs up the streams of one or more accounts into a repository. If a stream or an account fails, the others continue.
+ * The snapshot then keeps the entry of its last successful backup.
  *
- * Throws NO_STREAMS, CANCELLED, what the repository throws, what listing the streams throws if there is one account only, and USAGE if two
- * sessions are of the same account.
+ * Throws NO_STREAMS, CANCELLED, the repository's errors, and USAGE if two sessions belong to the same account. With a
+ * single account, it also throws if listing the streams fails.
  */
 export async function backupToRepository(
   repository: Repository,

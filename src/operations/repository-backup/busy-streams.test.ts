@@ -6,7 +6,7 @@ import { RepositoryStory } from "../../testing/repository-story.ts";
 import { createStream } from "../../testing/stream-setup.ts";
 
 describe("a stream that is written to while it is backed up", () => {
-  it("RP-44: has every message from before the time that each backup tells", async () => {
+  it("RP-44: has every message from before each backup's recorded time", async () => {
     await using story = await RepositoryStory.start("2.15");
     const { nc } = story.server;
     // The first backup reads the large one from a snapshot.

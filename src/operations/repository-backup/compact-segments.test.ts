@@ -36,7 +36,7 @@ describe("the space of messages that a stream no longer has", () => {
   });
 
   for (const retention of ["limits", "workqueue"]) {
-    it(`RP-57: is freed when a few between them stay, also with a write-only key: ${retention}`, async () => {
+    it(`RP-57: is freed when a few messages among them remain, even with a write-only key: ${retention}`, async () => {
       await using story = await RepositoryStory.start("2.10");
       const { identity, recipient } = await newKeyPair();
       await story.repository.keyRing.add({ recipients: [recipient] }, { messages: false });

@@ -9,7 +9,7 @@ import { SegmentStore } from "./segment-store.ts";
 import type { StoreContext } from "./store-context.ts";
 import type { StoredMessages } from "./store-messages.ts";
 
-/** One run writes at most so many bytes of a stream again, so that its new messages are not committed late. */
+/** A run compacts at most this many bytes of a stream, so that new messages are not committed late. */
 const mostBytes = 256 * 1024 * 1024;
 /** The work on a group is lost if one of its messages is deleted meanwhile, so groups are small. */
 const groupBytes = 2 * 1024 * 1024;
@@ -21,8 +21,8 @@ interface Group {
 }
 
 /**
- * Returns the segments that a new record names. It drops those without live messages, and writes the rest of sparse
- * ones again. A prune frees the old ones when the last snapshot that names them is forgotten.
+ * Returns the segments for a new record. It drops segments without live messages, and rewrites sparse ones. A prune
+ * frees the old segments once no snapshot refers to them.
  */
 export async function compactSegments(context: StoreContext, stored: StoredMessages): Promise<readonly Segment[]> {
   const { live, info } = stored;
@@ -48,7 +48,7 @@ export async function compactSegments(context: StoreContext, stored: StoredMessa
 const liveShare = ({ first, last, messages }: Segment, live: SequenceRanges): number =>
   (live.countUpTo(last) - live.countUpTo(first - 1)) / messages;
 
-/** Small neighbours join a group, so that what is left of many segments becomes one. */
+/** Small neighbours join a group, so that the remains of many segments merge into one. */
 function groupsOf(
   segments: readonly Segment[],
   live: SequenceRanges,

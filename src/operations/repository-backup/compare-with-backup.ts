@@ -5,16 +5,19 @@ import { comparedStream } from "../../jetstream/compared-config.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { StoredConsumer, StreamRecord } from "../../repository/stream-record.ts";
 
-/** A stream now, and whether it is as its last backup has it. */
+/** A stream's current state, and whether it matches the last backup. */
 export interface ComparedStream {
   readonly info: StreamInfo;
   readonly consumers: readonly StoredConsumer[];
-  /** Consumers that do not answer; of these the last record is kept. */
+  /** Consumers that do not answer. They keep their state from the last record. */
   readonly missing: readonly string[];
   readonly isUnchanged: boolean;
 }
 
-/** `listed`: the stream from the account's list, which is recent enough to see that nothing has changed. Throws what asking the server throws. */
+/**
+ * `listed` comes from the account's stream list, which is recent enough to detect an unchanged stream. Throws if a
+ * request to the server fails.
+ */
 export async function compareWithBackup(
   session: Session,
   listed: StreamInfo,

@@ -17,8 +17,8 @@ const smallBytes = 4 * 1024 * 1024;
 const mediumBytes = 64 * 1024 * 1024;
 
 /**
- * Adds which messages consumers have not acknowledged. Only a snapshot has that, so it is done for small streams.
- * Returns undefined if there is nothing to add: consumers then resume at their acknowledgement floors.
+ * Adds each consumer's unacknowledged messages. That takes a server snapshot, so it is done only for small streams.
+ * Returns undefined if there is nothing to add. Consumers then resume at their acknowledgement floors.
  */
 export async function readConsumerStates(
   { session, signal }: Pick<StoreContext, "session" | "signal">,
@@ -40,7 +40,7 @@ export async function readConsumerStates(
 const hasAcksAboveFloor = ({ delivered, ack_floor: floor, num_ack_pending: pending }: ConsumerInfo): boolean =>
   delivered.consumer_seq - floor.consumer_seq > pending;
 
-/** Clusters of 2.15 leave them out of their snapshots. */
+/** Clusters of 2.15 omit consumer states from their snapshots. */
 const snapshotHasStates = (session: Session, info: StreamInfo): boolean =>
   !needsCapture(session, info) && !(info.cluster?.name && versionRules(session.api.serverVersion).writes === "v2");
 

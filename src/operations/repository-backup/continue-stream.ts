@@ -68,7 +68,7 @@ export function otherStream(before: StreamRecord, { created, state }: StreamInfo
   return `it ends at sequence ${state.last_seq}${again}, but ended at ${before.state.last_seq} on ${before.takenAt}`;
 }
 
-/** Why a stream that was created again is not the stored one, once its last messages were checked. Pure. */
+/** Returns why a recreated stream differs from the stored one, after its last messages were checked. Pure. */
 export function createdAgain(
   before: StreamRecord,
   { created }: StreamInfo,

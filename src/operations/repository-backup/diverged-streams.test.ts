@@ -31,7 +31,7 @@ describe("a stream whose history differs from the last backup", () => {
     assert.equal((await story.restored({ snapshot: first.id })).messages.length, 20);
   });
 
-  it("RP-42: the same if its last sequence went back, as after a crash", async () => {
+  it("RP-42: is detected if its last sequence went back, as after a crash", async () => {
     await using story = await RepositoryStory.start("2.15");
     await createStream(story.server.nc, config);
     await story.publish("S", 20);
@@ -44,7 +44,7 @@ describe("a stream whose history differs from the last backup", () => {
     assert.equal((await story.restored({})).messages.length, 5);
   });
 
-  it("RP-42: the same if other messages have filled the same sequences, and all counts are equal", async () => {
+  it("RP-42: is detected if other messages have filled the same sequences, and all counts are equal", async () => {
     await using story = await RepositoryStory.start("2.15");
     const { server, session } = story.server;
     const copyStore = async (from: string, to: string): Promise<void> => {

@@ -46,7 +46,7 @@ describe("a stream that has fewer messages than at its last backup", () => {
     });
   }
 
-  it("RP-45, RP-54: restores as it was before, whatever is forgotten, until a person releases it", async () => {
+  it("RP-45, RP-54: keeps its backup from before the loss until it is released", async () => {
     await using story = await RepositoryStory.start("2.15");
     await createStream(story.server.nc, { name: "S", subjects: ["S.>"] });
     await story.publish("S", 70);

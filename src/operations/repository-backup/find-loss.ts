@@ -17,7 +17,7 @@ const messageBytes = 1024 * 1024;
 /** The servers of a cluster do not have exactly the same time. */
 const clockMarginMs = 5_000;
 
-/** The loss when a stream does not continue its last backup. `text` says how that showed. */
+/** Describes the loss when a stream does not continue its last backup. `text` gives the evidence. */
 export const newBranch = (known: StreamRecord, { created }: StreamInfo, text: string): Loss => ({
   code: created === known.created ? "went-back" : "created-anew",
   text,
@@ -35,7 +35,7 @@ export function findLoss(
   const expected = known.live.above(Math.max(pushedOut(known, info, last), expired(known, info, now())));
   const lost = expected.difference(live).count - removable(known, info, last - known.through);
   const mayDelete = !(info.config.deny_delete && info.config.deny_purge);
-  // `lost` counts only what is certain, which may be little of a purge.
+  // `lost` counts only certain losses, which may be a small part of a purge.
   const isHalved = lost === expected.count && live.count < known.live.count / 2;
   const isMany = isHalved || lost >= Math.min(lossMessages, lossShare * known.live.count);
   if (lost <= 0 || (mayDelete && !isMany)) return undefined;
@@ -64,7 +64,7 @@ function expired({ state, segments, through }: StreamRecord, info: StreamInfo, n
   return Date.parse(state.last_ts) > cutOff && info.state.first_seq > state.last_seq ? state.last_seq - 1 : through;
 }
 
-/** How many messages the stream can have removed from anywhere, while `added` new ones came. */
+/** How many messages the stream may have removed at any position while `added` new ones arrived. */
 function removable(known: StreamRecord, { config }: StreamInfo, added: number): number {
   const perSubject = limitOf(config.max_msgs_per_subject);
   // Acknowledgements and lifetimes of single messages leave no trace that we could check.

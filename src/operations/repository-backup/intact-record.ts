@@ -10,8 +10,8 @@ export interface IntactRecord {
 }
 
 /**
- * What the next backup of a stream can build on: the record of the last one, up to its first segment in a damaged pack. The rest is read again
- * and stored anew. Undefined where the record itself is damaged.
+ * Reads the last record of a stream, up to its first segment in a damaged pack. The next backup stores the rest again.
+ * Returns undefined if the record itself is damaged.
  */
 export async function readIntact(
   repository: Repository,

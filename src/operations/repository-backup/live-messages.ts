@@ -4,9 +4,9 @@ import type { Session } from "../../jetstream/session.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
 import { type MessageSink, readFromSequence } from "./read-messages.ts";
 
-/** A server lists every deleted sequence in one answer, so it is not asked for more. */
+/** A server lists all deleted sequences in one answer, so we ask only up to this count. */
 export const mostDeleted = 1_000_000;
-/** How often messages may vanish before they are read. Each reading is shorter than the one before. */
+/** The maximum number of passes if messages vanish before they are read. Each pass is shorter than the last. */
 const mostReadings = 8;
 
 export interface ExactReading {
@@ -15,7 +15,7 @@ export interface ExactReading {
   /** The last backup of the stream. */
   readonly known?: Pick<StreamRecord, "live" | "through"> | undefined;
   readonly sink: MessageSink;
-  /** All messages that are stored, with those that the sink has taken. */
+  /** Returns all stored sequences, including those that the sink has received. */
   readonly stored: () => SequenceRanges;
   /** The time now, by the store's clock; RFC 3339. */
   readonly now: () => string;
@@ -24,7 +24,7 @@ export interface ExactReading {
 
 export interface SeenStream {
   readonly info: StreamInfo;
-  /** When the server was asked: `info` counts all messages from before that; RFC 3339. */
+  /** When the server was asked (RFC 3339). `info` counts all messages from before that time. */
   readonly takenAt: string;
 }
 
@@ -34,10 +34,11 @@ export interface ExactState extends SeenStream {
 }
 
 /**
- * Reads a busy stream until what is stored is the stream at one moment. A key may be overwritten before its value was read; then the new value
- * lies behind the end that the reading had, so it goes on to the new end.
+ * Reads a busy stream until the stored messages match its state at one moment. A key may be overwritten before its
+ * value is read. The new value then comes after the planned end, so reading continues to the new end.
  *
- * Returns undefined if the stream changes too quickly for that, or has too many deleted messages: a snapshot is exact then, too.
+ * Returns undefined if the stream changes too quickly or has too many deleted messages. A server snapshot is exact even
+ * in those cases.
  */
 export async function readExactly(
   session: Session,
@@ -84,7 +85,7 @@ export const withDeleted = ({ api }: Session, { config }: StreamInfo): Promise<S
 export const hasGaps = ({ messages, first_seq: first, last_seq: last }: StreamState): boolean =>
   messages > 0 && last - first + 1 !== messages;
 
-/** `state`: with the deleted sequences. */
+/** `state` must include the deleted sequences. */
 export function messagesThere(state: StreamState): SequenceRanges {
   const all = SequenceRanges.from(state.messages === 0 ? [] : [[state.first_seq, state.last_seq]]);
   const deleted = [...((state.deleted ?? []) as readonly number[])].sort((a, b) => a - b);

@@ -6,12 +6,12 @@ import type { FailedStream } from "./account-streams.ts";
 
 export interface NamedSession {
   readonly session: Session;
-  /** Empty where the server does not tell. */
+  /** Empty if the server does not report the account. */
   readonly account: string;
 }
 
 export interface FailedAccount {
-  /** Its name, or that of the context or file that should lead to it. */
+  /** The account's name, or the name of the context or file used to connect to it. */
   readonly account: string;
   readonly error: RelightError;
 }
@@ -36,7 +36,10 @@ export async function nameAccounts(sessions: readonly Session[]): Promise<readon
   return named;
 }
 
-/** `unreachable`: accounts that failed before. If an account fails, the others continue; the error of the only one is thrown. */
+/**
+ * If one account fails, the others continue. With a single account, its error is thrown. `unreachable` lists accounts
+ * that have already failed.
+ */
 export async function inEachAccount<Result>(
   accounts: readonly NamedSession[],
   {
@@ -59,7 +62,7 @@ export async function inEachAccount<Result>(
   return { done, failedAccounts };
 }
 
-/** Names that none of the accounts has a stream for. `found`: those that each of them has. */
+/** Reports the names that match no stream in any account. `found` holds the matches of each account. */
 export function missingStreams(
   wanted: readonly string[],
   accounts: readonly NamedSession[],
@@ -74,7 +77,7 @@ export function missingStreams(
     });
 }
 
-/** What is said of streams that have vanished since the last backup. */
+/** Reports the streams that have vanished since the last backup. */
 export const vanishedSince = (vanished: readonly StreamEntry[]): readonly Unexpected[] =>
   vanished
     .filter(({ vanishedAt }) => vanishedAt === null)

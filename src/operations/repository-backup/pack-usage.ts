@@ -8,8 +8,8 @@ export const sparseShare = 0.25;
 const leastBytes = 128 * 1024;
 
 /**
- * Finds packs of which the last backups need little. Streams share packs, so a few messages that stay for years would
- * keep many that expired after a day.
+ * Finds packs that the latest backups barely use. Streams share packs, so a few long-lived messages could keep many
+ * expired ones from being freed.
  */
 export class PackUsage {
   readonly #repository: Repository;

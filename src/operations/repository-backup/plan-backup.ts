@@ -31,7 +31,7 @@ export interface PlannedStream {
   readonly account: string;
   readonly stream: string;
   readonly status: "planned";
-  /** "whole" is a first backup, or one of a stream that is not the one that was backed up before. */
+  /** "whole" means a first backup, or a stream that does not continue its last backup. */
   readonly how: "unchanged" | "continued" | "whole";
   /** About how many messages would be read. */
   readonly newMessages: number;
@@ -47,8 +47,8 @@ export interface BackupPlan {
 const atOnce = 8;
 
 /**
- * Says what a backup would do, by the states of the streams alone: it reads no messages, and changes nothing. So a stream with the same
- * sequences and other messages is found only by the backup. Throws what `backupToRepository` throws.
+ * Predicts a backup from the stream states alone. It reads no messages and changes nothing, so it cannot detect
+ * different messages under the same sequences. Throws the errors of `backupToRepository`.
  */
 export async function planBackup(
   repository: Repository,

@@ -3,24 +3,24 @@ import type { Run } from "../../repository/run.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
 
-/** After so many bytes, or this share of all bytes, the progress is written down again. */
+/** A checkpoint is written after this many bytes, or after this share of all bytes. */
 const leastStep = 2 * 1024 * 1024;
 const stepShare = 0.025;
-/** But not sooner, as each time takes a tenth of a second: what takes little longer is soon done again. */
+/** The minimum time between checkpoints. Each costs a tenth of a second, and short work is cheap to repeat. */
 const leastMs = 2_000;
-/** The reading waits where it is further ahead of what is written down: a killed run loses about 10 % at most. */
+/** Reading may run this many steps ahead of the checkpoint, so a killed run loses about 10 % at most. */
 const stepsAhead = 2;
 
-/** Bytes of all streams that were read, and about how many there are to read. */
+/** Reports the bytes read from all streams, and the estimated total. */
 export type ReadListener = (done: number, total: number) => void;
 
 export interface ProgressOptions {
   readonly onRead?: ReadListener | undefined;
-  /** How often to write down at most how far the run is, in milliseconds. Default 2,000. */
+  /** The minimum time between checkpoints, in milliseconds. Default: 2,000. */
   readonly noteEveryMs?: number | undefined;
 }
 
-/** Writes down from time to time what a run has stored, so that the next run continues there if this one is killed. */
+/** Writes checkpoints of a run, so that the next run can resume if this one is killed. */
 export class ProgressNotes {
   readonly #run: Run;
   readonly #entries: StreamEntry[] = [];
@@ -39,12 +39,12 @@ export class ProgressNotes {
     this.#everyMs = noteEveryMs;
   }
 
-  /** The run may have to read so many bytes more. */
+  /** Adds to the estimated number of bytes to read. */
   expect(bytes: number): void {
     this.#expected += bytes;
   }
 
-  /** Messages of so many bytes were read. */
+  /** Counts bytes that were read. */
   read(bytes: number): void {
     this.#read += bytes;
     this.#onRead?.(this.#read, Math.max(this.#read, this.#expected));
@@ -54,7 +54,7 @@ export class ProgressNotes {
     return Math.max(leastStep, this.#expected * stepShare);
   }
 
-  /** A stream is being stored. `part`: as far as it is stored. */
+  /** Registers a stream that is being stored. `part` returns the part stored so far. */
   begin(stream: Pick<StreamEntry, "account" | "stream">, part: () => StreamRecord | undefined): void {
     this.#parts.set(keyOf(stream), part);
   }
@@ -71,7 +71,7 @@ export class ProgressNotes {
     const parts = [...this.#parts.values()].flatMap((part) => part() ?? []);
     this.#writing = this.#run
       .note({ entries: [...this.#entries], parts })
-      // A store that fails ends the run where the messages are written.
+      // If the store is failing, writing the messages ends the run.
       .catch(() => {})
       .finally(() => {
         this.#writing = undefined;
@@ -79,7 +79,7 @@ export class ProgressNotes {
       });
   }
 
-  /** Resolves when a killed run would not lose too much. */
+  /** Resolves when the last checkpoint is recent enough to read on. */
   async room(): Promise<void> {
     while (this.#writing && this.#bytes > stepsAhead * this.#stepBytes) await this.#writing;
   }

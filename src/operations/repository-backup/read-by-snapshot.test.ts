@@ -6,7 +6,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { StoryServer } from "../../testing/story-server.ts";
 import { readBySnapshot } from "./read-by-snapshot.ts";
 
-/** Remembers which messages came. */
+/** Records which messages arrived. */
 class Taken {
   readonly taken = new SequenceRanges();
 
@@ -19,7 +19,7 @@ class Taken {
 
 describe("reading a work queue from a snapshot", () => {
   for (const version of ["2.10", "2.15"]) {
-    it(`gives the messages that nobody deleted: nats-server ${version}`, async () => {
+    it(`returns only live messages: nats-server ${version}`, async () => {
       await using server = await StoryServer.start(version);
       const { api } = server.session;
       await server.fill("QUEUE", 4, { retention: "workqueue" });
@@ -42,7 +42,7 @@ describe("reading a work queue from a snapshot", () => {
         assert.equal(lastSequence, state.last_seq);
       };
       await read(info);
-      // More than the server is asked for: then only the whole archive tells what is deleted.
+      // With this many deletions the server is not asked to list them, so only the complete archive shows them.
       await read({ ...info, state: { ...info.state, num_deleted: 2_000_000 } });
     });
   }

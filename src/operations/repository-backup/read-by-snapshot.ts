@@ -28,8 +28,8 @@ export interface ReadSnapshot<Sink> {
 }
 
 /**
- * Reads a whole stream from a snapshot, and verifies it at the same time: the sink has messages before anybody knows whether they are all.
- * The snapshot goes through a file, as a server gives up on a slow reader.
+ * Reads a whole stream from a server snapshot while verifying it. The sink gets messages before the snapshot is known
+ * to be complete. The data goes through a file, because a server gives up on a slow reader.
  */
 export async function readBySnapshot<Sink extends MessageSink & { readonly taken: SequenceRanges }>(
   session: Session,
@@ -64,8 +64,8 @@ export async function readBySnapshot<Sink extends MessageSink & { readonly taken
 }
 
 /**
- * The messages that a snapshot of now has, and all that may come. Only the end of a v1 archive says which of its messages are deleted, so the
- * server is asked before. Empty if it has too many deleted ones to list.
+ * Returns the current live sequences and all future ones. A v1 archive lists its deletions only at its end, so we ask
+ * the server first. The result is empty if there are too many deletions to list.
  */
 async function foreseenLive(session: Session, info: StreamInfo): Promise<SequenceRanges> {
   const isKnown = versionRules(session.api.serverVersion).writes === "v2" || !hasGaps(info.state);

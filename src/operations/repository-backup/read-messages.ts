@@ -12,7 +12,7 @@ export interface MessageSink {
   room(): Promise<void>;
 }
 
-/** More than this is read over a connection of its own. */
+/** Larger reads use a separate connection. */
 const largeBytes = 1024 * 1024;
 
 /** Reads a stream message by message, from a sequence to the last one in `info`. */

@@ -19,7 +19,7 @@ export class SegmentStore {
   readonly #cutter: SegmentCutter;
   readonly #stored: Promise<Segment>[] = [];
   readonly #progress: Progress | undefined;
-  /** By their order; undefined: it has no place yet. */
+  /** The segments in order. An element is undefined until its segment is stored. */
   readonly #placed: ({ readonly segment: Segment; readonly marks: readonly MessageMark[] } | undefined)[] = [];
   readonly #waiting = new Set<Promise<Segment>>();
 
@@ -53,7 +53,7 @@ export class SegmentStore {
     return this.#cutter.marks;
   }
 
-  /** What has a place already, without gaps: the segments, and the marks of their last messages. */
+  /** The stored segments up to the first gap, and the marks of their last messages. */
   get placed(): { readonly segments: readonly Segment[]; readonly marks: readonly MessageMark[] } {
     const gap = this.#placed.indexOf(undefined);
     const placed = this.#placed.slice(0, gap < 0 ? undefined : gap).filter((one) => one !== undefined);
@@ -74,7 +74,7 @@ export class SegmentStore {
     const index = this.#stored.push(stored) - 1;
     this.#placed.push(undefined);
     this.#waiting.add(stored);
-    // A failed one stays in the set, so that the next wait throws its error.
+    // A failed write stays in the set, so that the next wait throws its error.
     stored.then(
       (placed) => {
         this.#waiting.delete(stored);

@@ -22,7 +22,7 @@ export interface AccountWishes extends BackupSelection {
 
 /** Streams to back up in parallel. */
 const atOnce = 4;
-/** The time of smaller streams goes into waiting for answers, so more of them are under way. */
+/** Streams below this size mostly wait for round trips, so more of them run in parallel. */
 const smallBytes = 256 * 1024;
 const smallAtOnce = 12;
 
@@ -62,7 +62,7 @@ export async function storeAccount(
   return { results, found, vanished };
 }
 
-/** About how many bytes a stream has above a sequence. One that ends below it is another stream, and read as a whole. */
+/** Estimates a stream's bytes after a sequence. A stream that ends before it has diverged, and counts in full. */
 function bytesAbove({ state }: StreamInfo, sequence: number): number {
   const { bytes, first_seq: first, last_seq: last } = state;
   if (last < sequence) return bytes;

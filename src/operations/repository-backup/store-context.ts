@@ -11,7 +11,7 @@ export interface StoreContext {
   readonly run: Run;
   readonly progress: ProgressNotes;
   readonly account: string;
-  /** Packs on which nothing new may build. */
+  /** Damaged packs, which new records must not refer to. */
   readonly damaged: ReadonlySet<string>;
   readonly packUsage: PackUsage;
   /** Names of streams whose messages are deleted on purpose. */

@@ -114,11 +114,11 @@ function isSnapshotFaster({ session: { api } }: StoreContext, info: StreamInfo, 
 interface Stored {
   /** The last backup, whose segments are not stored again. */
   readonly known: StreamRecord | undefined;
-  /** What the stream keeps of it. */
+  /** The part of the last backup that is reused. */
   readonly kept?: Pick<StreamRecord, "segments" | "live">;
 }
 
-/** For the messages of a stream. The next run can continue with what is stored, if this one is killed. */
+/** Opens a segment store with checkpoints, so that the next run can resume if this one is killed. */
 function openStore(context: StoreContext, info: StreamInfo, { known, kept }: Stored): SegmentStore {
   const { account, progress, repository, run, session } = context;
   const { name: stream } = info.config;

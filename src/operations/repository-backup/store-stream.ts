@@ -79,7 +79,7 @@ export async function storeStream(
   return { entry, how: typeof continued === "object" ? "continued" : "whole", unexpected };
 }
 
-/** Continues where a killed run was, or else where the last backup ended. */
+/** Resumes from the checkpoint of a killed run, or else from the last backup. */
 async function continueStream(
   context: StoreContext,
   first: SeenStream,
@@ -88,7 +88,7 @@ async function continueStream(
   const { config, created } = first.info;
   const part = context.run.findPart(context.account, config.name);
   if (part?.created === created && part.through > (known?.through ?? 0)) {
-    // The killed run may have begun a new branch, which nobody has been told of.
+    // The killed run may have started a new branch without reporting it.
     const other = known && (await otherHistory(context, known, first.info));
     if (other !== undefined) return other;
     const resumed = await storeNewMessages(context, first, part);
@@ -97,5 +97,5 @@ async function continueStream(
   return known && (await storeNewMessages(context, first, known));
 }
 
-/** The record says which messages are alive in a shorter way. */
+/** The record's `live` field holds the same information more compactly. */
 const withoutDeleted = ({ deleted: _deleted, ...state }: StreamState): StreamState => state as StreamState;

@@ -5,12 +5,12 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { chooseMethods, isImported } from "../../jetstream/capture/choose-method.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 
-/** Requests to the server. */
+/** How many requests go to the server in parallel. */
 const atOnce = 8;
 
 /**
- * Finds out whether the user may publish what a backup of these streams publishes. It sends empty requests, which the API refuses and which
- * change nothing. Throws PERMISSION_DENIED, TIMEOUT, CONNECTION_LOST.
+ * Checks that the user may publish to every subject that a backup of these streams needs. It sends empty requests,
+ * which the API rejects without effect. Throws PERMISSION_DENIED, TIMEOUT, CONNECTION_LOST.
  */
 export async function checkPermissions(api: JetStreamApi, streams: readonly StreamInfo[]): Promise<void> {
   const denied = new Map<string, string[]>();

@@ -13,15 +13,15 @@ import { type ClockReading, compareClocks, readClock } from "./clocks.ts";
 
 export interface SetupCheck {
   readonly name: "repository" | "key" | "store" | "server" | "permissions" | "clocks";
-  /** What was found, for a person. */
+  /** The result as readable text. */
   readonly text: string;
-  /** Only where something is wrong. */
+  /** Set only if the check failed. */
   readonly error?: RelightError | undefined;
 }
 
 /** What a backup would use. */
 export interface Setup {
-  /** Of the repository. */
+  /** The repository's address. */
   readonly address: string;
   readonly openRepository: () => Promise<Repository>;
   readonly openAccounts: () => Promise<
@@ -32,9 +32,9 @@ export interface Setup {
 }
 
 /**
- * Tries everything that a backup relies on, and changes nothing. What depends on something that failed is left out.
+ * Tests everything that a backup relies on, and changes nothing. Skips checks that depend on a failed one.
  *
- * Throws CANCELLED, and the errors of wrong settings: USAGE, CONTEXT_INVALID, CREDENTIALS_INVALID.
+ * Throws CANCELLED. Wrong settings throw USAGE, CONTEXT_INVALID or CREDENTIALS_INVALID.
  */
 export async function* checkSetup(setup: Setup): AsyncGenerator<SetupCheck> {
   const { address, signal } = setup;

@@ -1,6 +1,6 @@
 import { RelightError } from "../../errors.ts";
 
-/** A time that another clock gave, and this computer's time before and after it was asked. */
+/** A reading of a remote clock, with the local time before and after the request. */
 export interface ClockReading {
   /** Whose clock it is: "the server". */
   readonly of: string;
@@ -9,7 +9,7 @@ export interface ClockReading {
   readonly after: number;
 }
 
-/** More than stores with whole seconds need. */
+/** The tolerance allows for stores that report only whole seconds. */
 const toleranceMs = 2_000;
 
 export async function readClock(of: string, read: () => Promise<Date>): Promise<ClockReading> {
@@ -32,7 +32,7 @@ export function compareClocks(readings: readonly ClockReading[]): void {
   });
 }
 
-/** At least so much: an answer may have taken long. */
+/** Returns a lower bound, because the answer may have been slow. */
 function aheadMs({ time, before, after }: ClockReading): number {
   return time > after ? time - after : Math.min(0, time - before);
 }

@@ -9,11 +9,11 @@ import type { Segment } from "../../repository/stream-record.ts";
 
 export interface CopiedRecord {
   readonly record: PiecePlace;
-  /** The packs that its messages lie in. */
+  /** The packs that hold the record's messages. */
   readonly packs: readonly string[];
 }
 
-/** What a copy that was killed leaves for the next one. It is a note of a run, so that a prune keeps the packs. */
+/** The checkpoint of a copy. It is stored as a run's note, so that prunes keep its packs. */
 interface Progress {
   readonly packs: readonly string[];
   /** Id of the repository that was copied. */
@@ -25,7 +25,7 @@ const progressPrefix = `${pendingPrefix}copy-`;
 
 export const placeOf = ({ pack, offset }: PiecePlace): string => `${pack} ${offset}`;
 
-/** Where the target has what the source has: by the place in the source. */
+/** Maps the location of each piece in the source to its location in the target. */
 export class CopiedPieces {
   readonly #source: Repository;
   readonly #target: Repository;
@@ -42,9 +42,9 @@ export class CopiedPieces {
     this.#isUsable = isUsable;
   }
 
-  /** Learns from a snapshot that both have: the copy lists the same pieces in the same order. */
+  /** Fills the map from a snapshot that both repositories have. Both list the same pieces in the same order. */
   async compare(name: SnapshotName): Promise<void> {
-    // What a damaged snapshot cannot tell is copied again.
+    // If the snapshot is damaged, its pieces are copied again.
     await this.#compare(name).catch((error: unknown) => {
       if (!isDamage(error)) throw error;
     });
@@ -75,7 +75,7 @@ export class CopiedPieces {
     }
   }
 
-  /** Learns what copies that were killed have stored. */
+  /** Loads the checkpoints of killed copies. */
   async continue(): Promise<void> {
     const notes = await this.#target.store.list(progressPrefix);
     for (const { name } of notes) {
@@ -86,7 +86,7 @@ export class CopiedPieces {
     }
   }
 
-  /** Notes what is durable and in no snapshot yet. */
+  /** Writes a checkpoint of the durable pieces that no snapshot lists yet. */
   async keep(places: readonly string[]): Promise<void> {
     const segments = places.map((place) => [place, this.segments.get(place) as Segment] as const);
     const packs = [...new Set(segments.map(([, { pack }]) => pack))];
@@ -96,7 +96,7 @@ export class CopiedPieces {
     this.#notes = [...this.#notes, name];
   }
 
-  /** Everything is in a snapshot. */
+  /** Call this when all copied pieces are in a snapshot. */
   async finish(): Promise<void> {
     for (const name of this.#notes) await this.#target.store.delete(name);
   }

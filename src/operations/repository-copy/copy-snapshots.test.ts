@@ -45,7 +45,7 @@ describe("a copy to a repository with other keys", () => {
     const [{ packs }] = [await verifyRepository(target, { share: 1 })];
     assert.equal((await copySnapshots(story.repository, target, { tool })).there, 4);
     assert.equal((await target.packs()).length, packs);
-    // The copy knows where a stream ended, so that a backup goes on from there.
+    // The copy knows where a stream ended, so that a backup continues from there.
     await story.publish("S", 1);
     const backup = await story.backUp(target);
     assert.deepEqual(backup.results.map((one) => one.status === "stored" && one.how).sort(), [
@@ -54,7 +54,7 @@ describe("a copy to a repository with other keys", () => {
     ]);
   });
 
-  it("RP-61: `latest` has the streams of both, whichever is newer", async () => {
+  it("RP-61: `latest` has the newest backup of each stream from either repository", async () => {
     await using story = await RepositoryStory.start("2.15");
     const { api } = story.server.session;
     const target = await makeTarget(story);

@@ -13,11 +13,11 @@ import { copyPieces, planSnapshotCopy, type SnapshotCopyPlan } from "./snapshot-
 export interface CopyOptions {
   /** Ids or unique parts of them, or "latest". Default: all. */
   readonly snapshots?: readonly string[] | undefined;
-  /** Leave out what this policy would delete at once. */
+  /** Skip the snapshots that this policy would delete at once. */
   readonly policy?: ForgetPolicy | undefined;
   readonly tool: string;
   readonly dryRun?: boolean | undefined;
-  /** After so many bytes it notes what is copied, so that a copy that is killed can go on. */
+  /** Write a checkpoint after this many bytes, so that a killed copy can resume. */
   readonly noteAfterBytes?: number | undefined;
   readonly signal?: AbortSignal | undefined;
   readonly onBytes?:
@@ -28,7 +28,7 @@ export interface CopyOptions {
 
 export type CopiedSnapshot =
   | { readonly id: string; readonly status: "copied" | "planned"; readonly streams: number; readonly bytes: number }
-  /** Something that it needs is damaged or missing in the source. */
+  /** The snapshot needs an object that is damaged or missing in the source. */
   | { readonly id: string; readonly status: "failed"; readonly error: RelightError };
 
 export interface CopyResult {
@@ -40,10 +40,10 @@ export interface CopyResult {
 const defaultNoteAfterBytes = 128 * 1024 * 1024;
 
 /**
- * Copies snapshots to another repository, oldest first, and compares every message with its hash on the way. What the target has is not
- * read again.
+ * Copies snapshots to another repository, oldest first, and checks every message against its hash. Data that the target
+ * already has is not read again.
  *
- * Throws SNAPSHOT_NOT_FOUND, USAGE for the same repository, PACKS_PRUNED, CANCELLED, and what both stores throw.
+ * Throws SNAPSHOT_NOT_FOUND, USAGE for the same repository, PACKS_PRUNED, CANCELLED, and the errors of both stores.
  */
 export async function copySnapshots(source: Repository, target: Repository, options: CopyOptions): Promise<CopyResult> {
   if (source.config.id === target.config.id) {
@@ -65,7 +65,7 @@ export async function copySnapshots(source: Repository, target: Repository, opti
     for (const name of missing)
       await eachSnapshot(source, name, settle, async () => {
         const plan = await planSnapshotCopy(source, await source.readSnapshot(name), copied);
-        pretend(copied, plan);
+        markAsCopied(copied, plan);
         return { id: name.id, status: "planned", streams: plan.snapshot.streams.length, bytes: plan.bytes };
       });
     return { results, there: there.length };
@@ -92,7 +92,7 @@ export async function copySnapshots(source: Repository, target: Repository, opti
   return { results, there: there.length };
 }
 
-/** What is damaged in the source does not keep other snapshots from being copied. */
+/** A damaged snapshot does not stop the others from being copied. */
 async function eachSnapshot(
   source: Repository,
   { id }: SnapshotName,
@@ -110,10 +110,10 @@ async function eachSnapshot(
 }
 
 interface ChosenSnapshots {
-  /** Those that the target does not have, oldest first. */
+  /** Snapshots that the target lacks, oldest first. */
   readonly missing: readonly SnapshotName[];
   readonly there: readonly SnapshotName[];
-  /** Those that both have and that are next to a missing one: they share most with it. */
+  /** Snapshots in both repositories that are next to a missing one. They share the most data with it. */
   readonly near: readonly SnapshotName[];
 }
 
@@ -136,7 +136,10 @@ async function chooseSnapshots(
   return { missing, there, near: [...near].filter((one) => one !== undefined) };
 }
 
-/** What the policy keeps, and the last run with those that overlapped it: each of them may have the last backup of some streams. */
+/**
+ * Returns the snapshots that the policy keeps, plus the last run and all runs that overlapped it. Each of those may
+ * hold the last backup of a stream.
+ */
 async function keptBy(policy: ForgetPolicy, source: Repository): Promise<ReadonlySet<string>> {
   const all = await source.snapshots();
   const decisions = planForget(all, policy, { now: await source.store.now(), held: new Set() });
@@ -146,8 +149,8 @@ async function keptBy(policy: ForgetPolicy, source: Repository): Promise<Readonl
   return new Set([...kept, ...last.filter(({ finished }) => finished >= began).map(({ id }) => id)]);
 }
 
-/** For a dry run: what one snapshot needs is there for the next one. */
-function pretend({ records, segments, marks }: CopiedPieces, plan: SnapshotCopyPlan): void {
+/** Marks a plan's pieces as copied, so that a dry run does not count them again for the next snapshot. */
+function markAsCopied({ records, segments, marks }: CopiedPieces, plan: SnapshotCopyPlan): void {
   for (const [place, record] of plan.records) {
     records.set(place, { record: { pack: "", offset: 0, length: 0 }, packs: [] });
     for (const { mark } of record.marks) marks.set(mark, mark);

@@ -15,19 +15,19 @@ import {
 } from "../../repository/stream-record.ts";
 import { type CopiedPieces, type CopiedRecord, placeOf } from "./copied-pieces.ts";
 
-/** What the target lacks of a snapshot. */
+/** The pieces of a snapshot that the target lacks. */
 export interface SnapshotCopyPlan {
   readonly snapshot: Snapshot;
-  /** By their place in the source; those of earlier streams before the ones that name them. */
+  /** Keyed by location in the source. Records of earlier streams come before the records that refer to them. */
   readonly records: ReadonlyMap<string, StreamRecord>;
   readonly segments: readonly WantedSegment[];
-  /** Of the segments, as they are stored in the source. */
+  /** The stored size of the segments in the source. */
   readonly bytes: number;
 }
 
 interface WantedSegment {
   readonly segment: Segment;
-  /** Marks of messages in it that the target does not know. */
+  /** The marks in this segment that the target does not have yet. */
   readonly marks: readonly MessageMark[];
 }
 
@@ -57,7 +57,7 @@ export async function planSnapshotCopy(
       if (unknown.length > 0 || !copied.segments.has(place)) wanted.set(place, { segment, marks: unknown });
     }
   }
-  // By pack, so that each is read once.
+  // Sort by pack, so that each pack is read once.
   const segments = [...wanted.values()].sort(({ segment: a }, { segment: b }) =>
     a.pack < b.pack ? -1 : a.pack > b.pack ? 1 : a.offset - b.offset,
   );
@@ -69,13 +69,16 @@ export interface SnapshotCopyContext {
   readonly target: Repository;
   readonly run: Run;
   readonly copied: CopiedPieces;
-  /** After so many bytes it notes what is copied, so that a copy that is killed can go on. */
+  /** Write a checkpoint after this many bytes, so that a killed copy can resume. */
   readonly noteAfterBytes: number;
   readonly signal?: AbortSignal | undefined;
   readonly onBytes?: ((done: number) => void) | undefined;
 }
 
-/** Copies what the plan names; returns the snapshot's streams as the target has them. Throws REPOSITORY_DAMAGED and what both stores throw. */
+/**
+ * Copies the planned pieces, and returns the snapshot's stream entries for the target. Throws REPOSITORY_DAMAGED and
+ * the errors of both stores.
+ */
 export async function copyPieces(
   context: SnapshotCopyContext,
   { snapshot, records, segments }: SnapshotCopyPlan,
@@ -99,7 +102,7 @@ export async function copyPieces(
   return snapshot.streams.map((entry) => ({ ...entry, ...copyOf(copied, entry.record) }));
 }
 
-/** Groups of at least so many bytes. */
+/** Splits segments into groups of at least `bytes` bytes. */
 function groupsOf(segments: readonly WantedSegment[], bytes: number): readonly (readonly WantedSegment[])[] {
   const groups: WantedSegment[][] = [];
   let size = Number.POSITIVE_INFINITY;
@@ -139,7 +142,7 @@ async function copyRecord({ run, copied }: SnapshotCopyContext, record: StreamRe
   const copy: StreamRecord = {
     ...record,
     segments: record.segments.map((segment) => copied.segments.get(placeOf(segment)) as Segment),
-    // A message that was deleted since may be in no segment: then nothing can be compared with it.
+    // A deleted message may be in no segment. Its mark is dropped, because it cannot be computed.
     marks: record.marks.flatMap(({ sequence, mark }) => {
       const copiedMark = copied.marks.get(mark);
       return copiedMark === undefined ? [] : [{ sequence, mark: copiedMark }];

@@ -17,7 +17,7 @@ const tool = "relight test";
 
 describe("directories of backups that are imported", () => {
   for (const version of testedVersions(["2.15", "2.10"], "2.14", "2.12")) {
-    it(`RP-63: become snapshots that restore exactly, and the next backup goes on from them, nats-server ${version}`, async () => {
+    it(`RP-63: become snapshots that restore exactly, and the next backup continues from them, nats-server ${version}`, async () => {
       await using story = await RepositoryStory.start(version);
       const { nc, session } = story.server;
       await createStream(nc, { name: "S", subjects: ["S.>"] });
@@ -50,11 +50,11 @@ describe("directories of backups that are imported", () => {
         assert.deepEqual([...restored.consumers.keys()].length, 1);
       }
       assert.deepEqual((await verifyRepository(story.repository, { share: 1 })).damages, []);
-      // The directory that has them all.
+      // Import the parent directory of all backups.
       const again = await importBackups(story.repository, [dirname(directories[0] as string)], { tool });
       assert.equal(again.length, directories.length);
       assert.deepEqual(new Set(again.map(({ status }) => status)), new Set(["there"]));
-      // Of one stream, side by side.
+      // Put several backups of one stream side by side.
       for (const day of [1, 2]) {
         const copy = story.server.path(`of-S/${day}`);
         await cp(join(directories[day] as string, "S"), copy, { recursive: true, preserveTimestamps: true });
@@ -85,7 +85,7 @@ describe("directories of backups that are imported", () => {
     const [planned] = await importBackups(story.repository, [directory], { tool, dryRun: true });
     assert.deepEqual([planned?.status, (await story.repository.snapshots()).length], ["planned", 0]);
     const [result, missing] = await importBackups(story.repository, [directory, story.server.path("none")], { tool });
-    // What cannot be read is told first.
+    // Unreadable backups are reported first.
     assert.deepEqual([result?.status, missing?.status], ["failed", "imported"]);
     assert.deepEqual(
       [missing?.streams.map(({ stream }) => stream), missing?.failures.map(({ error }) => error.code)],

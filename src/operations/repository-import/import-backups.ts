@@ -10,7 +10,7 @@ import { type ImportContext, type ImportProgress, importStream } from "./import-
 import { idOfSet, readStoredSets, type StoredSet, type TimedStream, timeOfSet } from "./stored-sets.ts";
 
 export interface ImportOptions {
-  /** The account that the streams belong to, as backups do not say it. Default: the only one in the repository, else "$G". */
+  /** The streams' account, which backups do not record. Default: the only one in the repository, or else "$G". */
   readonly account?: string | undefined;
   readonly tool: string;
   readonly dryRun?: boolean | undefined;
@@ -19,7 +19,7 @@ export interface ImportOptions {
   readonly onResult?: ((result: ImportedSet) => void) | undefined;
 }
 
-/** What became of one directory. */
+/** The result of importing one directory. */
 export interface ImportedSet {
   readonly path: string;
   /** "there": it was imported before. "failed": nothing in it could be read. */
@@ -31,8 +31,8 @@ export interface ImportedSet {
 }
 
 /**
- * Makes a snapshot of each directory, with the time of its backup, oldest first. What several of them have is stored once. Damaged backups
- * are reported, and the others imported. Throws CANCELLED, PACKS_PRUNED, and what the repository's store throws.
+ * Imports each directory as a snapshot with the time of its backup, oldest first. Shared data is stored once. Damaged
+ * backups are reported and skipped. Throws CANCELLED, PACKS_PRUNED and the store's errors.
  */
 export async function importBackups(
   repository: Repository,
@@ -70,7 +70,7 @@ export async function importBackups(
   }
   const importing = new SetImport({ repository, run, account, signal, onProgress }, { tool, there });
   for (const set of sets) settle(await importing.add(set));
-  // Also of what was there already: an import that was killed may have made no snapshot of this moment.
+  // Include earlier imports: a killed import may not have written its final snapshot.
   const names = (await repository.snapshots()).filter(({ id }) => results.some(({ snapshot }) => snapshot === id));
   const streams = [...(await lastBackups(repository, names)).values()].map(({ entry }) => entry);
   await keepLatest(run, repository, { streams, tool });
@@ -111,7 +111,7 @@ class SetImport {
     const result = { ...foundIn({ ...set, streams }), failures };
     if (entries.length === 0) return { ...result, status: "failed", snapshot: null };
     const snapshot = idOfSet(account, streams);
-    // The same backups were imported before, when others beside them were damaged, too.
+    // An earlier import skipped the same damaged backups, and already stored the rest.
     if (this.#there.has(snapshot)) return { ...result, status: "there", snapshot };
     const times = streams.map(({ takenAt }) => takenAt).sort();
     const { addedBytes } = await publishEarlier(run, {

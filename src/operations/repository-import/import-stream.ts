@@ -37,8 +37,8 @@ export interface ImportedStream {
 }
 
 /**
- * Stores one backup, after it was decoded to its end with every checksum. `known`: segments that need not be stored again. Throws
- * ARCHIVE_DAMAGED, BACKUP_INVALID, CANCELLED, and what the repository's store throws.
+ * Stores one backup, after decoding it completely and verifying every checksum. `known` lists segments that are already
+ * stored. Throws ARCHIVE_DAMAGED, BACKUP_INVALID, CANCELLED and the store's errors.
  */
 export async function importStream(
   { repository, run, account, signal, onProgress }: ImportContext,
@@ -92,7 +92,7 @@ function stateOf({ state }: StoredStream, { live, lastSequence }: ArchiveReport,
   };
 }
 
-/** As their leaders had them, where a manifest says so, else as the archive has them. */
+/** Returns the consumers as their leaders reported them in the manifest, or else from the archive. */
 function consumersOf({ stream, manifest }: StoredStream, { consumers }: ArchiveReport): readonly ConsumerInfo[] {
   const common = { stream_name: stream, created: never, num_pending: 0, num_waiting: 0 };
   if (manifest && manifest.consumers.length > 0) {

@@ -22,10 +22,10 @@ export interface StoredSet {
   readonly failures: readonly { readonly path: string; readonly error: RelightError }[];
 }
 
-/** Directories of directories are looked through to this depth. */
+/** The maximum depth of the search in nested directories. */
 const mostLevels = 4;
 
-/** Reads what lies at a path: the backup of a stream or of an account, or a directory of those. Throws what `readBackup` throws. */
+/** Reads a stream backup, an account backup, or a directory of such backups. Throws the errors of `readBackup`. */
 export async function readStoredSets(path: string, levels = mostLevels): Promise<readonly StoredSet[]> {
   let missing: unknown;
   const found = await readOwnSets(path).catch((error: unknown) => {
@@ -47,12 +47,12 @@ async function readOwnSets(path: string): Promise<StoredSet[]> {
   const streams = await Promise.all(stored.map(async (one) => ({ stored: one, takenAt: await timeOf(one) })));
   const failures = account?.failures ?? [];
   if (new Set(stored.map(({ stream }) => stream)).size === stored.length) return [{ path, streams, failures }];
-  // A snapshot has a stream once. These are backups of one stream from several days.
+  // A snapshot holds each stream once, so several backups of one stream become separate snapshots.
   const alone = streams.map((one) => ({ path: one.stored.path, streams: [one], failures: [] }));
   return failures.length > 0 ? [...alone, { path, streams: [], failures }] : alone;
 }
 
-/** Directories that are no backup of a stream, and may have some. */
+/** Lists the subdirectories that are not stream backups but may contain some. */
 async function accountsIn(path: string): Promise<readonly string[]> {
   const entries = await readdir(path, { withFileTypes: true }).catch(() => []);
   if (entries.some(({ name }) => name === backupJsonName)) return [];
@@ -69,12 +69,12 @@ function unlessEmpty(error: unknown): readonly StoredSet[] {
   throw error;
 }
 
-/** When the backup began, or when its last file was written, as the `nats` CLI notes no time. */
+/** Returns when the backup began. The `nats` CLI records no time, so the last file's time is used instead. */
 async function timeOf({ manifest, path, archive, state }: StoredStream): Promise<string> {
   if (manifest) return new Date(manifest.times.started).toISOString();
   const { mtime } = await stat(join(path, backupJsonName)).catch(() => stat(archive));
   const last = Date.parse(String(state?.last_ts));
-  // A copy may have lost its time, but no backup is older than its messages.
+  // Copying may have changed the file's time, but a backup cannot be older than its messages.
   return new Date(Math.max(mtime.getTime(), Number.isNaN(last) ? 0 : last)).toISOString();
 }
 
@@ -87,5 +87,5 @@ export function idOfSet(account: string, streams: readonly TimedStream[]): strin
   return snapshotId(new Date(timeOfSet(streams)), hash.slice(0, 8));
 }
 
-/** When the last of them was taken. */
+/** Returns the time of the newest backup. */
 export const timeOfSet = (streams: readonly TimedStream[]): string => newestTime(streams.map(({ takenAt }) => takenAt));

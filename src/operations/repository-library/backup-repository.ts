@@ -22,9 +22,9 @@ import { selectStreams } from "../repository-restore/select-streams.ts";
 import { verifyAndReport } from "../repository-verify/verify-and-report.ts";
 import type { Damage } from "../repository-verify/verify-repository.ts";
 
-/** What opens a repository: a password or secret age keys. One without encryption needs neither. */
+/** The credentials for a repository: a password or secret age keys. An unencrypted repository needs neither. */
 export interface OpenOptions extends Unlock {
-  /** S3 server that is not Amazon's. */
+  /** The URL of an S3 server other than Amazon's. */
   readonly s3Endpoint?: string | undefined;
 }
 
@@ -43,13 +43,13 @@ export interface BackupOptions {
 export interface BackupRun {
   /** The id of the new snapshot. */
   readonly snapshot: string;
-  /** What the repository has grown by. */
+  /** How many bytes the backup added to the repository. */
   readonly addedBytes: number;
-  /** Streams that failed, vanished, or have another history than at the last backup. Their earlier backups are kept. */
+  /** Streams that failed, vanished, or diverged from their last backup. Their earlier backups are kept. */
   readonly unexpected: readonly Unexpected[];
 }
 
-/** A stream at its backup. */
+/** A stream at the time of its backup. */
 export type StreamBackup = Pick<
   StreamEntry,
   "account" | "stream" | "messages" | "lastSequence" | "takenAt" | "vanishedAt"
@@ -64,7 +64,7 @@ export interface ReadOptions {
 export interface RestoreOptions extends ReadOptions {
   /** Names such as "ORDERS" or "APP/ORDERS". Default: all streams. */
   readonly streams?: readonly string[] | undefined;
-  /** Restore the one stream that is named under this name. */
+  /** A new name for the restored stream. Exactly one stream must be selected. */
   readonly as?: string | undefined;
 }
 
@@ -77,9 +77,9 @@ export class BackupRepository {
   }
 
   /**
-   * Backs up streams of an account. If some fail, the others are backed up all the same, and `unexpected` names those that failed.
+   * Backs up streams of an account. A failed stream is listed in `unexpected`, and does not stop the others.
    *
-   * Throws CONNECT_FAILED, AUTH_FAILED, NO_STREAMS, CANCELLED, and what the repository's store throws.
+   * Throws CONNECT_FAILED, AUTH_FAILED, NO_STREAMS, CANCELLED and the store's errors.
    */
   async backup(server: ConnectionFlags, options: BackupOptions = {}): Promise<BackupRun> {
     await using session = await connectTo(server, options.signal);
@@ -93,7 +93,7 @@ export class BackupRepository {
     return (await this.#repository.snapshots()).map(({ id, time }) => ({ id, time }));
   }
 
-  /** The streams at a moment, also those that had vanished by then. Throws SNAPSHOT_NOT_FOUND. */
+  /** Lists the streams at a moment, including those that had vanished by then. Throws SNAPSHOT_NOT_FOUND. */
   async streams(at: Moment = "latest"): Promise<readonly StreamBackup[]> {
     const states = await statesOf(this.#repository, momentOf(at));
     return [...states.values()].map(
@@ -101,7 +101,10 @@ export class BackupRepository {
     );
   }
 
-  /** The messages of a stream, in ascending order. Throws STREAM_NOT_FOUND, SNAPSHOT_NOT_FOUND, WRONG_KEY, REPOSITORY_DAMAGED, CANCELLED. */
+  /**
+   * Yields the messages of a stream in ascending order.
+   * Throws STREAM_NOT_FOUND, SNAPSHOT_NOT_FOUND, WRONG_KEY, REPOSITORY_DAMAGED, CANCELLED.
+   */
   async *readMessages(stream: string, { at = "latest", signal }: ReadOptions = {}): AsyncGenerator<ArchivedMessage> {
     for (const state of await selectStreams(this.#repository, { ...momentOf(at), streams: [stream] })) {
       const { read } = await streamSource(this.#repository, state);
@@ -110,10 +113,10 @@ export class BackupRepository {
   }
 
   /**
-   * Restores streams and compares them with the repository. None of them may exist.
+   * Restores streams and compares them with the repository. The streams must not exist on the server.
    *
-   * Throws the error of a stream that was not restored; the others are restored all the same. Throws CONNECT_FAILED, AUTH_FAILED, CANCELLED,
-   * and the errors of `readMessages`.
+   * If a stream fails, the others are still restored, and its error is thrown. Also throws CONNECT_FAILED, AUTH_FAILED,
+   * CANCELLED and the errors of `readMessages`.
    */
   async restore(server: ConnectionFlags, options: RestoreOptions = {}): Promise<void> {
     const { at = "latest", streams = [], as, signal } = options;
@@ -124,7 +127,7 @@ export class BackupRepository {
       account: await accountName(session.api),
     });
     if (as !== undefined && states.length !== 1) {
-      throw new RelightError("USAGE", `"as" is for one stream, and these are ${states.length}`, {
+      throw new RelightError("USAGE", `"as" needs exactly one stream, but ${states.length} are selected`, {
         hint: "Name one in `streams`.",
       });
     }
@@ -134,7 +137,7 @@ export class BackupRepository {
     }
   }
 
-  /** Looks for damage: in the catalogue, and with `readData` in every message. */
+  /** Checks the catalogue for damage. With `readData`, it also checks every message. */
   async verify({
     readData = false,
     signal,
@@ -151,7 +154,7 @@ export class BackupRepository {
     return decisions.filter(({ reasons }) => reasons.length === 0).map(({ snapshot }) => snapshot.id);
   }
 
-  /** Frees the space of what no snapshot needs since a day; returns how many bytes. */
+  /** Deletes data that no snapshot has needed for a day. Returns the number of bytes freed. */
   async prune(): Promise<number> {
     return (await pruneRepository(this.#repository, { graceMs: defaultGraceMs })).deleted.bytes;
   }
@@ -169,7 +172,7 @@ export async function openRepository(
   return new BackupRepository(await Repository.open(openStore(place, { endpoint: s3Endpoint }), unlock));
 }
 
-/** How snapshots say who made them. */
+/** The tool name that is recorded in snapshots. */
 const tool = "relight/repository";
 
 const connectTo = (server: ConnectionFlags, signal: AbortSignal | undefined): Promise<Session> =>

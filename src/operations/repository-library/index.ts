@@ -1,5 +1,5 @@
 /**
- * Incremental, encrypted backups of NATS JetStream streams, as `relight backup` and `relight restore` make and restore them.
+ * Incremental, encrypted backups of NATS JetStream streams: the library form of `relight backup` and `relight restore`.
  *
  * @example
  * import { openRepository } from "relight/repository";

@@ -4,17 +4,17 @@ import type { MessageSource } from "../archive-read/message-source.ts";
 import { readKeys, readObjects } from "../archive-read/read-bucket.ts";
 
 type Entry = BucketKey | BucketObject;
-/** Reads them anew each time, as there may be millions. */
+/** Each call reads the entries again, because there may be millions. */
 type Entries = () => Iterable<Entry>;
 
 /** A key or an object that differs between two moments. */
 export interface EntryDifference {
   readonly change: "added" | "removed" | "changed";
-  /** As it is at the later moment, or was before it was removed. */
+  /** The entry at the later moment, or its last state if it was removed. */
   readonly entry: Entry;
 }
 
-/** Finds the keys or objects that differ, those that were removed first. Throws what reading the messages throws. */
+/** Finds the keys or objects that differ, and lists removed ones first. Throws if reading the messages fails. */
 export async function compareBuckets(
   before: MessageSource | undefined,
   after: MessageSource | undefined,

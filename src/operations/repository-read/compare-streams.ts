@@ -13,7 +13,7 @@ import { describeFields } from "../stream-update/describe-fields.ts";
 export interface StreamDifference {
   /** "APP/ORDERS". */
   readonly stream: string;
-  /** "replaced": another stream had the name, or this one was set back, so sequences say nothing. */
+  /** "replaced" means that the stream was recreated or rolled back, so its sequences cannot be compared. */
   readonly change: "added" | "removed" | "replaced" | "changed";
   /** Sequences that only the later moment has. */
   readonly added: SequenceRanges;
@@ -51,7 +51,7 @@ export async function* compareStreams(
   }
 }
 
-/** Nothing for a stream that was deleted by then, or that was created later. */
+/** Returns undefined if the stream did not exist at that moment. */
 async function open(repository: Repository, state: StreamState | undefined): Promise<StreamReader | undefined> {
   if (state === undefined || state.entry.vanishedAt !== null) return undefined;
   const reader = await StreamReader.open(repository, state);
@@ -89,11 +89,11 @@ const sequencesOf = async (reader: StreamReader | undefined): Promise<SequenceRa
 
 type StreamSettings = Pick<StreamRecord, "config" | "consumers">;
 
-/** For people. `isTold`: whether a change of the last acknowledged message is worth a word. */
+/** Describes changes of consumers. `isReported` decides which changes of the acknowledgement floor are listed. */
 export function compareConsumers(
   a: StreamSettings,
   b: StreamSettings,
-  isTold = (was: number, is: number): boolean => was !== is,
+  isReported = (was: number, is: number): boolean => was !== is,
 ): readonly string[] {
   const [old, now] = [byName(a), byName(b)];
   return [...new Set([...old.keys(), ...now.keys()])].sort().flatMap((name) => {
@@ -102,7 +102,7 @@ export function compareConsumers(
     const fields = differingFields(comparedConsumer(was.config, a.config), comparedConsumer(is.config, b.config));
     const changes = describeFields(fields, was.config, is.config);
     const [from, to] = [was.ack_floor.stream_seq, is.ack_floor.stream_seq];
-    if (isTold(from, to)) changes.push(`acknowledged up to ${from} → ${to}`);
+    if (isReported(from, to)) changes.push(`acknowledged up to ${from} → ${to}`);
     return changes.length === 0 ? [] : [`consumer "${name}": ${changes.join("; ")}`];
   });
 }

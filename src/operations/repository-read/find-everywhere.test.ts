@@ -10,7 +10,7 @@ import { findEverywhere } from "./find-everywhere.ts";
 import { streamSource } from "./stream-source.ts";
 
 describe("a search in all snapshots", () => {
-  it("finds each message once, with exactly the snapshots that have it, also when its stream was created anew", async () => {
+  it("finds each message once, with exactly the snapshots that have it, even if its stream was recreated", async () => {
     await using story = await openShop("2.15");
     const { nc } = story.server;
     const steps = [

@@ -33,8 +33,8 @@ interface Version {
 }
 
 /**
- * Finds messages in all snapshots, in ascending order in each stream. Every segment is read once, however many snapshots
- * name it. Throws STREAM_NOT_FOUND, and what reading the repository throws.
+ * Finds messages in all snapshots, in ascending order within each stream. Each segment is read only once. Throws
+ * STREAM_NOT_FOUND and the repository's read errors.
  */
 export async function* findEverywhere(repository: Repository, options: FindOptions): AsyncGenerator<FoundMessage> {
   const streams = await versionsOf(repository, options.streams);
@@ -87,7 +87,7 @@ async function* findInStream(
   }
   const total = [...segments.values()].reduce((sum, { segment }) => sum + segment.length, 0);
   const filter = new MessageFilter(select);
-  // Several segments can hold the same message: it waits until no more of them follow.
+  // Several segments can hold the same message, so it is buffered until the last of them is read.
   const waiting = new Map<string, { readonly message: ArchivedMessage; readonly versions: Set<Version> }>();
   let done = 0;
   const inOrder = [...segments.values()].map(({ segment }) => segment).sort((a, b) => a.first - b.first);

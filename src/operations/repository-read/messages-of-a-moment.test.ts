@@ -33,7 +33,7 @@ const textOf = async (source: MessageSource, wanted: WantedValue): Promise<strin
 
 describe("messages that are read from a repository", () => {
   for (const version of ["2.10", "2.15"]) {
-    it(`are those that a restore to the same moment has, on ${version}`, async () => {
+    it(`match a restore to the same moment, on ${version}`, async () => {
       await using story = await openShop(version);
       const { nc } = story.server;
       await publishAll(nc, [...orders(1, 20), user("alice", "green"), user("bob", "red")]);

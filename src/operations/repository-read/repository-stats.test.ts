@@ -6,7 +6,7 @@ import { publishAll } from "../../testing/publish.ts";
 import { openShop, orders, user } from "../../testing/shop.ts";
 import { repositoryStats } from "./repository-stats.ts";
 
-describe("the figures of a repository", () => {
+describe("repository statistics", () => {
   it("count a message once however many snapshots have it, and say what a prune would free", async () => {
     await using story = await openShop("2.15");
     const { nc } = story.server;

@@ -8,11 +8,11 @@ import { decodeRecord, type Segment } from "../../repository/stream-record.ts";
 export interface StreamStats {
   /** "APP/ORDERS". */
   readonly stream: string;
-  /** At the last backup. */
+  /** The number of messages at the last backup. */
   readonly messages: number;
-  /** Messages of all its snapshots, each counted once, before compression. */
+  /** The uncompressed size of the messages in all snapshots. Each message counts once. */
   readonly bytes: number;
-  /** What they take in the repository. */
+  /** The size of those messages in the repository. */
   readonly storedBytes: number;
 }
 
@@ -21,13 +21,13 @@ export interface RepositoryStats {
   readonly snapshots: readonly string[];
   /** The largest first. */
   readonly streams: readonly StreamStats[];
-  /** The sum of all streams in all snapshots: what as many full backups would take. */
+  /** The size that all snapshots would have as full backups. */
   readonly fullBytes: number;
   readonly bytes: number;
   readonly packs: number;
-  /** All packs: messages, and what describes streams. */
+  /** The size of all packs, with messages and records. */
   readonly storedBytes: number;
-  /** What the snapshots of so many days before the last one have added. */
+  /** The bytes added in the day, week and month before the last snapshot. */
   readonly added: { readonly day: number; readonly week: number; readonly month: number };
   /** Packs that no snapshot needs. */
   readonly spareBytes: number;

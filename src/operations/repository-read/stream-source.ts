@@ -6,7 +6,7 @@ import type { MessageSource } from "../archive-read/message-source.ts";
 import type { StreamState } from "../repository-restore/choose-state.ts";
 import { StreamReader } from "../repository-restore/stream-reader.ts";
 
-/** A stream at one moment, for what also reads archives. Throws what reading the repository throws. */
+/** Presents a stream at one moment to code that also reads archives. Throws the repository's read errors. */
 export const streamSource = async (repository: Repository, state: StreamState): Promise<MessageSource> =>
   sourceOf(await StreamReader.open(repository, state));
 

@@ -24,7 +24,7 @@ const endings: Readonly<Record<string, (story: RepositoryStory) => Promise<void>
 
 describe("the last backup of a stream that is no longer there", () => {
   for (const [ending, begin] of Object.entries(endings)) {
-    it(`RP-54: ${ending}: restores however much is forgotten, until it is released`, async () => {
+    it(`RP-54: ${ending}: survives every forget until it is released`, async () => {
       await using story = await RepositoryStory.start("2.15");
       await createStream(story.server.nc, config);
       await createStream(story.server.nc, { name: "OTHER", subjects: ["OTHER.>"] });

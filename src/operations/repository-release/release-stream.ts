@@ -19,7 +19,7 @@ export interface ReleasePlan {
   readonly entry: StreamEntry;
   /** Whether the account has no stream of this name. */
   readonly isGone: boolean;
-  /** Newest first; empty: nothing is kept only until it is released. */
+  /** The backups that are kept until they are released, newest first. */
   readonly kept: readonly KeptStream[];
 }
 
@@ -52,8 +52,8 @@ export async function planRelease(repository: Repository, wanted: string): Promi
 }
 
 /**
- * Makes a snapshot that no longer needs what is kept of a stream: then `forget` may delete the snapshots that have it. It can be killed at any
- * moment, and repeated. Throws what `planRelease` throws.
+ * Writes a snapshot without the stream's kept backups, so that `forget` may delete them. It is safe to kill and to
+ * repeat. Throws the errors of `planRelease`.
  */
 export async function releaseStream(
   repository: Repository,

@@ -15,7 +15,7 @@ export interface BetweenBackups {
   readonly read: (only: SequenceRanges, take: (batch: EntryBatch) => void) => Promise<void>;
 }
 
-/** Returns the messages that are left when the added ones have pushed out older ones, as they did on the server. */
+/** Returns the messages that remain after the added ones have evicted older ones, as they did on the server. */
 export async function applyLimits(stream: BetweenBackups): Promise<SequenceRanges> {
   const { config, added, gone } = stream;
   if (added.count === 0 || gone.count === 0) return stream.live;
@@ -24,7 +24,7 @@ export async function applyLimits(stream: BetweenBackups): Promise<SequenceRange
   return live.difference(await overBytes({ ...stream, live }));
 }
 
-/** What `max_msgs_per_subject` and rollups removed. */
+/** Finds the messages that `max_msgs_per_subject` and rollups removed. */
 async function overwritten({ config, live, added, gone, read }: BetweenBackups): Promise<SequenceRanges> {
   const most = limitOf(config.max_msgs_per_subject);
   if (!Number.isFinite(most) && !config.allow_rollup_hdrs) return new SequenceRanges();
@@ -52,7 +52,7 @@ async function overwritten({ config, live, added, gone, read }: BetweenBackups):
   return SequenceRanges.from(removed.sort((a, b) => a - b).map((sequence) => [sequence, sequence]));
 }
 
-/** What `max_bytes` removed. */
+/** Finds the messages that `max_bytes` removed. */
 async function overBytes({ config, live, gone, read }: BetweenBackups): Promise<SequenceRanges> {
   const removed = new SequenceRanges();
   let excess = -limitOf(config.max_bytes);

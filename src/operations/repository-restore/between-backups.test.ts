@@ -48,7 +48,7 @@ describe("a time between two backups", () => {
     HISTORY: { max_msgs_per_subject: 5, allow_rollup_hdrs: true },
   };
   for (const version of ["2.15", "2.10"]) {
-    it(`RP-41: lacks what limits and rollups had removed by then, on ${version}`, async () => {
+    it(`RP-41: omits the messages that limits and rollups had removed by then, on ${version}`, async () => {
       await using story = await RepositoryStory.start(version);
       const { nc, session } = story.server;
       for (const [name, config] of Object.entries(limits)) {
@@ -73,7 +73,7 @@ describe("a time between two backups", () => {
     });
   }
 
-  it("RP-41: the restore says what no backup can have, and makes no stream that did not exist", async () => {
+  it("RP-41: the restore warns of missing messages, and creates no stream that did not exist", async () => {
     await using story = await RepositoryStory.start("2.15");
     const { nc, session } = story.server;
     const warningsAt = async (snapshot: string): Promise<string> => {

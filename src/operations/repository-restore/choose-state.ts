@@ -13,7 +13,7 @@ export interface StreamState {
   readonly until?: Date | undefined;
 }
 
-/** `snapshot`: "latest", the id of one or a unique part of it, or a time. `at` goes before it. Throws SNAPSHOT_NOT_FOUND. */
+/** `snapshot` is "latest", an id, a unique part of an id, or a time. `at` overrides it. Throws SNAPSHOT_NOT_FOUND. */
 export async function statesOf(
   repository: Repository,
   { snapshot, at = timeIn(snapshot) }: { readonly snapshot: string; readonly at?: Date | undefined },

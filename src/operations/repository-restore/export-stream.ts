@@ -15,11 +15,11 @@ import { storedConsumers } from "./stored-consumers.ts";
 import { type LostMessages, StreamReader } from "./stream-reader.ts";
 
 export interface ExportOptions {
-  /** Sees the messages first. */
+  /** Called with each batch before it is written. */
   readonly onMessages?: ((batch: EntryBatch) => void) | undefined;
-  /** Leave out messages that are damaged, and name them here. Default: fail. */
+  /** If set, damaged messages are skipped and reported here. Otherwise the export fails. */
   readonly onLost?: ((lost: LostMessages) => void) | undefined;
-  /** Replace a backup that is there already. */
+  /** Replace an existing backup. */
   readonly force?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
   /** Bytes of the repository that were read. */
@@ -27,8 +27,8 @@ export interface ExportOptions {
 }
 
 /**
- * Writes a stream as an ordinary backup directory, which appears when it is complete. Throws what reading the repository throws, CANCELLED,
- * BACKUP_EXISTS and FILE_SYSTEM.
+ * Writes a stream as an ordinary backup directory, which appears only when it is complete. Throws CANCELLED,
+ * BACKUP_EXISTS, FILE_SYSTEM and the repository's read errors.
  */
 export async function exportStream(
   repository: Repository,
@@ -81,11 +81,11 @@ function refuseLoss({ stream, first, last, error }: LostMessages): never {
   });
 }
 
-/** Where the stream goes on after a restore. `last`: the last message that it had. */
+/** Returns the sequence after which the restored stream continues. `last` is its last message. */
 export const lastSequenceOf = ({ until }: StreamState, { through, state }: StreamRecord, last: number): number =>
   until ? Math.max(last, Math.min(through, state.last_seq)) : through;
 
-/** For a dry run. Throws BACKUP_EXISTS where `exportStream` does. */
+/** Throws BACKUP_EXISTS if `exportStream` would. Dry runs use this. */
 export const refuseExport = (directory: string, { force = false }: ExportOptions): Promise<void> =>
   refuseExisting(directory, replacing(force));
 

@@ -11,7 +11,7 @@ import { type ExportOptions, exportStream } from "./export-stream.ts";
 
 export interface ExportStreamsOptions extends Pick<ExportOptions, "force" | "signal" | "onLost"> {
   readonly onExported?: ((record: StreamRecord) => void) | undefined;
-  /** Continue after a damaged stream, and name it here. Default: fail. */
+  /** If set, damaged streams are skipped and reported here. Otherwise the export fails. */
   readonly onDamaged?: ((stream: string, error: RelightError) => void) | undefined;
   /** Bytes of the repository that were read for a stream. */
   readonly onBytes?: ((stream: string, done: number, total: number) => void) | undefined;
@@ -19,7 +19,7 @@ export interface ExportStreamsOptions extends Pick<ExportOptions, "force" | "sig
 
 type Exported = Pick<StreamRecord, "stream" | "created">;
 
-/** Writes streams into directories of their names, and returns which. Throws what `exportStream` throws. */
+/** Writes each stream into a directory of its name, and returns those written. Throws the errors of `exportStream`. */
 export async function exportStreams(
   repository: Repository,
   states: readonly StreamState[],
@@ -44,7 +44,7 @@ export async function exportStreams(
   return written;
 }
 
-/** Streams of a repository as backups in a temporary directory, which goes when this is disposed of. */
+/** Streams exported to a temporary directory. Disposing of this object deletes the directory. */
 export interface ExportedStreams extends AsyncDisposable {
   readonly stored: readonly StoredStream[];
 }

@@ -30,7 +30,7 @@ async function planOfExport(
 }
 
 describe("a restore that is planned without an export", () => {
-  it("has the plan that the export has", async () => {
+  it("gets the same plan as with an export", async () => {
     await using story = await RepositoryStory.start("2.15");
     const { nc, session } = story.server;
     const { api } = session;
@@ -68,14 +68,14 @@ describe("a restore that is planned without an export", () => {
       const { source, changes } = (await foreseeSource(story.repository, state, wishesOf(as))) ?? assert.fail(stream);
       const plan = await foreseeRestore(session, source, wishesOf(as));
       const wanted = await planOfExport(story, state, as);
-      const told = (all: readonly string[]): readonly string[] =>
+      const comparable = (all: readonly string[]): readonly string[] =>
         all.filter((change) => !change.startsWith("renamed "));
-      const foreseen = { ...plan, changes: told([...changes, ...plan.changes]) };
-      assert.deepEqual(foreseen, { ...wanted, changes: told(wanted.changes) }, `${stream} ${as} ${at}`);
+      const foreseen = { ...plan, changes: comparable([...changes, ...plan.changes]) };
+      assert.deepEqual(foreseen, { ...wanted, changes: comparable(wanted.changes) }, `${stream} ${as} ${at}`);
     }
   });
 
-  it("is not possible where messages decide what consumers have left", async () => {
+  it("is not possible if consumer positions depend on the messages", async () => {
     await using story = await RepositoryStory.start("2.15");
     const { nc, session } = story.server;
     await createStream(nc, { name: "WORK", subjects: ["WORK.>"], retention: "workqueue" });

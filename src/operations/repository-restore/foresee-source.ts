@@ -12,13 +12,13 @@ import { StreamReader } from "./stream-reader.ts";
 
 export interface ForeseenSource {
   readonly source: RestoreSource;
-  /** What a new name changes in a bucket, as sentences. */
+  /** Describes the changes that renaming makes to a bucket. */
   readonly changes: readonly string[];
 }
 
 /**
- * What a restore is planned from, as the record and a few messages tell it: for a large stream that takes a moment, and an export takes long.
- * Undefined where only all messages tell it. Throws what reading the repository throws.
+ * Derives the input of a restore plan from the record and a few messages, which avoids a slow export. Returns undefined
+ * if the plan depends on all messages. Throws the repository's read errors.
  */
 export async function foreseeSource(
   repository: Repository,
@@ -30,7 +30,8 @@ export async function foreseeSource(
   const { retention, allow_msg_ttl: hasLifetimes } = record.config;
   const name = wishes.as ?? record.config.name;
   const isBucketRenamed = bucketRules(record.config.name, name).length > 0;
-  // What consumers acknowledged depends on the subjects of the messages, and a bucket's new name on those of consumers.
+  // Acknowledgements depend on the subjects of the messages. Renaming a bucket depends on the subjects of its
+  // consumers.
   const areConsumersRead = record.consumers.length > 0 && ((retention ?? "limits") !== "limits" || isBucketRenamed);
   if (hasLifetimes || areConsumersRead) return undefined;
   const live = await reader.sequences();
@@ -46,7 +47,7 @@ export async function foreseeSource(
     ...factsOfState(said, consumers),
     ...{ lastSequence: live.last, largestGap: largestGap(live, last), decodedBytes: record.state.bytes },
   };
-  // The export moves them back, and says so.
+  // The export moves such consumers back, and reports that.
   if (consumersAhead(facts).length > 0) return undefined;
   const { config, notes: changes } = isBucketRenamed
     ? planEdit({ config: record.config, format: "v2" }, { spec: {}, rename: name })

@@ -3,7 +3,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { isOtherBranch } from "../../repository/stream-record.ts";
 import type { StreamState } from "./choose-state.ts";
 
-/** Says where the backups cannot give a stream exactly as it was at the wanted moment. */
+/** Warns if the backups cannot reproduce a stream exactly at the requested moment. */
 export async function momentWarnings(
   repository: Repository,
   { entry, next, until }: StreamState,

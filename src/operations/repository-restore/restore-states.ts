@@ -31,9 +31,9 @@ export async function restoreStates(
     const warned = plan
       ? { ...result, plan: { ...plan, warnings: [...(warnings.get(stream) ?? []), ...plan.warnings] } }
       : result;
-    const told = withRolledBack(warned, consumers.get(stream) ?? []);
-    results.push(told);
-    options.onResult?.(told);
+    const reported = withRolledBack(warned, consumers.get(stream) ?? []);
+    results.push(reported);
+    options.onResult?.(reported);
   };
   await using exported = await exportTemporarily(repository, states, {
     ...options,
@@ -48,7 +48,7 @@ export async function restoreStates(
   return results;
 }
 
-/** A restore compares consumers with the archive, where those with unacknowledged messages are already set back. */
+/** Adds rolled-back consumers to the result. The restore cannot detect them: its archive is already rolled back. */
 function withRolledBack(result: StreamRestoreResult, backedUp: StreamRecord["consumers"]): StreamRestoreResult {
   if (result.status !== "restored") return result;
   const { outcome } = result.done;

@@ -41,8 +41,8 @@ export async function findStreams(
 }
 
 /**
- * The same for a restore, which goes into one account. Where the repository has several and the names do not say which,
- * `account` is meant. Throws USAGE if that leaves it open, and NO_STREAMS.
+ * Like {@link findStreams}, but limited to one account for a restore. If the names do not select one of several
+ * accounts, `account` does. Throws USAGE if the account is still ambiguous, and NO_STREAMS.
  */
 export async function selectStreams(
   repository: Repository,

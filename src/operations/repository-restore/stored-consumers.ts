@@ -3,7 +3,7 @@ import { decodeConsumerState } from "../../formats/filestore/consumer-state.ts";
 import { archivedConsumers } from "../stream-backup/captured-state.ts";
 import type { StreamReader } from "./stream-reader.ts";
 
-/** The consumers of a backup as its archive gets them. */
+/** Converts the consumers of a backup for its archive. */
 export function storedConsumers({ record, lastSequence }: StreamReader): readonly ArchivedConsumer[] {
   return archivedConsumers(record.consumers, Math.max(record.through, lastSequence)).map((consumer, index) => {
     const exact = record.consumers[index]?.exactState;

@@ -68,13 +68,13 @@ export class StreamReader {
     return new StreamReader(repository, { ...record, config }, parts, undefined);
   }
 
-  /** Made when it is needed: most streams of a comparison are not read. */
+  /** The reader is created lazily, because a comparison does not read most streams. */
   get #reader(): SegmentReader {
     this.#segments ??= new SegmentReader();
     return this.#segments;
   }
 
-  /** The batches lie in their memory. */
+  /** The kernels whose memory holds the batches. */
   get kernels(): Kernels {
     return this.#reader.kernels;
   }
@@ -84,14 +84,14 @@ export class StreamReader {
     return this.#parts.at(-1)?.segments.at(-1)?.last ?? 0;
   }
 
-  /** What all messages take in the repository. */
+  /** The size of all messages in the repository. */
   get storedBytes(): number {
     return this.#parts.flatMap(({ segments }) => segments).reduce((sum, { length }) => sum + length, 0);
   }
 
   /**
-   * Passes the messages, or `only` some of them, to `take`, in ascending order, and yields each segment that was read. Segments without any of the wanted
-   * sequences are not read. Throws REPOSITORY_DAMAGED, and what reading the repository throws.
+   * Passes the messages to `take` in ascending order, and yields each segment that was read. `only` selects sequences,
+   * and segments without them are skipped. Throws REPOSITORY_DAMAGED and the repository's read errors.
    */
   async *read(
     take: (batch: EntryBatch) => void,
@@ -109,7 +109,7 @@ export class StreamReader {
     }
   }
 
-  /** Like `read`, but tells `onLost` of each damaged segment and continues behind it. */
+  /** Like `read`, but reports each damaged segment to `onLost` and continues after it. */
   async *readDespiteDamage(
     take: (batch: EntryBatch) => void,
     onLost: (lost: LostMessages) => void,
@@ -164,7 +164,10 @@ export class StreamReader {
     return found;
   }
 
-  /** The last sequence whose message is older than that, in ns since 1970; 0: none. Times ascend, so few segments are read. Throws the same. */
+  /**
+   * Returns the last sequence older than `time` (ns since 1970), or 0 if there is none. Times ascend, so only a few
+   * segments are read. Throws the repository's read errors.
+   */
   async lastBefore(time: bigint): Promise<number> {
     const segments = this.#parts.flatMap((part) => part.segments);
     let last = 0;

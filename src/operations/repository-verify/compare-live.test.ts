@@ -7,7 +7,7 @@ import { compareLive, type LiveStream } from "./compare-live.ts";
 
 describe("a comparison of the last backups with the running streams", () => {
   for (const version of ["2.15", "2.10"]) {
-    it(`tells what changed from what is wrong, on nats-server ${version}`, async () => {
+    it(`distinguishes normal changes from damage, on nats-server ${version}`, async () => {
       await using story = await openShop(version);
       const { nc, session } = story.server;
       await publishAll(nc, [...orders(1, 20), user("alice", "green"), user("bob", "red")]);

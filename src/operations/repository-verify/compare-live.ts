@@ -28,8 +28,8 @@ export interface CompareLiveOptions extends Omit<LiveStreamOptions, "onMessages"
 const atOnce = 4;
 
 /**
- * Compares the streams of some accounts with their last backups. Stores nothing. Throws CANCELLED, and what reading the snapshots and
- * listing the streams throw.
+ * Compares the streams of the accounts with their last backups, and stores nothing. Throws CANCELLED, and any error
+ * from reading the snapshots or listing the streams.
  */
 export async function compareLive(
   repository: Repository,
@@ -72,8 +72,11 @@ export async function compareLive(
         return;
       }
       try {
-        const told = { ...options, onMessages: (done: number, total: number) => onMessages?.(stream, done, total) };
-        settle({ stream, ...(await compareLiveStream(session, repository, { entry, listed }, told)) });
+        const streamOptions = {
+          ...options,
+          onMessages: (done: number, total: number) => onMessages?.(stream, done, total),
+        };
+        settle({ stream, ...(await compareLiveStream(session, repository, { entry, listed }, streamOptions)) });
       } catch (error) {
         options.signal?.throwIfAborted();
         const { code, message } = asRelightError(error);

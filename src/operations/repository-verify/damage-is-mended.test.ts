@@ -5,7 +5,7 @@ import { RepositoryStory } from "../../testing/repository-story.ts";
 import { verifyAndReport } from "./verify-and-report.ts";
 
 describe("a backup after damage", () => {
-  it("RP-31: stores again what a verification found damaged, and what a damaged record described", async () => {
+  it("RP-31: stores the data of damaged packs and damaged records again", async () => {
     await using story = await RepositoryStory.start("2.15");
     const { repository } = story;
     await story.server.fill("S", 3);

@@ -19,23 +19,26 @@ import { describeFields } from "../stream-update/describe-fields.ts";
 
 /** How a running stream differs from its last backup. */
 export interface StreamFindings {
-  /** "diverged": it is another stream, or was set back. "damaged": one side lacks or has changed what both should have. */
+  /**
+   * "diverged" means that the stream was recreated or rolled back. "damaged" means that messages which both sides
+   * should have are missing or different.
+   */
   readonly verdict: "ok" | "diverged" | "damaged" | "unproven";
   readonly problems: readonly string[];
-  /** Messages that came since. */
+  /** How many messages arrived after the backup. */
   readonly newer: number;
   /** Messages that only the backup has: they were deleted or expired since. */
   readonly removed: SequenceRanges;
-  /** Changes for people, as `relight diff` has them. Of consumers only those that went back. */
+  /** Changes in the wording of `relight diff`. Consumers are listed only if they moved back. */
   readonly config: readonly string[];
   readonly consumers: readonly string[];
 }
 
 export interface LiveStreamOptions {
-  /** Compare also the messages themselves: of all segments, or of this share of them, chosen at random. */
+  /** The share of segments whose messages are compared too. They are chosen at random. */
   readonly share: number;
   readonly signal?: AbortSignal | undefined;
-  /** Messages that were read of those that are compared. */
+  /** Reports how many of the messages to compare have been read. */
   readonly onMessages?: ((done: number, total: number) => void) | undefined;
 }
 
@@ -75,7 +78,7 @@ export async function compareLiveStream(
   };
 }
 
-/** Others come and go with their clients. */
+/** Ephemeral consumers come and go with their clients. */
 const isDurable = ({ config }: ConsumerInfo): boolean => Boolean(config.durable_name);
 
 interface BothSides {
@@ -85,7 +88,7 @@ interface BothSides {
   readonly live: SequenceRanges;
 }
 
-/** Reads messages that both sides have from both. */
+/** Reads the shared messages from the stream and from the backup, and compares them. */
 async function compareContent(
   session: Session,
   repository: Repository,
@@ -120,7 +123,7 @@ async function compareContent(
   return found;
 }
 
-/** Of messages that did not arrive: those that the server still counts. */
+/** Reports the messages that did not arrive although the server still counts them. */
 async function unreadable(session: Session, info: StreamInfo, missed: SequenceRanges): Promise<readonly string[]> {
   if (missed.count === 0) return [];
   const { state } = await withDeleted(session, info);

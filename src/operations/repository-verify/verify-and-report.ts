@@ -5,12 +5,12 @@ import type { Repository } from "../../repository/repository.ts";
 import { type Damage, type VerifiedRepository, type VerifyOptions, verifyRepository } from "./verify-repository.ts";
 
 const kind = "verification";
-/** With many damages the first ones tell enough. */
+/** A report lists at most this many damaged objects. */
 const reportedDamages = 100;
 
 /**
- * Verifies a repository, and writes down what it found, so that new backups store again what they need of damaged packs. Throws CANCELLED,
- * and what the repository throws.
+ * Verifies a repository and writes a report. Later backups use the report to store the data of damaged packs again.
+ * Throws CANCELLED and the repository's errors.
  */
 export async function verifyAndReport(
   repository: Repository,
@@ -21,7 +21,7 @@ export async function verifyAndReport(
   const verified = await verifyRepository(repository, { ...options, suspects });
   const report = { ...verified, damages: verified.damages.slice(0, reportedDamages) };
   await writeReport(repository, kind, report).catch((error: unknown) => {
-    // Who may only read can verify, too.
+    // Verification must also work with read-only access.
     if (!isRelightError(error, "STORE_DENIED") && !isRelightError(error, "FILE_SYSTEM")) throw error;
   });
   return verified;
@@ -38,7 +38,7 @@ async function lastDamages(repository: Repository): Promise<readonly Damage[]> {
   try {
     return ((await readReport(repository, last)) as VerifiedRepository).damages;
   } catch (error) {
-    // The next verification names the report itself.
+    // The next verification lists this report as damaged.
     if (isDamage(error)) return [];
     throw error;
   }

@@ -8,16 +8,16 @@ import { SegmentReader } from "../../repository/segment-reader.ts";
 import type { Segment } from "../../repository/stream-record.ts";
 
 export interface VerifyOptions {
-  /** Read and compare the messages, too: of all packs, or of this share of them, chosen at random. Default 0. */
+  /** The share of packs whose messages are verified too. They are chosen at random. Default: 0. */
   readonly share?: number | undefined;
-  /** Objects whose messages are read in any case, as they were damaged before: "packs/5f1c...". */
+  /** Previously damaged objects, such as "packs/5f1c...". Their messages are always read. */
   readonly suspects?: ReadonlySet<string> | undefined;
   readonly signal?: AbortSignal | undefined;
-  /** Snapshots that were read, then bytes of packs. */
+  /** Reports progress: first snapshots read, then bytes of packs. */
   readonly onRead?: ((what: "snapshots" | "packs", done: number, total: number) => void) | undefined;
 }
 
-/** Something that is not as it was written. */
+/** A missing or corrupt object. */
 export interface Damage {
   readonly code: ErrorCode;
   /** The object: "packs/5f1c...". */
@@ -40,7 +40,10 @@ export interface VerifiedRepository {
 
 type Found = Omit<Damage, "streams" | "snapshots">;
 
-/** Checks all snapshots, records and reports, that every pack is there, and the messages of as many packs as asked for. Throws CANCELLED. */
+/**
+ * Checks all snapshots, records and reports, and that every pack exists. It also checks the messages in the requested
+ * share of packs. Throws CANCELLED.
+ */
 export async function verifyRepository(
   repository: Repository,
   { share = 0, suspects, signal, onRead }: VerifyOptions = {},
@@ -55,7 +58,7 @@ export async function verifyRepository(
   for (const [object, check] of others) {
     signal?.throwIfAborted();
     // An object that was listed and is missing now was deleted on purpose.
-    await check().catch((error: unknown) => isRelightError(error, "OBJECT_MISSING") || report(told(error, object)));
+    await check().catch((error: unknown) => isRelightError(error, "OBJECT_MISSING") || report(toDamage(error, object)));
   }
   const there = new Map((await repository.packs()).map((pack) => [pack.id, pack]));
   const reader = new SegmentReader();
@@ -89,7 +92,7 @@ export async function verifyRepository(
         }
       } catch (error) {
         signal?.throwIfAborted();
-        report(told(error, object));
+        report(toDamage(error, object));
       }
     }
   }
@@ -97,7 +100,7 @@ export async function verifyRepository(
   return { snapshots, packs: there.size, read, messages, damages };
 }
 
-/** All packs that are named, with the segments in them. Each record is read once, however many snapshots have it. */
+/** Collects all referenced packs with their segments. Each record is read only once. */
 async function readCatalogue(
   repository: Repository,
   report: (damage: Found) => void,
@@ -114,14 +117,14 @@ async function readCatalogue(
     const key = `${place.pack} ${place.offset}`;
     if (visited.has(key)) return;
     visited.add(key);
-    const record = await repository.readRecord(place).catch((error) => report(told(error, `packs/${place.pack}`)));
+    const record = await repository.readRecord(place).catch((error) => report(toDamage(error, `packs/${place.pack}`)));
     for (const segment of record?.segments ?? []) inPack(segment.pack).set(segment.offset, segment);
     for (const earlier of record?.before ?? []) await visit(earlier.record);
   };
   const names = await repository.snapshots();
   let done = 0;
   for await (const { streams } of readableSnapshots(repository, names, ({ name }, error) =>
-    report(told(error, name)),
+    report(toDamage(error, name)),
   )) {
     signal?.throwIfAborted();
     onRead?.("snapshots", done++, names.length);
@@ -136,7 +139,7 @@ async function readCatalogue(
 const bytesOf = (segments: ReadonlyMap<number, Segment> | undefined): number =>
   [...(segments?.values() ?? [])].reduce((sum, { length }) => sum + length, 0);
 
-/** Says who needs what is damaged. */
+/** Adds the streams and snapshots that need each damaged object. */
 async function withUsers(repository: Repository, found: ReadonlyMap<string, Found>): Promise<readonly Damage[]> {
   const users = new Map(
     [...found.keys()].map((object) => [object, { streams: new Set<string>(), snapshots: new Set<string>() }]),
@@ -163,7 +166,7 @@ function checkSegment(repository: Repository, segment: Segment, content: Uint8Ar
   throw new TypeError(`messages ${segment.first} to ${segment.last} are not what was stored`);
 }
 
-function told(error: unknown, object: string): Found {
+function toDamage(error: unknown, object: string): Found {
   if (isRelightError(error, "WRONG_KEY")) throw error;
   const { code, message } = asRelightError(error);
   const text = error instanceof TypeError ? error.message : message.replace(object, "it");

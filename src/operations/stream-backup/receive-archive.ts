@@ -30,8 +30,8 @@ export interface ReceiveOptions {
   readonly windowSize?: number | undefined;
   readonly idleTimeoutMs?: number | undefined;
   /**
-   * Starts to verify the file, in place of {@link ArchiveCheck}, for a caller that reads the messages at the same time. The file is
-   * temporary then.
+   * Replaces {@link ArchiveCheck} for a caller that reads the messages while it verifies the file. The file is
+   * temporary in that case.
    */
   readonly readMeanwhile?: ((path: string) => RunningCheck) | undefined;
   readonly signal?: AbortSignal | undefined;

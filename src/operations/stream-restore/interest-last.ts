@@ -12,9 +12,9 @@ import type { StreamRestoreEvent } from "./restore-events.ts";
 const patienceMs = 10 * 60_000;
 
 /**
- * The configuration to restore with. In a cluster an interest stream gets retention `limits` first, until
- * {@link setInterestRetention}: a replica that knows only some of the consumers deletes messages that others still need (seen
- * on 2.14 and 2.15). Until then its description says that the stream is half-made.
+ * Returns the configuration to restore with. In a cluster, an interest stream has retention `limits` until {@link
+ * setInterestRetention}, and its description marks it as incomplete. Otherwise a replica that knows only some consumers
+ * deletes messages that the others still need (seen on 2.14 and 2.15).
  */
 export function configToSend({ api }: Session, prepared: PreparedRestore): StreamConfig {
   const { plan, facts } = prepared;

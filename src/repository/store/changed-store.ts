@@ -1,6 +1,6 @@
 import type { Store } from "./store.ts";
 
-/** The same store, but with these methods. All others go to `store` as they are. */
+/** Wraps a store and overrides the given methods. */
 export function changedStore(store: Store, methods: Partial<Store>): Store {
   const { renewLocks } = store;
   return {

@@ -17,7 +17,7 @@ describe("a store in a directory", () => {
     return { store: new DiskStore(join(directory, "made", "when", "needed")), [Symbol.asyncDispose]: dispose };
   });
 
-  it("F57: has whole objects only when a writer is killed", async () => {
+  it("F57: shows no partial objects after a writer is killed", async () => {
     await inTemporaryDirectory(async (directory) => {
       const bytes = 4 * 1024 * 1024;
       const module = JSON.stringify(new URL("disk-store.ts", import.meta.url).href);
@@ -38,7 +38,7 @@ describe("a store in a directory", () => {
     });
   });
 
-  it("removes what a killed writer has left, after a day", async () => {
+  it("removes the partial files of a killed writer after a day", async () => {
     await inTemporaryDirectory(async (directory) => {
       await new DiskStore(directory).put("packs/1", Buffer.from("1"));
       const then = new Date(Date.now() - 25 * 3_600_000);

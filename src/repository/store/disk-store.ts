@@ -9,9 +9,9 @@ import { gatherPaced, type Pace, pacedParts } from "./paced-bytes.ts";
 import type { ByteRange, Store, StoredObject } from "./store.ts";
 import { objectExists, objectMissing } from "./store-errors.ts";
 
-/** A file that is being written. Lists pass over it. */
+/** The suffix of a file that is being written. Listings skip such files. */
 const partial = ".partial";
-/** A writer that still works changes its file more often. */
+/** A partial file of this age is abandoned: an active writer changes it more often. */
 const abandonedMs = 24 * 3_600_000;
 
 /** Objects as files in a directory. */
@@ -64,7 +64,7 @@ export class DiskStore implements Store {
       await makeDirectory(dirname(path));
       await this.#tidy(dirname(path));
       await writeDurably(staged, pace ? pacedParts(bytes, pace) : bytes);
-      // Unlike a rename this never replaces what is there.
+      // Unlike a rename, a link never replaces an existing file.
       await link(staged, path);
       await syncDirectory(dirname(path));
     } catch (error) {
@@ -83,7 +83,7 @@ export class DiskStore implements Store {
     }
   }
 
-  /** That of the file system, which may be another host's. */
+  /** Returns the file system's time, which may come from another host. */
   async now(): Promise<Date> {
     const path = join(this.address, `${randomBytes(8).toString("hex")}${partial}`);
     try {

@@ -51,11 +51,11 @@ async function takesItsTime(store: Store): Promise<void> {
 }
 
 describe("a store with limits", () => {
-  it("lets through as much as they say, in small parts: a directory", async () => {
+  it("transfers at the configured rate, in small parts: a directory", async () => {
     await inTemporaryDirectory((directory) => takesItsTime(new DiskStore(directory)));
   });
 
-  it("lets through as much as they say, in small parts: a bucket", async () => {
+  it("transfers at the configured rate, in small parts: a bucket", async () => {
     await using server = await UnrulyS3.start();
     await takesItsTime(new S3Store(`s3://${server.bucket}`, { endpoint: server.endpoint }));
   });

@@ -17,10 +17,10 @@ export interface Clock {
 
 const systemClock: Clock = { now: () => performance.now(), sleep: (ms) => sleep(ms) };
 
-/** Timers are late. So much of the time that was lost may be caught up. */
+/** Timers fire late. A transfer may catch up on this much lost time. */
 const caughtUpMs = 100;
 
-/** A store that what is put and got passes through no faster than the limits, all requests together. */
+/** Wraps a store and limits its upload and download rates. All requests share the limits. */
 export function limitedStore(store: Store, { upload, download }: StoreLimits, clock = systemClock): Store {
   if (upload === undefined && download === undefined) return store;
   const [up, down] = [upload, download].map((limit) => limit && paceOf(limit, clock)) as [Pace?, Pace?];
@@ -31,7 +31,7 @@ export function limitedStore(store: Store, { upload, download }: StoreLimits, cl
 }
 
 function paceOf(bytesPerSecond: number, clock: Clock): Pace {
-  /** When everything that was let through has passed. */
+  /** The time at which all admitted bytes have been transferred. */
   let free = Number.NEGATIVE_INFINITY;
   return async (bytes) => {
     const now = clock.now();

@@ -4,10 +4,10 @@ import { DiskStore } from "./disk-store.ts";
 import { type S3Options, S3Store } from "./s3-store.ts";
 import type { Store } from "./store.ts";
 
-/** The store at an address: a directory, or "s3://bucket/prefix". Throws USAGE for what is neither. */
+/** Opens the store at a directory or at "s3://bucket/prefix". Throws USAGE for any other address. */
 export function openStore(address: string, options: S3Options = {}): Store {
   const [, scheme] = /^([a-z][a-z0-9+.-]+):\/\//i.exec(address) ?? [];
   if (scheme === undefined) return new DiskStore(resolve(address));
   if (scheme === "s3") return new S3Store(address, options);
-  throw new RelightError("USAGE", `${address}: a repository lies in a directory or in s3://bucket/prefix`);
+  throw new RelightError("USAGE", `${address}: a repository must be a directory or s3://bucket/prefix`);
 }

@@ -1,10 +1,10 @@
-/** Resolves when so many more bytes may pass. */
+/** Resolves when the rate limit allows this many more bytes. */
 export type Pace = (bytes: number) => Promise<void>;
 
-/** What is sent at once. */
+/** How many bytes are sent at a time. */
 const partBytes = 64 * 1024;
 
-/** Gives out the parts of what is sent, each when it may pass. */
+/** Yields the data in parts, as fast as the rate limit allows. */
 export async function* pacedParts(bytes: Uint8Array, pace: Pace): AsyncGenerator<Uint8Array> {
   for (let at = 0; at < bytes.length; at += partBytes) {
     const part = bytes.subarray(at, at + partBytes);
@@ -13,7 +13,7 @@ export async function* pacedParts(bytes: Uint8Array, pace: Pace): AsyncGenerator
   }
 }
 
-/** Takes what arrives no faster than it may pass, so that the sender has to wait. */
+/** Collects incoming data at the limited rate, which slows down the sender. */
 export async function gatherPaced(parts: AsyncIterable<Uint8Array>, pace: Pace): Promise<Uint8Array> {
   const gathered: Uint8Array[] = [];
   for await (const part of parts) {

@@ -3,9 +3,9 @@ import { isRelightError, RelightError } from "../../errors.ts";
 import type { Store } from "./store.ts";
 
 /**
- * Tries what a repository needs of its store, with a small object that is deleted at the end. `deletes` is false where the place keeps it.
+ * Tests a store with a small temporary object. `deletes` is false if the store refuses to delete it.
  *
- * Throws STORE_FAILED where objects are overwritten or come back changed, and what the store throws.
+ * Throws STORE_FAILED if the store overwrites or corrupts objects, and the store's own errors.
  */
 export async function probeStore(store: Store): Promise<{ readonly deletes: boolean }> {
   const name = `check-${randomBytes(8).toString("hex")}`;
@@ -13,7 +13,7 @@ export async function probeStore(store: Store): Promise<{ readonly deletes: bool
   try {
     await store.put(name, bytes);
     if (!Buffer.from(await store.get(name)).equals(bytes)) {
-      throw new RelightError("STORE_FAILED", `${store.address} returned an object other than it was written`);
+      throw new RelightError("STORE_FAILED", `${store.address} returned different data than was written`);
     }
     const overwritten = await store.put(name, randomBytes(64)).then(
       () => true,

@@ -2,10 +2,10 @@ import { RelightError } from "../../errors.ts";
 import { guardedStore } from "./guarded-store.ts";
 import type { Store } from "./store.ts";
 
-/** Changes nothing, and needs no permission to write. As a store tells its time only to those who write, this one has the clock of this host. */
+/** Wraps a store so that it never writes. It uses the local clock, because reading a store's clock takes a write. */
 export function readOnlyStore(store: Store): Store {
   const refuse = async (name: string): Promise<never> => {
-    throw new RelightError("STORE_DENIED", `${store.address}/${name} is not changed: this command only reads`);
+    throw new RelightError("STORE_DENIED", `${store.address}/${name} cannot be changed: this command only reads`);
   };
   return { ...guardedStore(store, refuse), now: async () => new Date() };
 }

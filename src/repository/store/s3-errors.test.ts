@@ -7,7 +7,7 @@ import { S3Store } from "./s3-store.ts";
 
 const address = "s3://backups/nats";
 
-/** What the server answers, and what a person reads: the code, the message, and the cure. */
+/** Each server answer, with the expected error code, message and hint. */
 const answers: readonly (readonly [what: string, S3Fault, ErrorCode, message: RegExp, hint: RegExp])[] = [
   ["no such bucket", s3Error(404, "NoSuchBucket"), "BUCKET_NOT_FOUND", /has no such bucket/, /create the bucket/],
   ["an unknown access key", s3Error(403, "InvalidAccessKeyId"), "STORE_DENIED", /not accepted/, /AWS_ACCESS_KEY_ID/],
@@ -31,7 +31,7 @@ const answers: readonly (readonly [what: string, S3Fault, ErrorCode, message: Re
 
 describe("an S3 store that cannot be used", () => {
   for (const [what, fault, code, message, hint] of answers) {
-    it(`says so within seconds, and names the cure: ${what}`, async () => {
+    it(`fails within seconds, with a hint: ${what}`, async () => {
       await using server = await UnrulyS3.start();
       server.fault = () => fault;
       const store = new S3Store(address, { endpoint: server.endpoint, patienceMs: 500 });
@@ -45,13 +45,13 @@ describe("an S3 store that cannot be used", () => {
           return true;
         });
       }
-      // Only what may pass is asked for again, and once in another region.
+      // Only transient errors are retried. A redirect to another region is followed once.
       const { length } = server.requests;
       assert.ok(length <= (typeof fault === "string" ? 20 : 3), `${length} requests`);
     });
   }
 
-  it("is asked in the region that it names", async () => {
+  it("is retried in the region that the server reports", async () => {
     await using server = await UnrulyS3.start();
     server.fault = ({ headers }) =>
       /eu-west-1/.test(headers.authorization ?? "")
@@ -63,16 +63,16 @@ describe("an S3 store that cannot be used", () => {
     assert.equal(server.requests.length, 3);
   });
 
-  it("names the cure where there is no network, and where no credentials are found", () => {
+  it("gives a hint if the network or the credentials are missing", () => {
     const system = (code: string): Error => Object.assign(new Error("connect"), { code });
-    const told = (error: Error): string => {
+    const errorText = (error: Error): string => {
       const { code, message, hint } = storeError(error, address, "http://minio:9000");
       return `${code}: ${message}. ${hint}`;
     };
-    assert.match(told(system("ENOTFOUND")), /STORE_FAILED: .*minio:9000 cannot be reached.*--s3-endpoint/);
-    assert.match(told(system("ECONNREFUSED")), /STORE_FAILED: .*minio:9000 cannot be reached.*--s3-endpoint/);
-    assert.match(told(system("EPROTO")), /STORE_FAILED: .*does not answer like an S3 server.*https/);
+    assert.match(errorText(system("ENOTFOUND")), /STORE_FAILED: .*minio:9000 cannot be reached.*--s3-endpoint/);
+    assert.match(errorText(system("ECONNREFUSED")), /STORE_FAILED: .*minio:9000 cannot be reached.*--s3-endpoint/);
+    assert.match(errorText(system("EPROTO")), /STORE_FAILED: .*does not answer like an S3 server.*https/);
     const none = Object.assign(new Error("none"), { name: "CredentialsProviderError" });
-    assert.match(told(none), /STORE_DENIED: .*no credentials.*AWS_ACCESS_KEY_ID/);
+    assert.match(errorText(none), /STORE_DENIED: .*no credentials.*AWS_ACCESS_KEY_ID/);
   });
 });

@@ -4,29 +4,29 @@ import { RelightError, type RelightErrorOptions } from "../../errors.ts";
 /** An answer that no S3 server gives. */
 export class NotS3 extends Error {}
 
-/** An object's content that ended too early. */
-export class CutShort extends Error {}
+/** A truncated response body. */
+export class TruncatedBody extends Error {}
 
 type Failure = Partial<S3ServiceException> &
   Error & {
-    /** Of the system: "ECONNREFUSED". */
+    /** The system's error code, such as "ECONNREFUSED". */
     readonly code?: string;
-    /** Where the bucket lies. */
+    /** The bucket's region. */
     readonly Region?: string;
     readonly $metadata?: { readonly clockSkewCorrected?: boolean };
   };
 
-/** No connection, or it ended. "EPROTO" and "HPE_" are missing: who answers like that does not speak the protocol. */
+/** Connection failures. "EPROTO" and "HPE_" are left out, because they mean that the peer uses another protocol. */
 const connection = /^(?:ECONN|EPIPE$|ETIMEDOUT$|EHOSTUNREACH$|ENETUNREACH$|ENOTFOUND$|EAI_AGAIN$)/;
 
-/** True where the same request may succeed a little later. */
-export function isPassing(error: unknown): boolean {
+/** True if a retry may succeed. */
+export function isTransient(error: unknown): boolean {
   const { name, code = "", $metadata } = error as Failure;
   const status = $metadata?.httpStatusCode ?? 0;
-  if (error instanceof CutShort || name === "TimeoutError" || connection.test(code)) return true;
+  if (error instanceof TruncatedBody || name === "TimeoutError" || connection.test(code)) return true;
   // Another write of the same object was under way.
   if (name === "ConditionalRequestConflict" || name === "OperationAborted") return true;
-  // The client has set its clock by the answer.
+  // The client has corrected its clock from the response.
   if ($metadata?.clockSkewCorrected) return true;
   return [429, 500, 502, 503, 504].includes(status) || name === "RequestTimeout";
 }
@@ -39,14 +39,14 @@ const refusedCredentials = [
 const isElsewhere = ({ name, $metadata }: Failure): boolean =>
   ["PermanentRedirect", "AuthorizationHeaderMalformed"].includes(name) || $metadata?.httpStatusCode === 301;
 
-/** The region of the bucket, where the server says that it is another one. */
+/** Returns the bucket's region if the server reports that we used the wrong one. */
 export function otherRegion(cause: unknown): string | undefined {
   const error = cause as Failure;
   if (!isElsewhere(error)) return undefined;
   return error.Region ?? (error.$response?.headers as Record<string, string> | undefined)?.["x-amz-bucket-region"];
 }
 
-/** Says what is wrong with a store, and the cure. `address`: "s3://bucket/prefix". */
+/** Converts an S3 failure into an error with a hint. `address` is "s3://bucket/prefix". */
 export function storeError(cause: unknown, address: string, endpoint = "Amazon S3"): RelightError {
   const error = cause as Failure;
   const { name, message, code = "", $metadata, $response } = error;
@@ -67,7 +67,7 @@ export function storeError(cause: unknown, address: string, endpoint = "Amazon S
   if (isElsewhere(error)) {
     const region = otherRegion(error);
     const hint = region ? `Set AWS_REGION=${region}` : "Set AWS_REGION to the bucket's region.";
-    return failed(`the bucket lies in ${region ? `the region ${region}` : "another region"}`, { hint });
+    return failed(`the bucket is in ${region ? `the region ${region}` : "another region"}`, { hint });
   }
   if (status === 403) {
     const hint =
@@ -87,8 +87,8 @@ export function storeError(cause: unknown, address: string, endpoint = "Amazon S
       "Correct --s3-endpoint or AWS_ENDPOINT_URL: the port of the S3 API, and http or https as the server expects.";
     return failed(`${endpoint} does not answer like an S3 server`, { hint });
   }
-  if (isPassing(error)) {
-    return failed(`the store is out of order or too busy (${name}: ${message})`, {
+  if (isTransient(error)) {
+    return failed(`the store is unavailable or too busy (${name}: ${message})`, {
       hint: "Run the command again later.",
     });
   }

@@ -2,7 +2,7 @@ import type { ObjectLockRetentionMode, S3Client, S3ServiceException } from "@aws
 
 type Sdk = typeof import("@aws-sdk/client-s3");
 
-/** How a bucket locks what is written to it. */
+/** A bucket's default Object Lock retention. */
 export interface BucketLock {
   readonly mode: ObjectLockRetentionMode;
   readonly ms: number;
@@ -10,7 +10,7 @@ export interface BucketLock {
 
 const dayMs = 24 * 3_600_000;
 
-/** Undefined where the bucket locks nothing by itself, or does not say so. */
+/** Returns undefined if the bucket has no default retention, or does not report it. */
 export async function lockOfBucket(sdk: Sdk, client: S3Client, bucket: string): Promise<BucketLock | undefined> {
   try {
     const answer = await client.send(new sdk.GetObjectLockConfigurationCommand({ Bucket: bucket }));
@@ -19,13 +19,13 @@ export async function lockOfBucket(sdk: Sdk, client: S3Client, bucket: string): 
   } catch (error) {
     const { $metadata, name } = error as S3ServiceException;
     const status = $metadata?.httpStatusCode ?? 0;
-    // Many servers do not know locks, and many users may not ask for them.
+    // Many servers do not support locks, and many users lack the permission to query them.
     if ((status >= 400 && status < 500 && status !== 429) || name === "NotImplemented") return undefined;
     throw error;
   }
 }
 
-/** Locks an object until then, or leaves it locked for longer. */
+/** Locks an object until the given time. A longer existing lock stays. */
 export async function lockObject(
   sdk: Sdk,
   client: S3Client,

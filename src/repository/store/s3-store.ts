@@ -5,17 +5,17 @@ import type { S3Client, S3ServiceException } from "@aws-sdk/client-s3";
 import { isRelightError, RelightError } from "../../errors.ts";
 import { inParallel } from "../../in-parallel.ts";
 import { gatherPaced, type Pace, pacedParts } from "./paced-bytes.ts";
-import { CutShort, isPassing, NotS3, otherRegion, storeError } from "./s3-errors.ts";
+import { isTransient, NotS3, otherRegion, storeError, TruncatedBody } from "./s3-errors.ts";
 import { lockObject, lockOfBucket } from "./s3-locks.ts";
 import type { ByteRange, Store, StoredObject } from "./store.ts";
 import { objectExists, objectMissing } from "./store-errors.ts";
 
 export interface S3Options {
-  /** Of a server that is not Amazon's: "http://127.0.0.1:9000". */
+  /** The URL of a server other than Amazon's, such as "http://127.0.0.1:9000". */
   readonly endpoint?: string | undefined;
-  /** Whose credentials are used, of those in AWS' files. Default: $AWS_PROFILE. */
+  /** The AWS profile that supplies the credentials. Default: $AWS_PROFILE. */
   readonly profile?: string | undefined;
-  /** How long a store that worked before may fail, in ms. Default: two minutes. */
+  /** How long to retry a store that has worked before, in ms. Default: two minutes. */
   readonly patienceMs?: number | undefined;
 }
 
@@ -24,23 +24,23 @@ type Sdk = typeof import("@aws-sdk/client-s3");
 interface Opened {
   readonly sdk: Sdk;
   readonly client: S3Client;
-  /** Undefined: the one that is configured. */
+  /** Undefined means the configured region. */
   readonly region: string | undefined;
 }
 
-/** A store that has never answered is probably not the right one. */
+/** Give up early on a store that has never answered: its address is probably wrong. */
 const firstPatienceMs = 5_000;
-/** A connection on which nothing moves for so long is given up. */
+/** A connection is dropped after being idle for this long. */
 const idleMs = 60_000;
 const locksAtOnce = 16;
-/** Of objects that only tell the time. */
+/** The prefix of objects that are written only to read the store's clock. */
 const clockPrefix = "clock-";
-/** Some stores list a change late, but not later than this. */
+/** The longest delay that we expect before a change appears in listings. */
 const listedAfterMs = 60_000;
 
 /**
- * Objects in an S3 bucket. Credentials and region come from where all AWS tools look: variables, profiles, roles. The client is loaded only when
- * the store is used.
+ * Stores objects in an S3 bucket. Credentials and region come from the standard AWS variables, profiles and roles. The
+ * client is loaded on first use.
  */
 export class S3Store implements Store {
   readonly address: string;
@@ -53,8 +53,8 @@ export class S3Store implements Store {
   readonly #changed = new Map<string, { readonly at: number; readonly deleted: boolean }>();
   #opened: Promise<Opened> | undefined;
   #hasWorked = false;
-  /** The last time that `now` told, in ms. */
-  #told = 0;
+  /** The last time that `now` returned, in ms. */
+  #lastNow = 0;
 
   /** `address`: "s3://bucket/prefix". Throws USAGE. */
   constructor(address: string, { endpoint, profile, patienceMs = 120_000 }: S3Options = {}) {
@@ -96,14 +96,14 @@ export class S3Store implements Store {
     return await this.#run(async (sdk, client) => {
       const request = client.send(new sdk.GetObjectCommand({ ...this.#at(name), ...part }));
       const answer = await request.catch(unlessStatus(416));
-      // The object ends before.
+      // The range starts after the end of the object.
       if (answer === undefined) return new Uint8Array();
       if (answer.ETag === undefined) throw new NotS3();
       const bytes = pace
         ? await gatherPaced(answer.Body as Readable, pace)
         : ((await answer.Body?.transformToByteArray()) ?? new Uint8Array());
-      if (bytes.length !== (answer.ContentLength ?? bytes.length)) throw new CutShort(`${name} was cut short`);
-      // Who does not know ranges sends everything.
+      if (bytes.length !== (answer.ContentLength ?? bytes.length)) throw new TruncatedBody(`${name} was cut short`);
+      // A server without range support sends the whole object.
       return range && answer.ContentRange === undefined
         ? bytes.subarray(range.offset, range.offset + range.length)
         : bytes;
@@ -112,7 +112,7 @@ export class S3Store implements Store {
 
   async put(name: string, bytes: Uint8Array, pace?: Pace): Promise<void> {
     const input = { ...this.#at(name), ContentLength: bytes.length, IfNoneMatch: "*" };
-    // Signatures do not cover what is sent in parts.
+    // The signature does not cover a streamed body.
     const hash = pace && { ContentMD5: createHash("md5").update(bytes).digest("base64") };
     const body = (): Uint8Array | Readable =>
       pace ? Readable.from(pacedParts(bytes, pace), { objectMode: false }) : bytes;
@@ -121,7 +121,7 @@ export class S3Store implements Store {
         return client.send(new sdk.PutObjectCommand({ ...input, ...hash, Body: body() }));
       }, name);
     } catch (error) {
-      // Where the answer to a first attempt was lost, the second one finds what the first has written.
+      // If the first response was lost, the retry finds the object that the first attempt wrote.
       if (!isRelightError(error, "OBJECT_EXISTS") || !Buffer.from(await this.get(name)).equals(bytes)) throw error;
     }
     this.#note(name, false);
@@ -133,7 +133,7 @@ export class S3Store implements Store {
       return await request.then(
         () => true,
         (error: S3ServiceException) => {
-          // It is locked, or only others may delete.
+          // The object is locked, or we lack the permission to delete it.
           if (error.name === "AccessDenied" || error.name === "InvalidRequest") return false;
           throw error;
         },
@@ -145,7 +145,7 @@ export class S3Store implements Store {
   async renewLocks(isNeeded: (object: StoredObject) => boolean, now: Date): Promise<number> {
     const lock = await this.#run((sdk, client) => lockOfBucket(sdk, client, this.#bucket));
     if (lock === undefined) return 0;
-    // What was written since is locked for longer.
+    // Newer objects already have a longer lock.
     const needed = (await this.list("")).filter(
       (object) => !object.name.startsWith(clockPrefix) && object.modified <= now && isNeeded(object),
     );
@@ -156,7 +156,7 @@ export class S3Store implements Store {
     return needed.length;
   }
 
-  /** Stores tell their time only of objects. */
+  /** Writes an object to read the store's clock, because stores report only the times of objects. */
   async now(): Promise<Date> {
     const name = `${clockPrefix}${randomBytes(8).toString("hex")}`;
     await this.put(name, Buffer.from("Deleted at once."));
@@ -166,10 +166,10 @@ export class S3Store implements Store {
     if (found === undefined) {
       throw new RelightError("STORE_FAILED", `${this.address} does not have an object that was just written`);
     }
-    // They tell whole seconds. Of two runs in one second the later one must be known, so this host's clock gives the rest.
+    // Stores report whole seconds. The local clock adds the fraction, so that runs within one second stay ordered.
     const second = found.modified.getTime();
-    this.#told = Math.min(Math.max(here, this.#told, second), second + 999);
-    return new Date(this.#told);
+    this.#lastNow = Math.min(Math.max(here, this.#lastNow, second), second + 999);
+    return new Date(this.#lastNow);
   }
 
   #at(name: string): { readonly Bucket: string; readonly Key: string } {
@@ -181,7 +181,7 @@ export class S3Store implements Store {
     this.#changed.set(name, { at: Date.now(), deleted });
   }
 
-  /** Undefined where there is no such object. */
+  /** Returns undefined if the object does not exist. */
   async #look(name: string): Promise<StoredObject | undefined> {
     return await this.#run(async (sdk, client) => {
       const answer = await client.send(new sdk.HeadObjectCommand(this.#at(name))).catch(unlessStatus(404));
@@ -189,7 +189,7 @@ export class S3Store implements Store {
     });
   }
 
-  /** Repeats what failed in passing. `name`: of the object that it is about. */
+  /** Runs a request, and retries transient failures. `name` is the object concerned. */
   async #run<Result>(work: (sdk: Sdk, client: S3Client) => Promise<Result>, name?: string): Promise<Result> {
     this.#opened ??= this.#open();
     let opened = await this.#opened;
@@ -208,13 +208,13 @@ export class S3Store implements Store {
         }
         const { name: kind, $metadata } = error as S3ServiceException;
         const patienceMs = this.#hasWorked ? this.#patienceMs : Math.min(firstPatienceMs, this.#patienceMs);
-        if (!isPassing(error) || Date.now() - began + pauseMs > patienceMs) {
+        if (!isTransient(error) || Date.now() - began + pauseMs > patienceMs) {
           const status = $metadata?.httpStatusCode;
           if (name !== undefined && kind === "NoSuchKey") throw objectMissing(this, name);
           if (name !== undefined && status === 412) throw objectExists(this, name);
           throw storeError(error, this.address, this.#endpoint);
         }
-        // Not all at the same moment.
+        // Jitter keeps clients from retrying at the same moment.
         await sleep(pauseMs * (0.5 + Math.random() / 2));
       }
     }
@@ -224,19 +224,19 @@ export class S3Store implements Store {
     const sdk = await import("@aws-sdk/client-s3");
     const endpoint = this.#endpoint;
     const named = region ?? process.env.AWS_REGION ?? process.env.AWS_DEFAULT_REGION;
-    // Other servers mostly have no names for buckets, and any region will do.
+    // Most other servers have no host names for buckets, and accept any region.
     const other = endpoint ? { endpoint, forcePathStyle: true, region: named ?? "us-east-1" } : {};
     const client = new sdk.S3Client({
       ...(named === undefined ? {} : { region: named }),
       ...other,
       ...(this.#profile === undefined ? {} : { profile: this.#profile }),
-      // Servers that are not Amazon's know fewer checksums; packs are encrypted with one of their own.
+      // Other servers support fewer checksums than Amazon's. The encryption already authenticates packs.
       requestChecksumCalculation: "WHEN_REQUIRED",
       responseChecksumValidation: "WHEN_REQUIRED",
-      // `#run` repeats requests, also those whose answer ended too early.
+      // `#run` does the retries, because it also handles truncated responses.
       maxAttempts: 1,
       requestHandler: { connectionTimeout: 5_000, socketTimeout: idleMs },
-      // Else it warns on the console of every failure of what is sent in parts.
+      // Otherwise the SDK prints a warning for every failed streaming upload.
       logger: silent,
     });
     return { sdk, client, region };
@@ -246,7 +246,7 @@ export class S3Store implements Store {
 const nothing = (): void => {};
 const silent = { debug: nothing, info: nothing, warn: nothing, error: nothing };
 
-/** For answers that are none of the errors that they look like. */
+/** Ignores an HTTP status that the caller expects. */
 const unlessStatus =
   (status: number) =>
   (error: unknown): undefined => {

@@ -24,7 +24,7 @@ describe("a store in an S3 bucket", { skip }, () => {
     return { store, [Symbol.asyncDispose]: () => server[Symbol.asyncDispose]() };
   });
 
-  it("takes what is sent in parts", async () => {
+  it("accepts streaming uploads", async () => {
     await using server = await start();
     const limits = { upload: 64 * 1024 * 1024, download: 64 * 1024 * 1024 };
     const bucket = await server.makeBucket();
@@ -35,7 +35,7 @@ describe("a store in an S3 bucket", { skip }, () => {
     await assert.rejects(store.put("packs/1", randomBytes(100)), { code: "OBJECT_EXISTS" });
   });
 
-  it("with locks: prunes renew those of what snapshots need, and what somebody deletes comes back", async () => {
+  it("with locks: prunes renew the locks of needed objects, and deleted objects can be recovered", async () => {
     await using server = await start();
     await using story = await RepositoryStory.start("2.15");
     const { client, endpoint } = server;
@@ -58,7 +58,7 @@ describe("a store in an S3 bucket", { skip }, () => {
     const { kept, noted } = await pruneRepository(repository, { graceMs: 0 });
     assert.deepEqual([kept.packs, noted.packs > 0], [needed.size, true]);
     for (const { name } of stored) {
-      // Versitygw says nothing of locks that come from the bucket.
+      // Versitygw does not report locks that an object inherits from the bucket.
       const lock = await client.send(new GetObjectRetentionCommand({ Bucket, Key: name })).catch(() => undefined);
       const until = lock?.Retention?.RetainUntilDate?.getTime() ?? 0;
       const isNeeded = !name.startsWith("packs/") || needed.has(name.slice("packs/".length));
@@ -79,7 +79,7 @@ describe("a store in an S3 bucket", { skip }, () => {
     assert.equal((await story.restored({}, again)).messages.length, 10);
   });
 
-  it("names the cure where the bucket or the credentials are wrong", async (context) => {
+  it("gives a hint if the bucket or the credentials are wrong", async (context) => {
     await using server = await start();
     const { endpoint } = server;
     const bucket = await server.makeBucket();

@@ -14,24 +14,24 @@ export interface ByteRange {
 }
 
 /**
- * Keeps objects under names such as "packs/5f1c". Whatever was put can be read at once. The bytes of an object go no faster than a `pace` lets
- * them, where one is given.
+ * Stores objects under names such as "packs/5f1c". An object is readable as soon as it is written. The optional `pace`
+ * limits the transfer rate.
  *
- * Throws STORE_FAILED, STORE_DENIED and BUCKET_NOT_FOUND where the place cannot be used, and FILE_SYSTEM for a directory.
+ * An unusable store throws STORE_FAILED, STORE_DENIED or BUCKET_NOT_FOUND. A directory throws FILE_SYSTEM.
  */
 export interface Store {
-  /** For people: a path, or "s3://bucket/prefix". */
+  /** The address for messages: a path, or "s3://bucket/prefix". */
   readonly address: string;
-  /** All objects whose names begin with `prefix`, by name. */
+  /** Lists the objects whose names begin with `prefix`, sorted by name. */
   list(prefix: string): Promise<readonly StoredObject[]>;
-  /** All of an object, or a part of it: fewer bytes than asked for where the object ends before. Throws OBJECT_MISSING. */
+  /** Reads an object or a range of it. A range past the end returns fewer bytes. Throws OBJECT_MISSING. */
   get(name: string, range?: ByteRange, pace?: Pace): Promise<Uint8Array>;
   /** Writes an object whole and durably, or not at all. Never overwrites: throws OBJECT_EXISTS. */
   put(name: string, bytes: Uint8Array, pace?: Pace): Promise<void>;
-  /** Deletes an object. One that is not there is no error, nor one that the place keeps because it is locked: list again to see. */
+  /** Deletes an object. A missing or locked object causes no error, so list again to see whether it is gone. */
   delete(name: string): Promise<void>;
-  /** Where the place locks what is written for a time: locks what is needed anew, from `now` on. Returns how many objects. */
+  /** Renews the locks of needed objects from `now`, if the store locks objects. Returns how many it renewed. */
   renewLocks?(isNeeded: (object: StoredObject) => boolean, now: Date): Promise<number>;
-  /** The store's clock, by which objects are judged old. */
+  /** Reads the store's clock, which decides the age of objects. */
   now(): Promise<Date>;
 }

@@ -9,7 +9,7 @@ import { forgetSnapshots } from "../forget.ts";
 import { pruneRepository } from "../prune.ts";
 import { S3Store } from "./s3-store.ts";
 
-/** What happens to a request; undefined: nothing. */
+/** Returns the fault to inject into a request, if any. */
 type Fault = (request: S3Request) => S3Fault | undefined | Promise<S3Fault | undefined>;
 
 const conflict = s3Error(409, "ConditionalRequestConflict");
@@ -22,13 +22,13 @@ const faults: Readonly<Record<string, Fault>> = {
   slow: () => sleep(200, undefined),
 };
 
-/** Every fifth request meets the next one of these. */
+/** Injects the faults in turn, into every fifth request. */
 function inTurn(faults: readonly Fault[]): Fault {
   let requests = 0;
   return (request) => (requests++ % 5 === 0 ? faults[Math.floor(requests / 5) % faults.length]?.(request) : undefined);
 }
 
-/** From some request on the server answers 503 for a while, whatever it is asked. */
+/** After some requests, the server answers everything with 503 for a while. */
 function busyForAWhile(): Fault {
   let requests = 0;
   let until = 0;
@@ -38,7 +38,7 @@ function busyForAWhile(): Fault {
   };
 }
 
-describe("a store in an S3 bucket whose server is busy, slow, loses and repeats things", () => {
+describe("a store in an S3 bucket whose server is busy or slow, and loses or repeats requests", () => {
   itIsAStore(async () => {
     const server = await UnrulyS3.start();
     server.fault = inTurn(Object.values(faults));
@@ -46,7 +46,7 @@ describe("a store in an S3 bucket whose server is busy, slow, loses and repeats 
     return { store, [Symbol.asyncDispose]: () => server[Symbol.asyncDispose]() };
   });
 
-  it("holds a repository: backups, a prune and a restore go through each of these faults", async () => {
+  it("holds a repository: backups, a prune and a restore survive each of these faults", async () => {
     await using story = await RepositoryStory.start("2.15");
     await using resources = new AsyncDisposableStack();
     await createStream(story.server.nc, { name: "S", subjects: ["S.>"] });
@@ -88,21 +88,21 @@ describe("a store in an S3 bucket whose server is busy, slow, loses and repeats 
     }
   });
 
-  it("tells the time by its clock, with this host's fraction of the second, and never goes back", async (context) => {
+  it("reports the server's time with the local fraction of a second, and never goes back", async (context) => {
     await using server = await UnrulyS3.start();
     const store = new S3Store(`s3://${server.bucket}`, { endpoint: server.endpoint });
     const second = Math.floor(Date.now() / 1000) * 1000;
     server.clock = () => new Date(second + 500);
-    const told: number[] = [];
+    const fractions: number[] = [];
     for (const here of [-4_000, 200, 450, 300, 7_000, 450]) {
       const clock = context.mock.method(Date, "now", () => second + here);
-      told.push((await store.now()).getTime() - second);
+      fractions.push((await store.now()).getTime() - second);
       clock.mock.restore();
     }
-    assert.deepEqual(told, [0, 200, 450, 450, 999, 999]);
+    assert.deepEqual(fractions, [0, 200, 450, 450, 999, 999]);
   });
 
-  it("keeps what it has locked: forget and prune say so and go on, and a later prune deletes it", async () => {
+  it("keeps locked objects: forget and prune report them, and a later prune deletes them", async () => {
     await using server = await UnrulyS3.start();
     await using story = await RepositoryStory.start("2.15");
     const repository = await story.init(new S3Store(`s3://${server.bucket}`, { endpoint: server.endpoint }));

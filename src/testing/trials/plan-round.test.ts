@@ -36,7 +36,8 @@ describe("the round of a seed", () => {
         for (const { mistake, cut } of runs) seen.add(`${mistake} ${cut?.signal}`);
       }
     }
-    // 5 kinds of streams with 1 to 3 replicas, 2 numbers of accounts, 2 of disasters, 3 of looks, 3 of backups, 8 losses, 7 runs, 3 ends.
+    // The sum counts 5 stream kinds with 1 to 3 replicas, then the variants of accounts (2), disasters (2), looks (3),
+    // backups (3), losses (8), runs (7) and ends (3).
     assert.equal(seen.size, 15 + 2 + 2 + 3 + 3 + 8 + 7 + 3, [...seen].sort().join("\n"));
   });
 });

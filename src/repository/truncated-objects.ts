@@ -5,23 +5,24 @@ const prefix = "snapshots/";
 const isNote = /^snapshots\/(?:pending|prune|release)-/;
 
 /**
- * Removes what was being written when a host crashed, as some file systems then keep files whose end is missing: notes, and the snapshot that
- * a note still names. No run has reported such a snapshot. What the others need is whole.
+ * Removes notes that a host crash truncated, and a truncated snapshot that a note still refers to. This is safe: no run
+ * has reported that snapshot, and the data of all other snapshots is complete.
  */
-export async function removeCutObjects(catalogue: Catalogue): Promise<void> {
+export async function removeTruncatedObjects(catalogue: Catalogue): Promise<void> {
   const names = (await catalogue.store.list(prefix)).map(({ name }) => name);
   for (const name of names.filter((one) => isNote.test(one))) {
-    const note = await readUnlessCut(catalogue, name);
+    const note = await readUnlessTruncated(catalogue, name);
     const written = prefix + String((note as { readonly snapshot?: string } | undefined)?.snapshot);
     const isWritten = names.includes(written);
-    if (isWritten && (await readUnlessCut(catalogue, written)) === undefined) await catalogue.store.delete(written);
-    // A note is done with when its snapshot is there.
+    if (isWritten && (await readUnlessTruncated(catalogue, written)) === undefined)
+      await catalogue.store.delete(written);
+    // A note is obsolete once its snapshot exists.
     if (isWritten || note === undefined) await catalogue.store.delete(name);
   }
 }
 
-/** Undefined for an object that is not whole. One that was deleted meanwhile is empty. */
-async function readUnlessCut(catalogue: Catalogue, name: string): Promise<unknown> {
+/** Returns undefined for a truncated object. An object that was deleted meanwhile counts as empty. */
+async function readUnlessTruncated(catalogue: Catalogue, name: string): Promise<unknown> {
   try {
     return await catalogue.readNote(name);
   } catch (error) {

@@ -1,0 +1,18 @@
+/** The worker that compresses segments. */
+import { serveOrders } from "../workers/worker-task.ts";
+import { compressNow } from "./compress-now.ts";
+import { freeMemory } from "./free-memory.ts";
+
+export interface CompressAnswer {
+  readonly kind: "compressed";
+  /** The compressed length. The result overwrites the content, so the calling thread has no garbage to collect. */
+  readonly bytes: number;
+}
+
+serveOrders((content: Uint8Array): CompressAnswer => {
+  const compressed = compressNow(content);
+  const bytes = compressed.length;
+  new Uint8Array(content.buffer, content.byteOffset).set(compressed);
+  freeMemory(compressed);
+  return { kind: "compressed", bytes };
+});
