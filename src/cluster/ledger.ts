@@ -163,7 +163,11 @@ export function withStream(ledger: Ledger, key: string, change: (stream: LedgerS
 }
 
 /** The ledger with an empty entry for a stream that it does not know yet. */
-export function withEntry(ledger: Ledger, account: string, name: string, created: string | null, at: string): Ledger {
+export function withEntry(
+  ledger: Ledger,
+  { account, name, created }: { readonly account: string; readonly name: string; readonly created: string | null },
+  at: string,
+): Ledger {
   if (findStream(ledger, account, name) !== undefined) return ledger;
   const entry: LedgerStream = {
     account,

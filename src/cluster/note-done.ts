@@ -95,7 +95,7 @@ export function noteBegun(ledger: Ledger, step: NotedStep, at: string): Ledger {
       return account === null || stream === null
         ? ledger
         : withStream(
-            withEntry(ledger, account, stream, step.arguments.created, at),
+            withEntry(ledger, { account, name: stream, created: step.arguments.created }, at),
             streamKey(account, stream),
             (one) => ({
               ...one,

@@ -29,7 +29,7 @@ export function noteOwed(ledger: Ledger, givenUp: readonly GivenUpStream[], beca
     if (backup === null) continue;
     const owed: OwedRestore = { since, because, ...backup };
     noted = withStream(
-      withEntry(noted, account, stream, backup.created, since),
+      withEntry(noted, { account, name: stream, created: backup.created }, since),
       streamKey(account, stream),
       (one: LedgerStream) => ({ ...one, owed: one.owed ?? owed }),
     );

@@ -66,8 +66,7 @@ interface Surroundings {
 }
 
 export function streamStandings(
-  picture: Picture,
-  ledger: Ledger,
+  { picture, ledger }: { readonly picture: Picture; readonly ledger: Ledger },
   servers: ReadonlyMap<string, ServerStanding>,
   { emptyReplicasOutvote }: Pick<ClusterRules, "emptyReplicasOutvote">,
   electionMs: number,

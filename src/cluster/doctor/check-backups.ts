@@ -43,27 +43,21 @@ export const checkBackups: Check = {
       }
     }
     return [
-      ...finding(
-        "D2",
-        "critical",
-        "These streams have less than their backups: they lost messages, or were created again.",
-        ahead,
-        "Keep these backups, and see what can be recovered: relight cluster plan --backups <dir>.",
-      ),
-      ...finding(
-        "D2",
-        "warning",
-        "These streams are in no proven backup.",
-        missing,
-        "Back them up: relight account backup <dir>.",
-      ),
-      ...finding(
-        "D2",
-        "warning",
-        "Backups of these streams are more than a day old.",
-        old,
-        "Back them up on a schedule.",
-      ),
+      ...finding("D2", "critical", {
+        title: "These streams have less than their backups: they lost messages, or were created again.",
+        evidence: ahead,
+        cure: "Keep these backups, and see what can be recovered: relight cluster plan --backups <dir>.",
+      }),
+      ...finding("D2", "warning", {
+        title: "These streams are in no proven backup.",
+        evidence: missing,
+        cure: "Back them up: relight account backup <dir>.",
+      }),
+      ...finding("D2", "warning", {
+        title: "Backups of these streams are more than a day old.",
+        evidence: old,
+        cure: "Back them up on a schedule.",
+      }),
     ];
   },
 };

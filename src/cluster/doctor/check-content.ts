@@ -12,20 +12,16 @@ export const checkContent: Check = {
         .filter((one) => one.verdict === verdict)
         .map(({ account, stream, reason }) => `${account} > ${stream}: ${reason}`);
     return [
-      ...finding(
-        "D11",
-        "critical",
-        "Replicas of these streams cannot be read, or differ from the others.",
-        told("damaged"),
-        "Read all of them, and follow the advice: relight cluster verify --deep.",
-      ),
-      ...finding(
-        "D11",
-        "info",
-        "The content of these streams could not be verified.",
-        told("unproven"),
-        "A backup reads and checks the leader's replica: relight stream backup.",
-      ),
+      ...finding("D11", "critical", {
+        title: "Replicas of these streams cannot be read, or differ from the others.",
+        evidence: told("damaged"),
+        cure: "Read all of them, and follow the advice: relight cluster verify --deep.",
+      }),
+      ...finding("D11", "info", {
+        title: "The content of these streams could not be verified.",
+        evidence: told("unproven"),
+        cure: "A backup reads and checks the leader's replica: relight stream backup.",
+      }),
     ];
   },
 };

@@ -18,27 +18,23 @@ export const checkDivergence: Check = {
     const ahead = found.filter(({ kind }) => kind === "further");
     const unlike = found.filter((one) => !lost.includes(one) && !ahead.includes(one));
     return [
-      ...finding(
-        "D9",
-        "critical",
-        "A replica has more than its leader: the leader may have been elected with an empty store.",
-        ahead.map(compared),
-        "Before anything else, stop writing to these streams, and copy the store directory of the replica that has more.",
-      ),
-      ...finding(
-        "D9",
-        "critical",
-        "Servers report lost messages in these replicas.",
-        lost.map(({ stream, replica }) => `${streamLabel(stream)} on ${replica.server}: ${replica.lost} messages`),
-        "Verify the other replicas, then have this one copied again from a good one: relight cluster verify --deep.",
-      ),
-      ...finding(
-        "D9",
-        "warning",
-        "Replicas with the same last sequence hold different messages.",
-        unlike.map(compared),
-        "Read each replica to find a good one, then have the others copied again: relight cluster verify --deep.",
-      ),
+      ...finding("D9", "critical", {
+        title: "A replica has more than its leader: the leader may have been elected with an empty store.",
+        evidence: ahead.map(compared),
+        cure: "Before anything else, stop writing to these streams, and copy the store directory of the replica that has more.",
+      }),
+      ...finding("D9", "critical", {
+        title: "Servers report lost messages in these replicas.",
+        evidence: lost.map(
+          ({ stream, replica }) => `${streamLabel(stream)} on ${replica.server}: ${replica.lost} messages`,
+        ),
+        cure: "Verify the other replicas, then have this one copied again from a good one: relight cluster verify --deep.",
+      }),
+      ...finding("D9", "warning", {
+        title: "Replicas with the same last sequence hold different messages.",
+        evidence: unlike.map(compared),
+        cure: "Read each replica to find a good one, then have the others copied again: relight cluster verify --deep.",
+      }),
     ];
   },
 };

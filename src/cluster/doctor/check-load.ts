@@ -13,13 +13,12 @@ export const checkLoad: Check = {
   title: "replicated streams and consumers on one server",
   needs: ["system-account"],
   examine: ({ later }) =>
-    finding(
-      "D20",
-      "info",
-      "These servers have very many replicated streams and consumers: when one fails, elections and copying take long.",
-      later.servers.flatMap(({ name, jetstream }) =>
+    finding("D20", "info", {
+      title:
+        "These servers have very many replicated streams and consumers: when one fails, elections and copying take long.",
+      evidence: later.servers.flatMap(({ name, jetstream }) =>
         isSeen(jetstream) && jetstream.haAssets > many ? [`${name}: ${jetstream.haAssets}`] : [],
       ),
-      "Spread them over more servers, or give consumers that do not need more one replica. Use a long --gone-after.",
-    ),
+      cure: "Spread them over more servers, or give consumers that do not need more one replica. Use a long --gone-after.",
+    }),
 };

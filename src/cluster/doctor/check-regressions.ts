@@ -15,28 +15,23 @@ export const checkRegressions: Check = {
     const texts = (...kinds: readonly Regression["kind"][]): string[] =>
       certain.filter(({ kind }) => kinds.includes(kind)).map(({ text }) => text);
     return [
-      ...finding(
-        "D10",
-        "critical",
-        "These streams lost messages, and were not created again.",
-        texts("emptied", "went-back"),
-        "See what can be recovered: relight cluster plan --backups <dir>. Until then, do not let anybody write to them.",
-      ),
-      ...finding(
-        "D10",
-        "warning",
-        "These streams were created again, or are gone: a person did it, or every copy was lost.",
-        texts("recreated", "vanished"),
-        "Ask who did it. If nobody did: relight cluster plan --backups <dir> --restore ACCOUNT/STREAM. If it is right as it is: " +
+      ...finding("D10", "critical", {
+        title: "These streams lost messages, and were not created again.",
+        evidence: texts("emptied", "went-back"),
+        cure: "See what can be recovered: relight cluster plan --backups <dir>. Until then, do not let anybody write to them.",
+      }),
+      ...finding("D10", "warning", {
+        title: "These streams were created again, or are gone: a person did it, or every copy was lost.",
+        evidence: texts("recreated", "vanished"),
+        cure:
+          "Ask who did it. If nobody did: relight cluster plan --backups <dir> --restore ACCOUNT/STREAM. If it is right as it is: " +
           "relight cluster plan --accept ACCOUNT/STREAM.",
-      ),
-      ...finding(
-        "D10",
-        "warning",
-        "These consumers went back, and deliver acknowledged messages again.",
-        texts("consumer-reset"),
-        "Make sure that their clients can handle duplicates, or create the consumers again with a start sequence.",
-      ),
+      }),
+      ...finding("D10", "warning", {
+        title: "These consumers went back, and deliver acknowledged messages again.",
+        evidence: texts("consumer-reset"),
+        cure: "Make sure that their clients can handle duplicates, or create the consumers again with a start sequence.",
+      }),
     ];
   },
 };

@@ -92,11 +92,9 @@ export const checkLeaders: Check = {
  */
 function ledTwice(picture: Picture): readonly Finding[] {
   const claimed = allStreams(picture.later).filter(({ claimants }) => claimants.length > 1);
-  return finding(
-    "D8",
-    "critical",
-    "More than one server claims to lead these streams: the network may be split.",
-    claimed.map((stream) => `${streamLabel(stream)}: ${stream.claimants.join(" and ")}`),
-    "Repair the network, then look again in half a minute. Do not remove servers or scale streams until there is one leader.",
-  );
+  return finding("D8", "critical", {
+    title: "More than one server claims to lead these streams: the network may be split.",
+    evidence: claimed.map((stream) => `${streamLabel(stream)}: ${stream.claimants.join(" and ")}`),
+    cure: "Repair the network, then look again in half a minute. Do not remove servers or scale streams until there is one leader.",
+  });
 }

@@ -15,20 +15,16 @@ export const checkReturned: Check = {
         return back?.kind === kind ? [`${server.name} ${back.text}`] : [];
       });
     return [
-      ...finding(
-        "D14",
-        "critical",
-        "These servers were removed for good. They are back under their old names, but they are not members.",
-        told("removed"),
-        removedCure,
-      ),
-      ...finding(
-        "D14",
-        "warning",
-        "These servers were removed for good, but are members again under their old names.",
-        told("member-again"),
-        "Their old data is gone. When you have time, replace each by a server with a new server_name and an empty store directory.",
-      ),
+      ...finding("D14", "critical", {
+        title: "These servers were removed for good. They are back under their old names, but they are not members.",
+        evidence: told("removed"),
+        cure: removedCure,
+      }),
+      ...finding("D14", "warning", {
+        title: "These servers were removed for good, but are members again under their old names.",
+        evidence: told("member-again"),
+        cure: "Their old data is gone. When you have time, replace each by a server with a new server_name and an empty store directory.",
+      }),
     ];
   },
 };

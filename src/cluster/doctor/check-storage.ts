@@ -24,21 +24,21 @@ export const checkStorage: Check = {
       isSeen(health) && !health.ok ? health.errors.map((error) => `${name}: ${error}`) : [],
     );
     return [
-      ...finding(
-        "D12",
-        "critical",
-        "JetStream is off on members of the meta group.",
-        off.map(({ name }) => name),
-        "The server's log says why: no storage left, a failed write, or a removal. Fix that, then restart the server.",
-      ),
-      ...finding("D12", "warning", "Servers report that they are not healthy.", unwell, "Read their logs."),
-      ...finding(
-        "D12",
-        "warning",
-        "Servers have little storage left: replicas of a lost server may not fit there.",
-        full,
-        "Add storage and raise max_file_store, or delete what is not needed.",
-      ),
+      ...finding("D12", "critical", {
+        title: "JetStream is off on members of the meta group.",
+        evidence: off.map(({ name }) => name),
+        cure: "The server's log says why: no storage left, a failed write, or a removal. Fix that, then restart the server.",
+      }),
+      ...finding("D12", "warning", {
+        title: "Servers report that they are not healthy.",
+        evidence: unwell,
+        cure: "Read their logs.",
+      }),
+      ...finding("D12", "warning", {
+        title: "Servers have little storage left: replicas of a lost server may not fit there.",
+        evidence: full,
+        cure: "Add storage and raise max_file_store, or delete what is not needed.",
+      }),
     ];
   },
 };

@@ -34,9 +34,7 @@ export type Need = "system-account" | "two-looks" | "ledger" | "backups" | "cont
 export function finding(
   id: string,
   severity: Severity,
-  title: string,
-  evidence: readonly string[],
-  cure: string,
+  { title, evidence, cure }: { readonly title: string; readonly evidence: readonly string[]; readonly cure: string },
 ): readonly Finding[] {
   return evidence.length === 0 ? [] : [{ id, severity, title, evidence, cure }];
 }

@@ -59,8 +59,7 @@ export async function askServer<Data>(
   system: NatsConnection,
   serverId: string,
   what: "JSZ" | "HEALTHZ" | "VARZ",
-  body: object,
-  timeoutMs: number,
+  { body, timeoutMs }: { readonly body: object; readonly timeoutMs: number },
 ): Promise<Known<Data>> {
   try {
     const subject = `$SYS.REQ.SERVER.${serverId}.${what}`;

@@ -17,7 +17,7 @@ export async function monitoringPorts(
   timeoutMs = 2_000,
 ): Promise<readonly MonitoringPort[]> {
   const asked = servers.map(async ({ name, id }): Promise<readonly MonitoringPort[]> => {
-    const varz = isSeen(id) ? await askServer<VarzAnswer>(system, id, "VARZ", {}, timeoutMs) : id;
+    const varz = isSeen(id) ? await askServer<VarzAnswer>(system, id, "VARZ", { body: {}, timeoutMs }) : id;
     if (!isSeen(varz)) return [];
     const { http_host: host = "", http_port: http = 0, https_port: https = 0 } = varz;
     return [http, https].filter((port) => port > 0).map((port) => ({ server: name, host: host || "0.0.0.0", port }));

@@ -49,7 +49,7 @@ export async function observeCluster(options: ObserveOptions): Promise<Sample> {
   const apis = account ? [account, ...others] : others;
   const [view, ...lists] = await Promise.all([looking, ...apis.map((api) => listAccount(api, system))]);
   const asked = await Promise.all(
-    lists.map((listed, index) => ask(apis[index] as JetStreamApi, listed, view, options)),
+    lists.map((listed, index) => observeAccount(apis[index] as JetStreamApi, listed, view, options)),
   );
   const accounts = await pictureAccounts({ system: view, asked, timeoutMs: streamMs });
   const meta = isUnseen(view) ? view : pictureMeta(view.servers);
@@ -71,7 +71,7 @@ export async function observeCluster(options: ObserveOptions): Promise<Sample> {
  * Asks an account for its streams: those that it lists, those that living servers hold, and those that it had in the
  * look before.
  */
-async function ask(
+async function observeAccount(
   api: JetStreamApi,
   listed: Omit<AccountView, "streams">,
   view: Known<SystemView>,

@@ -49,7 +49,7 @@ export async function lookAsSystem(
     const { id } = ping.server;
     const [jsz, health] = await Promise.all([
       listReplicas(system, id, timeoutMs),
-      askServer<HealthzAnswer>(system, id, "HEALTHZ", { details: true }, timeoutMs),
+      askServer<HealthzAnswer>(system, id, "HEALTHZ", { body: { details: true }, timeoutMs }),
     ]);
     return { ping, jsz, health };
   });
@@ -68,7 +68,7 @@ async function listReplicas(system: NatsConnection, id: string, timeoutMs: numbe
   const what = { accounts: true, streams: true, consumer: true, config: true, raft: true };
   for (;;) {
     const body = { ...what, offset: accounts.length, limit: accountsPerPage };
-    const page = await askServer<JszAnswer>(system, id, "JSZ", body, timeoutMs);
+    const page = await askServer<JszAnswer>(system, id, "JSZ", { body, timeoutMs });
     if (isUnseen(page)) return page;
     const details = page.account_details ?? [];
     accounts.push(...details);

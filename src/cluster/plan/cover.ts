@@ -105,7 +105,11 @@ export function coverOf(view: View, account: string, name: string, which: "last"
       rival ??
       (unsure && backup !== null && movedFrom.length === 0
         ? `${key}: ${asOfText(backup)}; Relight never saw what it held`
-        : describe(key, backup, baseline, own ? null : created, movedText(movedFrom) ?? unseenSince)),
+        : describe(key, backup, {
+            baseline,
+            created: own ? null : created,
+            unseen: movedText(movedFrom) ?? unseenSince,
+          })),
   };
 }
 
@@ -146,9 +150,11 @@ function movedText(movedFrom: readonly string[]): string | null {
 function describe(
   key: string,
   backup: BackupCover | null,
-  baseline: StreamCounters | null,
-  created: string | null,
-  unseen: string | null,
+  {
+    baseline,
+    created,
+    unseen,
+  }: { readonly baseline: StreamCounters | null; readonly created: string | null; readonly unseen: string | null },
 ): string {
   const held = baseline === null ? "nobody knows what it held" : `the stream held sequences up to ${baseline.lastSeq}`;
   if (backup === null) return `${key}: no proven backup, and ${held}${unseen ?? ""}`;

@@ -54,7 +54,7 @@ export function planConsumers(view: View): readonly PlanStep[] {
             `consumer:${id}`,
             `consumer ${id} has no leader, even after a step-down, although ${nameList(alive)} answer`,
             `Check that they can reach each other. If they can: ${consumerCure(view, floor)}`,
-            target,
+            { target },
           ),
         );
         continue;
@@ -82,7 +82,7 @@ export function planConsumers(view: View): readonly PlanStep[] {
           `consumer:${id}`,
           `consumer ${id} has no leader, and its peers ${peers.join(", ")} cannot elect one`,
           consumerCure(view, floor),
-          target,
+          { target },
         ),
       );
     }
@@ -96,7 +96,7 @@ export function planConsumers(view: View): readonly PlanStep[] {
         `consumer:${account}/${stream} > ${consumer}`,
         text,
         `If messages must not be delivered twice, create it again with opt_start_seq ${floor === null ? "?" : floor + 1}. Then pass --accept ${account}/${stream}, also if the consumer is right as it is.`,
-        { account, stream, consumer },
+        { target: { account, stream, consumer } },
       ),
     );
   }
@@ -133,7 +133,7 @@ function planLaggards(view: View, stream: StreamStanding, consumer: ConsumerPict
   const why = `the ${behind.length === 1 ? "replica" : "replicas"} of consumer ${id} on ${nameList(behind)} ${behind.length === 1 ? "has" : "have"} been behind the leader since ${since}`;
   if (until <= Date.parse(now)) {
     const cure = `Restart ${nameList(behind)}. If that does not help, set the consumer's num_replicas to 1 and back.`;
-    return [ask(`behind:${id}`, why, cure, target)];
+    return [ask(`behind:${id}`, why, cure, { target })];
   }
   const verify = verifications.replicasCurrent;
   return [

@@ -54,7 +54,7 @@ export function planLeaderless(view: View, stream: StreamStanding): readonly Pla
         `leaderless:${key}`,
         `${key} has had no leader since ${since}, even after a step-down`,
         `Check that ${nameList(stream.alive)} can reach each other, and read their logs. Restarting them one after the other usually helps.`,
-        target,
+        { target },
       ),
     ];
   }

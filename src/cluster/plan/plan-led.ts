@@ -155,8 +155,10 @@ function planMissingReplicas(view: View, missingServers: MissingServers): readon
           `${key} has ${group.length} of ${wanted} replicas, although a server could take another one`,
           cure,
           {
-            account: stream.account,
-            stream: stream.name,
+            target: {
+              account: stream.account,
+              stream: stream.name,
+            },
           },
         ),
       );

@@ -53,7 +53,8 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
           ? "Bring back a disk that has it, give a backup (--backups, -r), or release it by its name (--release). If it is gone on purpose, accept that (--accept)."
           : `Give the backup again that was in ${owed.backup} (--backups). If you do not want it any more, accept what is there (--accept).`;
       // A release gives up only what no backup has, never the backup itself.
-      const blocked = cover.released && owed === null ? [] : [ask(`lost:${key}`, loss.why, cure, target, [cover.text])];
+      const blocked =
+        cover.released && owed === null ? [] : [ask(`lost:${key}`, loss.why, cure, { target, evidence: [cover.text] })];
       steps.push(...blocked);
       continue;
     }
@@ -158,7 +159,9 @@ function consumerSteps({ key, account, name }: Loss, { consumersBehind }: Cover)
     const from = ackFloor === null || ackFloor === 0 ? "" : ` with opt_start_seq ${ackFloor + 1}`;
     const why = `consumer ${id} had acknowledged up to ${ackFloor ?? "?"}, but it is not in the backup`;
     return [
-      ask(`consumer:${id}`, why, `Create it again${from} after the restore.`, { account, stream: name, consumer }),
+      ask(`consumer:${id}`, why, `Create it again${from} after the restore.`, {
+        target: { account, stream: name, consumer },
+      }),
     ];
   });
 }
@@ -188,14 +191,14 @@ function flowStep(view: View, { key, account, name, settings }: StreamStanding, 
             "from its own backup. Set opt_start_seq of that source to one above the last sequence that the stream has from it, or it " +
             "doubles again: relight stream restore <backup> --if-exists replace --config <file>."
         : "Compare its number of messages with the one before the restore. If it has doubled, restore the stream from its own backup.",
-      target,
+      { target },
     );
   }
   return ask(
     `flow:${key}`,
     `${key} mirrors ${origin}, and its lag proves nothing after the restore`,
     "Compare its last sequence with the origin's. If it does not follow, restore it from its own backup or create it again.",
-    target,
+    { target },
   );
 }
 
@@ -223,7 +226,6 @@ function censusStep(view: View): PlanStep | null {
     `${lost.length} of ${known} streams are gone or were created again`,
     "Stop the servers before they delete more, and copy every store directory elsewhere. Check that each server has the right volume, " +
       "and start those with the old disks first. Keep every backup. Restore only what is still missing then.",
-    {},
-    lost.map(({ text }) => text),
+    { evidence: lost.map(({ text }) => text) },
   );
 }

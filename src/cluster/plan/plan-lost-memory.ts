@@ -59,10 +59,12 @@ export function planLostMemory(
       `${server} answers but has no replica of ${shown}, which the cluster expects there: its state of the meta group may be damaged`,
       `Stop ${server} and copy its store directory elsewhere. Move <store_dir>/jetstream/<system account>/_js_/_meta_ out of it, and ` +
         "start the server again: it copies its streams from the other servers. Then make a new plan, which restores streams without another replica.",
-      { server, peer: view.servers.get(server)?.peer ?? null },
-      streams
-        .filter(({ group, movedFrom }) => (group ?? movedFrom).length === 1)
-        .map(({ account, name }) => coverOf(view, account, name).text),
+      {
+        target: { server, peer: view.servers.get(server)?.peer ?? null },
+        evidence: streams
+          .filter(({ group, movedFrom }) => (group ?? movedFrom).length === 1)
+          .map(({ account, name }) => coverOf(view, account, name).text),
+      },
     );
   });
 }

@@ -34,6 +34,6 @@ export function planRunningRemoved(
     const shown = shortNameList(keys);
     const why = `${server} is not a member of the meta group any more, but it still runs and has replicas of ${shown}`;
     const target = { server, peer: view.servers.get(server)?.peer ?? null };
-    return ask(`removed:${server}`, why, `It was removed. ${removedCure}`, target);
+    return ask(`removed:${server}`, why, `It was removed. ${removedCure}`, { target });
   });
 }

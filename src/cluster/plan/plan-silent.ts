@@ -49,8 +49,10 @@ export function planSilent(view: View): readonly PlanStep[] {
       const cure = "Empty it first, or stop it. Removing a running server loses what only this server has.";
       steps.push(
         ask(`answers:${server.name}`, `--gone names ${server.name}, but that server answers`, cure, {
-          server: server.name,
-          peer: server.peer,
+          target: {
+            server: server.name,
+            peer: server.peer,
+          },
         }),
       );
     }

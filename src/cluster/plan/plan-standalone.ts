@@ -24,7 +24,7 @@ export function planStandalone(view: View, server: string): readonly PlanStep[] 
         `alone:${account}/${stream}${consumer === null ? "" : `/${consumer}`}`,
         text,
         `${server} is a standalone server. Bring its disk back, or restore the stream from a backup (relight stream restore).`,
-        { account, stream },
+        { target: { account, stream } },
       ),
     );
 }

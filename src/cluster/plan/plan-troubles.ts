@@ -39,7 +39,9 @@ export function planTroubles(view: View): readonly PlanStep[] {
       removedAt === null
         ? "Free or repair its storage, then restart it. Do not remove it from the cluster."
         : `It was removed. ${removedCure}`;
-    steps.push(ask(`disabled:${name}`, `${name} answers, but its JetStream is off`, cure, { server: name, peer }));
+    steps.push(
+      ask(`disabled:${name}`, `${name} answers, but its JetStream is off`, cure, { target: { server: name, peer } }),
+    );
   }
   for (const server of serversOfKind(view, "alive")) {
     if (!server.member && server.removedAt !== null) steps.push(returned(view, server, server.removedAt));
@@ -60,7 +62,7 @@ function returned(view: View, { name, peer }: ServerStanding, removedAt: string)
   const until = new Date(Date.parse(removedAt) + view.rules.keepsRemovedOutMs).toISOString();
   const why = `${name} was removed on ${removedAt} and came back under its old name, but it is not a member`;
   if (until <= view.request.now) {
-    return ask(`returned:${name}`, why, removedCure, { server: name, peer });
+    return ask(`returned:${name}`, why, removedCure, { target: { server: name, peer } });
   }
   return makeStep({
     kind: "wait",
@@ -92,7 +94,7 @@ function unplaced(view: View, { key, account, name, movedFrom }: StreamStanding)
         ? `It was last seen on ${movedFrom.join(", ")}. Read the log there: the data may still be on that disk.`
         : "Give a credential of its account, and look at its configuration. Delete the stream if nobody needs it.";
   const text = `${key} does not answer, and no server ${away.length > 0 ? "that answers " : ""}holds it`;
-  return [ask(`unplaced:${key}`, text, cure, { account, stream: name })];
+  return [ask(`unplaced:${key}`, text, cure, { target: { account, stream: name } })];
 }
 
 function hasNoStorageLeft(view: View, server: string): boolean {
@@ -135,8 +137,7 @@ function troublesOf(view: View, stream: StreamStanding): readonly PlanStep[] {
         `diverged:${key}`,
         `the replicas of ${key} differ: ${stream.divergence.join("; ")}`,
         "Read every replica (relight cluster verify --deep), back up from the best one, and only then replace the bad one.",
-        target,
-        stream.divergence,
+        { target, evidence: stream.divergence },
       ),
     ];
   }
@@ -198,7 +199,7 @@ function troublesOf(view: View, stream: StreamStanding): readonly PlanStep[] {
         `the replica of ${key} on ${full} is behind and cannot catch up: the server has no storage left`,
         `Give ${full} more storage, or free some, and restart it. If another server has room, you can replace the replica ` +
           `instead: relight stream cluster peer-remove ${stream.name} ${full}.`,
-        target,
+        { target },
       ),
     ];
   }
@@ -224,8 +225,7 @@ function troublesOf(view: View, stream: StreamStanding): readonly PlanStep[] {
       `the ${names.length === 1 ? "replica" : "replicas"} of ${key} on ${nameList(names)} ${names.length === 1 ? "has" : "have"} been behind since ${remembered?.behindSince}`,
       "Back up the stream. If another server can take the replica, remove that peer from the stream. Otherwise stop the server, " +
         "delete this replica from its disk, and start the server again.",
-      target,
-      names.flatMap((name) => roomOf(view, name)),
+      { target, evidence: names.flatMap((name) => roomOf(view, name)) },
     ),
   ];
 }

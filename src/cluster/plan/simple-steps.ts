@@ -33,8 +33,13 @@ export function ask(
   id: string,
   why: string,
   cure: string,
-  target: Partial<PlanStep["target"]> = {},
-  evidence: readonly string[] = [],
+  {
+    target = {},
+    evidence = [],
+  }: {
+    readonly target?: Partial<PlanStep["target"]> | undefined;
+    readonly evidence?: readonly string[] | undefined;
+  } = {},
 ): PlanStep {
   return makeStep({
     kind: "ask",

@@ -38,7 +38,7 @@ export function viewOf(request: PlanRequest): View {
   const rules = clusterRules(versions);
   const servers = serverStandings(request, rules);
   const meta = metaStanding(picture, servers);
-  const streams = streamStandings(picture, ledger, servers, rules, request.thresholds.electionMs);
+  const streams = streamStandings({ picture, ledger }, servers, rules, request.thresholds.electionMs);
   const owned = [...streams, ...ledger.streams].map(({ account, name }) => [name, account] as const);
   const led = streams.filter(({ leader }) => leader !== null);
   const proven = request.backups

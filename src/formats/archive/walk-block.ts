@@ -13,9 +13,7 @@ export function* walkBlock(
   context: WalkContext,
   sink: V1Sink,
   rows: RecordRows,
-  stream: string,
-  block: number,
-  size: number,
+  { stream, block, size }: { readonly stream: string; readonly block: number; readonly size: number },
 ): Parsing {
   const { window } = context;
   const { kernels } = window;

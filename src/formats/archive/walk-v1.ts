@@ -105,7 +105,7 @@ class V1Walk {
 
   *#blockFile(stream: string, block: number, kind: string, size: number): Parsing {
     if (kind === "blk" && !this.#context.readRecords) return yield* skip(this.#context.window, size);
-    if (kind === "blk") return yield* walkBlock(this.#context, this.#sink, this.#rows, stream, block, size);
+    if (kind === "blk") return yield* walkBlock(this.#context, this.#sink, this.#rows, { stream, block, size });
     // `fss` has the counts by subject, which also follow from the records.
     if (kind === "fss") return yield* skip(this.#context.window, size);
     this.#sink.blockIndex(block, yield* this.#context.description(size, decodeBlockIndex));

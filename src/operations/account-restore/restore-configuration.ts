@@ -198,7 +198,7 @@ function plannedConfig(
   const changes: string[] = [];
   const nothing = { messages: 0, firstSequence: 0, streamLastSequence: 0 };
   const { first_seq: first, ...rest } = backup;
-  const planned = planConfig({ config: rest, facts: nothing }, target, wishes, changes, []);
+  const planned = planConfig({ config: rest, facts: nothing }, target, wishes, { changes, warnings: [] });
   // first_seq is safe here, because the stream is empty.
   const begins = first && versionRules(target.version).firstSequence ? { first_seq: first } : {};
   const config = { ...planned, ...begins };

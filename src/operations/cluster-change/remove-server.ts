@@ -96,7 +96,7 @@ export async function removeServer(request: RemoveServerRequest, options: Change
   }
   const audit = request.audit ?? recoveryPlaces(request.ledger).audit;
   if (forced) {
-    const { record, error } = await forceRemoval(request, step, planned, observer, options);
+    const { record, error } = await forceRemoval(request, { step, planned }, observer, options);
     const summary =
       error === null
         ? `${server.name} was removed; verified after ${record.seconds.toFixed(1)} s.`
@@ -196,8 +196,7 @@ function unknown(word: string, { picture, ledger }: PlanRequest): RelightError {
 /** Removes a server against the plan, because the operator forced it. The effect is verified as usual. */
 async function forceRemoval(
   request: RemoveServerRequest,
-  step: PlanStep,
-  planned: PlanRequest,
+  { step, planned }: { readonly step: PlanStep; readonly planned: PlanRequest },
   observer: ClusterObserver,
   { signal, onEvent }: ChangeOptions,
 ): Promise<Pick<Awaited<ReturnType<typeof performStep>>, "record" | "error">> {

@@ -127,7 +127,7 @@ async function loadConsumer(
     ack_wait: 3_600_000_000_000,
   };
   await retryWhileNew(signal, () => api.request(`CONSUMER.CREATE.${stream}.${name}`, { stream_name: stream, config }));
-  const replies = await fetch(api.connection, stream, name, delivered, signal);
+  const replies = await fetch(api.connection, { stream, consumer: name, count: delivered }, signal);
   for (const reply of replies.slice(0, acknowledged)) {
     await retryWhileNew(signal, () => api.connection.request(reply, "+ACK", { timeout: 5_000 }));
   }
@@ -136,9 +136,7 @@ async function loadConsumer(
 /** Fetches messages for a consumer. Returns the subjects that acknowledge them. */
 async function fetch(
   nc: NatsConnection,
-  stream: string,
-  consumer: string,
-  count: number,
+  { stream, consumer, count }: { readonly stream: string; readonly consumer: string; readonly count: number },
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const replies: string[] = [];

@@ -13,7 +13,10 @@ const ledgerOf = (updatedAt: string, ...streams: readonly string[]): Ledger => {
     { name: "n1", peer: "P", cluster: "east", tags: [], lastSeen: updatedAt, missedAt: null, removedAt: null },
   ];
   const known: Ledger = { ...emptyLedger, updatedAt, servers };
-  return streams.reduce<Ledger>((ledger, name) => withEntry(ledger, "APP", name, null, updatedAt), known);
+  return streams.reduce<Ledger>(
+    (ledger, name) => withEntry(ledger, { account: "APP", name, created: null }, updatedAt),
+    known,
+  );
 };
 const [earlier, later] = ["2026-12-18T10:00:00Z", "2026-12-18T11:00:00Z"] as const;
 

@@ -96,7 +96,9 @@ export function planWithDoubts(request: PlanRequest): ClusterPlan {
   if (plan.outlook !== "whole") return plan;
   const steps = lessThanBackups(viewOf(request))
     .filter(({ standing }) => standing !== null)
-    .map(({ account, name, key, text }) => ask(`missing:${key}`, text, cureOf(key), { account, stream: name }));
+    .map(({ account, name, key, text }) =>
+      ask(`missing:${key}`, text, cureOf(key), { target: { account, stream: name } }),
+    );
   if (steps.length === 0) return plan;
   return { ...plan, steps, outlook: "blocked", complete: false, summary: "Relight cannot go on without a person." };
 }

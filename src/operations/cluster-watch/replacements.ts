@@ -67,8 +67,7 @@ export class Replacements {
     proposal: Proposal,
     { picture }: PlanRequest,
     { system, session, others = [] }: WatchConnections,
-    sightings: Sightings,
-    backups: readonly string[],
+    { sightings, backups }: { readonly sightings: Sightings; readonly backups: readonly string[] },
   ): Promise<RecoveryOutcome | null> {
     const { auto, ledger, goneAfterMs, audit, tool } = this.#request;
     if (!auto || this.#stoodDown || ledger === null || !system || picture.earlier === null) return null;

@@ -142,7 +142,10 @@ class Watch implements AsyncDisposable {
     const signature = proposalSignature(proposal);
     if (signature !== this.#proposed) this.#say({ kind: "proposed", at, proposal });
     this.#proposed = signature;
-    const acted = await this.#replacements.actOn(proposal, planned, connections, this.#sightings, this.#backups.paths);
+    const acted = await this.#replacements.actOn(proposal, planned, connections, {
+      sightings: this.#sightings,
+      backups: this.#backups.paths,
+    });
     if (acted === null) return false;
     this.#trail.clear();
     return acted.status === "cancelled";

@@ -39,7 +39,7 @@ interface Version {
 export async function* findEverywhere(repository: Repository, options: FindOptions): AsyncGenerator<FoundMessage> {
   const streams = await versionsOf(repository, options.streams);
   const reader = new SegmentReader();
-  for (const [stream, versions] of streams) yield* findInStream(repository, reader, stream, versions, options);
+  for (const [stream, versions] of streams) yield* findInStream(repository, reader, { stream, versions }, options);
 }
 
 async function versionsOf(
@@ -70,8 +70,7 @@ const placeText = ({ pack, offset }: PiecePlace): string => `${pack} ${offset}`;
 async function* findInStream(
   repository: Repository,
   reader: SegmentReader,
-  stream: string,
-  versions: readonly Version[],
+  { stream, versions }: { readonly stream: string; readonly versions: readonly Version[] },
   { select = {}, signal, onRead }: FindOptions,
 ): AsyncGenerator<FoundMessage> {
   const segments = new Map<string, { readonly segment: Segment; readonly owners: [StreamRecord, Version][] }>();

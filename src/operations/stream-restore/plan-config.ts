@@ -18,8 +18,7 @@ export function planConfig(
   source: ConfigSource,
   target: RestoreTarget,
   wishes: RestoreWishes,
-  changes: string[],
-  warnings: string[],
+  { changes, warnings }: { readonly changes: string[]; readonly warnings: string[] },
 ): StreamConfig {
   const rules = versionRules(target.version);
   const filtered = filterStreamConfig(wishes.config ?? source.config, target.version);
@@ -36,7 +35,7 @@ export function planConfig(
     changes.push(`storage is ${wishes.storage}`);
     config.storage = wishes.storage;
   }
-  rename(config, target, wishes, changes, warnings);
+  rename(config, target, wishes, { changes, warnings });
   if (wishes.liftMaxAge && Number(config.max_age ?? 0) > 0) {
     changes.push("max_age is lifted");
     config.max_age = 0;
@@ -69,8 +68,7 @@ function rename(
   config: Record<string, unknown>,
   target: RestoreTarget,
   wishes: RestoreWishes,
-  changes: string[],
-  warnings: string[],
+  { changes, warnings }: { readonly changes: string[]; readonly warnings: string[] },
 ): void {
   const original = String(config.name);
   const name = restoreName(original, target, wishes);

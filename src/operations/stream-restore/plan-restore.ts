@@ -22,7 +22,7 @@ export function planRestore(source: RestoreSource, target: RestoreTarget, wishes
   const rules = versionRules(target.version);
   const changes: string[] = [];
   const adapted: string[] = [];
-  const wanted = planConfig(source, target, wishes, changes, adapted);
+  const wanted = planConfig(source, target, wishes, { changes, warnings: adapted });
   const config = withRoomForConsumers(wanted, facts.consumers, target, changes);
   const stream = config.name;
   const existing = targetStreams(target).byName.get(stream);

@@ -36,8 +36,7 @@ export function planLiveConfig(
     { config: same ? rest : backup, facts },
     target,
     { ...wishes, ifExists: "fail" },
-    notes,
-    [],
+    { changes: notes, warnings: [] },
   );
   return { config: same && first > 0 ? { ...config, first_seq: first } : config, notes };
 }
@@ -47,8 +46,7 @@ export function planUpdate(
   wanted: WantedStream,
   live: LiveStream,
   target: RestoreTarget,
-  planned: PlannedConfig,
-  measured: MeasuredLosses,
+  { planned, measured }: { readonly planned: PlannedConfig; readonly measured: MeasuredLosses },
 ): UpdatePlan {
   const { info } = live;
   const { config } = planned;

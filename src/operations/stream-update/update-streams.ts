@@ -102,7 +102,7 @@ async function updateOne(
     const wanted = { config: source.config, consumers: await source.consumers() };
     const planned = planLiveConfig(wanted.config, info, target, options.wishes);
     const measured = await measureLosses(api, info, planned.config, options.signal);
-    plan = planUpdate(wanted, live, target, planned, measured);
+    plan = planUpdate(wanted, live, target, { planned, measured });
     const { messages } = info.state;
     if (plan.action === "refuse") throw refused(plan);
     const changes = said(plan, "would be lost", source);
