@@ -33,13 +33,13 @@ interface Version {
 }
 
 /**
- * Finds messages in all snapshots, in ascending order in each stream. Every segment is read once, however many snapshots
- * name it. Throws STREAM_NOT_FOUND, and what reading the repository throws.
+ * Finds messages in all snapshots, in ascending order within each stream. Each segment is read only once. Throws
+ * STREAM_NOT_FOUND and the repository's read errors.
  */
 export async function* findEverywhere(repository: Repository, options: FindOptions): AsyncGenerator<FoundMessage> {
   const streams = await versionsOf(repository, options.streams);
   const reader = new SegmentReader();
-  for (const [stream, versions] of streams) yield* findInStream(repository, reader, stream, versions, options);
+  for (const [stream, versions] of streams) yield* findInStream(repository, reader, { stream, versions }, options);
 }
 
 async function versionsOf(
@@ -70,8 +70,7 @@ const placeText = ({ pack, offset }: PiecePlace): string => `${pack} ${offset}`;
 async function* findInStream(
   repository: Repository,
   reader: SegmentReader,
-  stream: string,
-  versions: readonly Version[],
+  { stream, versions }: { readonly stream: string; readonly versions: readonly Version[] },
   { select = {}, signal, onRead }: FindOptions,
 ): AsyncGenerator<FoundMessage> {
   const segments = new Map<string, { readonly segment: Segment; readonly owners: [StreamRecord, Version][] }>();
@@ -87,7 +86,7 @@ async function* findInStream(
   }
   const total = [...segments.values()].reduce((sum, { segment }) => sum + segment.length, 0);
   const filter = new MessageFilter(select);
-  // Several segments can hold the same message: it waits until no more of them follow.
+  // Several segments can hold the same message, so it is buffered until the last of them is read.
   const waiting = new Map<string, { readonly message: ArchivedMessage; readonly versions: Set<Version> }>();
   let done = 0;
   const inOrder = [...segments.values()].map(({ segment }) => segment).sort((a, b) => a.first - b.first);
