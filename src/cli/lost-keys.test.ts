@@ -16,7 +16,8 @@ describe("a repository whose key is lost", () => {
       return ended.stdout + ended.stderr;
     };
     const keys = await Promise.all([newKeyPair(), newKeyPair(), newKeyPair()]);
-    for (const [index, { identity }] of keys.entries()) await writeFile(story.path(`key-${index}`), `${identity}\n`);
+    for (const [index, { identity }] of keys.entries())
+      await writeFile(story.path(`key-${index}`), `\ufeff${identity}\r\n`, index === 1 ? "utf16le" : "utf8");
     const [own, safe] = keys.map(({ recipient }) => recipient);
     const identity = (index: number): readonly string[] => ["--identity", story.path(`key-${index}`)];
 

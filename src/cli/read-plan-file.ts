@@ -2,15 +2,14 @@ import { readFile } from "node:fs/promises";
 import type { ClusterPlan } from "../cluster/plan/cluster-plan.ts";
 import { RelightError } from "../errors.ts";
 import { fileSystemError } from "../files/file-system-error.ts";
+import { savedText } from "../formats/json/read-edited-json.ts";
 
 /** Reads a plan that `cluster plan --json` printed. Throws USAGE for anything else, and FILE_SYSTEM. */
 export async function readPlanFile(path: string): Promise<ClusterPlan> {
-  let text: string;
-  try {
-    text = await readFile(path, "utf8");
-  } catch (error) {
+  const bytes = await readFile(path).catch((error: unknown) => {
     throw fileSystemError(`cannot read ${path}`, error);
-  }
+  });
+  const text = savedText(bytes, { name: path, code: "USAGE" });
   let plan: Partial<ClusterPlan> | null;
   try {
     plan = JSON.parse(text) as Partial<ClusterPlan> | null;

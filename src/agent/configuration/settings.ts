@@ -1,6 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { asRelightError, RelightError } from "../../errors.ts";
 import { fileSystemError } from "../../files/file-system-error.ts";
+import { savedText } from "../../formats/json/read-edited-json.ts";
 import {
   type ConnectionFlags,
   resolveConnectionSettings,
@@ -70,12 +71,12 @@ export const accountEnvironment = (): NodeJS.ProcessEnv =>
 
 /** Throws FILE_SYSTEM, and CONFIGURATION_INVALID with all that is wrong. */
 export async function loadSettings(path: string): Promise<AgentSettings> {
-  const content = await readFile(path, "utf8").catch((error: NodeJS.ErrnoException) => {
+  const content = await readFile(path).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== "ENOENT") throw fileSystemError(`cannot read ${path}`, error);
     const hint = `Name another one with --config, or make it with: relight agent example > ${path}`;
     throw new RelightError("FILE_SYSTEM", `there is no configuration ${path}`, { hint });
   });
-  return readSettings(content, path);
+  return readSettings(savedText(content, { name: path, code: "CONFIGURATION_INVALID" }), path);
 }
 
 /** Throws CONFIGURATION_INVALID. */

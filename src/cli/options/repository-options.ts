@@ -142,10 +142,10 @@ async function readIdentities(path: string): Promise<readonly string[]> {
   throw new RelightError("CREDENTIALS_INVALID", `${path} holds no secret age key`);
 }
 
+/** Windows saves text with a byte-order mark, often as UTF-16. Other bytes may be a random password, and stay. */
 async function readText(path: string): Promise<string> {
-  try {
-    return await readFile(path, "utf8");
-  } catch (error) {
+  const bytes = await readFile(path).catch((error: unknown) => {
     throw fileSystemError(`cannot read ${path}`, error);
-  }
+  });
+  return new TextDecoder(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf-16le" : "utf-8").decode(bytes);
 }

@@ -14,5 +14,8 @@ it("a backup has the listed consumers, also if the server's snapshot has none", 
   await api.request("CONSUMER.DELETE.S.worker");
   context.mock.method(api, "consumers", async () => listed);
   const { manifest } = await backupStream(story.session, { stream: "S", directory: story.path("S"), tool: "test" });
-  assert.deepEqual(manifest.content.consumers.map(({ name }) => name), ["worker"]);
+  assert.deepEqual(
+    manifest.content.consumers.map(({ name }) => name),
+    ["worker"],
+  );
 });

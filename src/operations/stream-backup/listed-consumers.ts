@@ -1,6 +1,6 @@
-import type { ArchiveReport } from "../../formats/archive/archive-report.ts";
 import { nameList } from "../../cluster/name-list.ts";
 import { isRelightError } from "../../errors.ts";
+import type { ArchiveReport } from "../../formats/archive/archive-report.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";

@@ -82,7 +82,7 @@ async function presentValues(reader: StreamReader, kind: BucketKind, signal: Abo
         else newest.set(message.subject, message.sequence);
       }
     }
-    present.push(...newest.values());
+    for (const sequence of newest.values()) present.push(sequence);
   }
   return SequenceRanges.from(present.sort((a, b) => a - b).map((sequence) => [sequence, sequence]));
 }
