@@ -15,6 +15,9 @@ import { commandPath } from "./command-path.ts";
 const readers =
   /^(?:snapshots|show|verify|key list|ls|find|cat|export|diff|stats|drill (?:list|restore|verify-report)|check|web|web changes)$/;
 
+/** These only read the repository. */
+const ofClusters = /^(?:cluster|server) /;
+
 describe("--dry-run", () => {
   it("is an option of every command that writes into a repository, and then nothing is written", async () => {
     await using story = await StoryServer.start("2.15");
@@ -53,7 +56,10 @@ describe("--dry-run", () => {
     const commands = everyCommand(buildProgram())
       .filter(({ options }) => options.some(({ long }) => long === "--repository"))
       .map(commandPath);
-    assert.deepEqual(commands.filter((name) => !readers.test(name)).sort(), Object.keys(lines).sort());
+    assert.deepEqual(
+      commands.filter((name) => !readers.test(name) && !ofClusters.test(name)).sort(),
+      Object.keys(lines).sort(),
+    );
 
     const objects = async (): Promise<unknown> => [await one.list(""), await other.list("")];
     const before = await objects();

@@ -34,7 +34,7 @@ export class ObjectWriter {
     const wrapped = await wrapDataKey(key, keyPair);
     const size = Buffer.alloc(2);
     size.writeUInt16LE(wrapped.length);
-    return new ObjectWriter(name, key, Buffer.concat([magic, size, wrapped, checksumOf(wrapped)]));
+    return new ObjectWriter(name, key, Buffer.concat([magic, size, wrapped, checksumOf(name, wrapped)]));
   }
 
   get bytes(): number {
@@ -81,7 +81,8 @@ export class ObjectReader {
     const wrapped = head.subarray(magic.length + 2, end);
     const begins = (bytes: Buffer): boolean => head.subarray(0, magic.length).equals(bytes);
     const start = begins(olderMagic) ? end : end + checksumBytes;
-    const isWhole = begins(olderMagic) || (begins(magic) && head.subarray(end, start).equals(checksumOf(wrapped)));
+    const isWhole =
+      begins(olderMagic) || (begins(magic) && head.subarray(end, start).equals(checksumOf(name, wrapped)));
     if (!isWhole || size === 0 || start > head.length) throw damaged(name);
     return new ObjectReader(name, await unwrapDataKey(wrapped, keys), start);
   }
@@ -102,9 +103,9 @@ export class ObjectReader {
 }
 
 /** The checksum is needed because age cannot distinguish a damaged file from a wrong key. */
-function checksumOf(wrapped: Uint8Array): Buffer {
+function checksumOf(name: string, wrapped: Uint8Array): Buffer {
   const checksum = Buffer.alloc(checksumBytes);
-  checksum.writeUInt32LE(crc32(wrapped));
+  checksum.writeUInt32LE(crc32(wrapped, crc32(name)));
   return checksum;
 }
 

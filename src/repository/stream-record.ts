@@ -45,6 +45,11 @@ export interface StreamRecord {
   readonly through: number;
   /** The messages that the stream had at that moment. */
   readonly live: SequenceRanges;
+  /**
+   * Set if keys were overwritten faster than they could be read. `live` is then the state at this sequence, plus later
+   * messages. A reader removes the values that those replaced.
+   */
+  readonly exactThrough?: number | undefined;
   /** The next run recognises the stream by these last messages, because servers can reuse sequences after a crash. */
   readonly marks: readonly MessageMark[];
   /** The last records before each loss, newest first. They are kept until a person releases them. */

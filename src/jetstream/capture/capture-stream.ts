@@ -19,6 +19,8 @@ export interface CaptureOptions {
   readonly methods?: readonly CaptureMethod[] | undefined;
   /** Read only from the stream's leader, even if that is slower. */
   readonly exact?: boolean;
+  /** Also read up to this many messages that come meanwhile, until none is left. */
+  readonly further?: number | undefined;
   /** How long the server may be silent before the rest is requested again, in milliseconds. Default 4,000. */
   readonly silenceMs?: number | undefined;
   /** How long a server may take to come back, in milliseconds. Default 30,000. */
@@ -53,7 +55,7 @@ export async function captureStream(api: JetStreamApi, info: StreamInfo, options
   const { signal, comingBackMs = 30_000 } = options;
   const { name } = info.config;
   const { state } = info;
-  const through = state.last_seq;
+  const through = state.last_seq + (options.further ?? 0);
   const { exact = false } = options;
   const waiting = [
     ...(options.methods ?? chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact })),

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import type { Unexpected } from "../../repository/snapshot.ts";
 import { assertSameStream } from "../../testing/compare-streams.ts";
+import { eventually } from "../../testing/eventually.ts";
 import { publishAll } from "../../testing/publish.ts";
 import { readStream } from "../../testing/read-stream.ts";
 import { runRelight } from "../../testing/relight-process.ts";
@@ -12,10 +13,12 @@ import { openShop, orders, user } from "../../testing/shop.ts";
 import { createStream } from "../../testing/stream-setup.ts";
 
 /** Stops the server, removes a part of its store, and starts it again. */
-async function loseAtRestart({ server: { server } }: RepositoryStory, ...path: readonly string[]): Promise<void> {
+async function loseAtRestart({ server: { server, nc } }: RepositoryStory, ...path: readonly string[]): Promise<void> {
   await server.terminate("SIGTERM");
   await rm(join(server.storeDirectory, "jetstream", ...path), { recursive: true });
   await server.launch();
+  // A request is lost while the client reconnects.
+  await eventually(() => nc.flush());
 }
 
 /** Runs a command for the story's repository and server. */

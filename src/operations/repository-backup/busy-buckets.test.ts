@@ -11,18 +11,25 @@ describe("a bucket whose keys are overwritten while it is backed up", () => {
     await createStream(nc, { name: "KV_B", subjects: ["KV_B.>"], max_msgs_per_subject: 1 });
     const keys = 40;
     for (let key = 0; key < keys; key++) nc.publish(`KV_B.${key}`, "first");
-    await nc.flush();
+    await nc.request("KV_B.0", "all are stored", { timeout: 60_000 });
     const busy = { writes: true };
     const writing = (async () => {
       while (busy.writes) {
         nc.publish(`KV_B.${Math.floor(Math.random() * keys)}`, String(Math.random()));
+        nc.publish("KV_B.0", "a key that never rests");
         await setImmediate();
       }
     })();
+    const alarms: unknown[] = [];
     const ids: string[] = [];
-    for (let run = 0; run < 5; run++) ids.push((await story.backUp()).snapshot.id);
+    for (let run = 0; run < 5; run++) {
+      const { id, unexpected } = (await story.backUp()).snapshot;
+      ids.push(id);
+      alarms.push(...unexpected);
+    }
     busy.writes = false;
     await writing;
+    assert.deepEqual(alarms, []);
     for (const snapshot of ids) {
       const { messages } = await story.restored({ snapshot });
       const subjects = Array.from({ length: messages.length }, (_, row) => messages.at(row).subject);

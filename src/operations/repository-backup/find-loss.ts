@@ -33,7 +33,7 @@ export function findLoss(
   const { info, live } = current;
   const last = Math.max(info.state.last_seq, live.last);
   const expected = known.live.above(Math.max(pushedOut(known, info, last), expired(known, info, now())));
-  const lost = expected.difference(live).count - removable(known, info, last - known.through);
+  const lost = expected.difference(live).count - removable(known, info, last - (known.exactThrough ?? known.through));
   const mayDelete = !(info.config.deny_delete && info.config.deny_purge);
   // `lost` counts only certain losses, which may be a small part of a purge.
   const isHalved = lost === expected.count && live.count < known.live.count / 2;

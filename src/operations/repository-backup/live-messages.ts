@@ -37,8 +37,8 @@ export interface ExactState extends SeenStream {
  * Reads a busy stream until the stored messages match its state at one moment. A key may be overwritten before its
  * value is read. The new value then comes after the planned end, so reading continues to the new end.
  *
- * Returns undefined if the stream changes too quickly or has too many deleted messages. A server snapshot is exact even
- * in those cases.
+ * If the stream changes too quickly, returns its first state, of which some messages are not stored. Returns undefined
+ * if it has too many deleted messages.
  */
 export async function readExactly(
   session: Session,
@@ -47,6 +47,7 @@ export async function readExactly(
 ): Promise<ExactState | undefined> {
   let seen = first;
   let next = from;
+  let earliest: ExactState | undefined;
   for (let reading = 0; reading < mostReadings; reading++) {
     if (reading > 0) seen = { takenAt: now(), info: await session.api.streamInfo(first.info.config.name) };
     const exact = await exactState(session, seen, { known, now });
@@ -54,8 +55,9 @@ export async function readExactly(
     await readFromSequence(session, exact.info, next, { sink, signal });
     next = Math.max(next, exact.info.state.last_seq + 1);
     if (exact.live.difference(stored()).count === 0) return exact;
+    earliest ??= exact;
   }
-  return undefined;
+  return earliest;
 }
 
 /**

@@ -2,7 +2,7 @@ import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { EntryBatcher } from "../../formats/archive/entry-batcher.ts";
 import { Kernels } from "../../formats/kernels/kernels.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { captureStream } from "../../jetstream/capture/capture-stream.ts";
+import { type CaptureOptions, captureStream } from "../../jetstream/capture/capture-stream.ts";
 import type { Session } from "../../jetstream/session.ts";
 
 /** Takes messages in ascending order. */
@@ -20,7 +20,7 @@ export async function readFromSequence(
   { api, apiOptions, dedicate }: Session,
   info: StreamInfo,
   from: number,
-  { sink, signal }: { readonly sink: MessageSink; readonly signal?: AbortSignal | undefined },
+  { sink, signal, further }: { readonly sink: MessageSink } & Pick<CaptureOptions, "signal" | "further">,
 ): Promise<void> {
   const { state } = info;
   const first = Math.max(from, state.first_seq);
@@ -42,6 +42,7 @@ export async function readFromSequence(
     dedicate: rest.state.bytes > largeBytes ? dedicate : undefined,
     inboxPrefix: apiOptions.inboxPrefix,
     signal,
+    further,
   });
   batcher.flush();
 }

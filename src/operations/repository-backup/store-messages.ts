@@ -2,17 +2,18 @@ import { isRelightError } from "../../errors.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { chooseMethods } from "../../jetstream/capture/choose-method.ts";
+import { limitOf } from "../../jetstream/limit-of.ts";
 import { marked } from "../../repository/message-mark.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
 import { ContinuityCheck, continuationOf, createdAgain, otherStream } from "./continue-stream.ts";
 import { type ExactState, readExactly, type SeenStream } from "./live-messages.ts";
 import { readBySnapshot } from "./read-by-snapshot.ts";
-import type { MessageSink } from "./read-messages.ts";
+import { type MessageSink, readFromSequence } from "./read-messages.ts";
 import { SegmentStore } from "./segment-store.ts";
 import type { StoreContext } from "./store-context.ts";
 
 /** A stream at one moment, and where its messages are stored. */
-export type StoredMessages = ExactState & Pick<StreamRecord, "segments" | "marks" | "through">;
+export type StoredMessages = ExactState & Pick<StreamRecord, "segments" | "marks" | "through" | "exactThrough">;
 
 /** Up to this size, reading message by message is as fast as a snapshot. */
 const smallBytes = 4 * 1024 * 1024;
@@ -78,6 +79,8 @@ interface StoringSink extends MessageSink {
   readonly taken: SequenceRanges;
 }
 
+type Read<Sink> = ExactState & Pick<StreamRecord, "through" | "exactThrough"> & { readonly sink: Sink };
+
 interface Reading<Sink> {
   /** The first sequence that is needed. A snapshot gives the sink earlier ones, too. */
   readonly from: number;
@@ -91,17 +94,51 @@ async function readStream<Sink extends StoringSink>(
   context: StoreContext,
   first: SeenStream,
   { from, known, openSink }: Reading<Sink>,
-): Promise<ExactState & { readonly through: number; readonly sink: Sink }> {
+): Promise<Read<Sink>> {
   const { session, signal, scratch, now } = context;
   const { info } = first;
+  const overwrites = Number.isFinite(limitOf(info.config.max_msgs_per_subject));
   if (!isSnapshotFaster(context, info, from)) {
     const sink = openSink();
     const exact = await readExactly(session, first, { from, known, sink, signal, now, stored: () => sink.taken });
-    if (exact) return { ...exact, sink, through: exact.info.state.last_seq };
+    if (exact) {
+      const read = { ...exact, sink, through: exact.info.state.last_seq };
+      const missing = exact.live.difference(sink.taken);
+      if (missing.count === 0) return read;
+      const newest = overwrites && missing.first >= from ? await withNewestValues(context, read) : undefined;
+      if (newest?.exactThrough !== undefined) return { ...newest, live: newest.live.difference(missing) };
+    }
   }
   const takenAt = now();
   const { sink, live, lastSequence } = await readBySnapshot(session, info, { openSink, signal, scratch });
-  return { info, takenAt, live, sink, through: lastSequence };
+  const read = { info, takenAt, live, sink, through: lastSequence };
+  return overwrites ? await withNewestValues(context, read) : read;
+}
+
+/** A reader that is slower than the publishers must stop somewhere. */
+const mostNewest = 100_000;
+/** A server may say that no message is left while it stores the next one. So one pass can still miss a key. */
+const mostPasses = 12;
+
+/**
+ * A key that is overwritten all the time has no value up to any fixed sequence, not even in a snapshot of 2.15. So this
+ * reads on until it has caught up with the publishers.
+ */
+async function withNewestValues<Sink extends StoringSink>(
+  { session, signal }: StoreContext,
+  read: Read<Sink>,
+): Promise<Read<Sink>> {
+  const { sink, through } = read;
+  for (let pass = 0; pass < mostPasses; pass++) {
+    const info = await session.api.streamInfo(read.info.config.name);
+    const last = Math.max(through, sink.taken.last);
+    await readFromSequence(session, info, last + 1, { sink, signal, further: mostNewest });
+    // Without a gap, this pass has whatever replaced the messages that earlier passes missed.
+    if (sink.taken.above(last).count >= Math.max(info.state.last_seq, sink.taken.last) - last) break;
+  }
+  const later = sink.taken.above(through);
+  if (later.count === 0) return read;
+  return { ...read, live: read.live.union(later), through: later.last, exactThrough: through };
 }
 
 /** A snapshot is faster if no consumer may read the stream, and most of it is new. */

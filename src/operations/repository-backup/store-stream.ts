@@ -72,7 +72,7 @@ export async function storeStream(
     ...{ account, stream: name, takenAt: record.takenAt, vanishedAt: null, packs: packsOfRecord(record) },
     record: await context.run.records.add(encodeRecord(record)),
     beforeLosses: loss && before ? [before.takenAt, ...(before.beforeLosses ?? [])] : before?.beforeLosses,
-    messages: record.live.count,
+    messages: record.exactThrough === undefined ? record.live.count : info.state.messages,
     lastSequence: record.through,
   };
   context.progress.finish(entry);

@@ -28,7 +28,7 @@ export async function applyLimits(stream: BetweenBackups): Promise<SequenceRange
 async function overwritten({ config, live, added, gone, read }: BetweenBackups): Promise<SequenceRanges> {
   const most = limitOf(config.max_msgs_per_subject);
   if (!Number.isFinite(most) && !config.allow_rollup_hdrs) return new SequenceRanges();
-  const subjects = new Map<string, { room: number; readonly older: number[] }>();
+  const subjects = new Map<string, { room: number; readonly older: number[]; readonly newer: number[] }>();
   let isAllRolledUp = false;
   await read(added, (batch) => {
     for (let row = 0; row < batch.count; row++) {
@@ -36,19 +36,23 @@ async function overwritten({ config, live, added, gone, read }: BetweenBackups):
       const rollup =
         config.allow_rollup_hdrs && /\r\nNats-Rollup: *(sub|all)\r/.exec(textOf(batch, row, "headers"))?.[1];
       isAllRolledUp ||= rollup === "all";
-      subjects.set(subject, { room: rollup ? 0 : (subjects.get(subject)?.room ?? most) - 1, older: [] });
+      const values = subjects.get(subject) ?? { room: most, older: [], newer: [] };
+      subjects.set(subject, values);
+      values.room = rollup ? 0 : values.room - 1;
+      values.newer.push(batch.rows.sequence[row] as number);
     }
   });
-  if (isAllRolledUp) return gone;
+  if (isAllRolledUp) return gone.difference(added);
   // With one value for each key, the values that stay need not be counted.
-  await read(most === 1 ? gone : live.difference(added), (batch) => {
+  await read((most === 1 ? gone : live).difference(added), (batch) => {
     for (let row = 0; row < batch.count; row++) {
       subjects.get(textOf(batch, row, "subject"))?.older.push(batch.rows.sequence[row] as number);
     }
   });
-  const removed = [...subjects.values()].flatMap(({ room, older }) =>
-    older.filter((sequence) => gone.has(sequence)).slice(0, Math.max(0, older.length - room)),
-  );
+  const removed = [...subjects.values()].flatMap(({ room, older, newer }) => [
+    ...older.filter((sequence) => gone.has(sequence)).slice(0, Math.max(0, older.length - room)),
+    ...newer.slice(0, -most),
+  ]);
   return SequenceRanges.from(removed.sort((a, b) => a - b).map((sequence) => [sequence, sequence]));
 }
 

@@ -56,6 +56,8 @@ export async function statesAt(repository: Repository, at: Date): Promise<Readon
   return new Map(
     [...keys].flatMap((key): readonly (readonly [string, StreamState])[] => {
       const [entry, next] = [earlier.get(key), later.get(key)];
+      // The time of a backup means all of it, although the server's clock may be ahead of the store's.
+      if (entry?.takenAt === moment) return [[key, { entry: asOfThen(entry) }]];
       if (entry) return [[key, { entry: asOfThen(entry), next, until: at }]];
       return next ? [[key, { entry: next, until: at }]] : [];
     }),
@@ -74,7 +76,16 @@ async function earlierStreams(repository: Repository, entry: StreamEntry): Promi
   const { before } = await repository.readRecord(entry.record);
   const entries = before.map(async ({ record, packs }) => {
     const { takenAt, live, through } = await repository.readRecord(record);
-    return { ...entry, record, packs, takenAt, messages: live.count, lastSequence: through, vanishedAt: null };
+    return {
+      ...entry,
+      record,
+      packs,
+      takenAt,
+      messages: live.count,
+      lastSequence: through,
+      vanishedAt: null,
+      beforeLosses: undefined,
+    };
   });
   return (await Promise.all(entries)).reverse();
 }

@@ -12,7 +12,7 @@ export async function momentWarnings(
   if (until === undefined && beforeLoss !== undefined) {
     return [`the stream had lost messages before this backup; to restore those instead, pass --at ${beforeLoss}`];
   }
-  if (until === undefined || until.toISOString() === entry.takenAt) return [];
+  if (until === undefined) return [];
   if (until.toISOString() < entry.takenAt) {
     return [`the oldest backup is from ${entry.takenAt}: messages that were deleted before it are missing`];
   }

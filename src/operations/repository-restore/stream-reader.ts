@@ -9,7 +9,7 @@ import { isDamage } from "../../repository/read-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { onlySequences, SegmentReader } from "../../repository/segment-reader.ts";
 import { isOtherBranch, type Segment, type StreamRecord } from "../../repository/stream-record.ts";
-import { applyLimits } from "./apply-limits.ts";
+import { applyLimits, type BetweenBackups } from "./apply-limits.ts";
 import type { StreamState } from "./choose-state.ts";
 
 export type MessageRange = Pick<MessageSelection, "firstSequence" | "lastSequence">;
@@ -45,9 +45,9 @@ export class StreamReader {
 
   /** Throws what reading the repository throws. */
   static async open(repository: Repository, state: StreamState): Promise<StreamReader> {
-    const record = await repository.readRecord(state.entry.record);
+    const record = await StreamReader.#readRecord(repository, state.entry);
     const { next, until } = state;
-    const later = next && until && (await repository.readRecord(next.record));
+    const later = next && until && (await StreamReader.#readRecord(repository, next));
     if (!later || isOtherBranch(record, later)) return new StreamReader(repository, record, [record], until);
     const segments = later.segments.filter(({ last }) => last > record.through);
     const newer = { segments, live: later.live.above(record.through) };
@@ -55,17 +55,33 @@ export class StreamReader {
     const all = await both.sequences();
     const added = all.above(record.through);
     const config = added.count > 0 ? withHigherLimits(record.config, later.config) : record.config;
-    const live = await applyLimits({
-      ...{ config, added, live: all, gone: record.live.difference(later.live) },
-      read: async (only, take) => {
-        for await (const _segment of both.read(take, {}, only));
-      },
-    });
+    const live = await both.#withinLimits({ config, added, live: all, gone: record.live.difference(later.live) });
     const parts = [
       { segments: record.segments, live: live.upTo(record.through) },
       { segments: segments.filter(({ first }) => first <= added.last), live: added },
     ];
     return new StreamReader(repository, { ...record, config }, parts, undefined);
+  }
+
+  /** Reads a record, without the values that were replaced while its backup ran. */
+  static async #readRecord(repository: Repository, entry: StreamState["entry"]): Promise<StreamRecord> {
+    const record = await repository.readRecord(entry.record);
+    const { config, live, exactThrough } = record;
+    if (exactThrough === undefined) return record;
+    const reader = new StreamReader(repository, record, [record], undefined);
+    return {
+      ...record,
+      live: await reader.#withinLimits({ config, live, added: live.above(exactThrough), gone: live }),
+    };
+  }
+
+  #withinLimits(stream: Omit<BetweenBackups, "read">): Promise<SequenceRanges> {
+    return applyLimits({
+      ...stream,
+      read: async (only, take) => {
+        for await (const _segment of this.read(take, {}, only));
+      },
+    });
   }
 
   /** The reader is created lazily, because a comparison does not read most streams. */
