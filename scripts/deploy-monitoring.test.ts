@@ -6,8 +6,8 @@ import { before, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { parse } from "yaml";
 import { Metrics } from "../src/agent/http/metrics.ts";
+import { lesser } from "../src/agent/notifications/messages.ts";
 import { RepositoryView } from "../src/agent/repository-view.ts";
-import { lesser } from "../src/agent/telling/messages.ts";
 import { Repository } from "../src/repository/repository.ts";
 import { MemoryStore } from "../src/testing/memory-store.ts";
 

@@ -6,8 +6,8 @@ import { reportOf } from "../operations/repository-overview/facts.ts";
 import { nextNewStreams, streamsWithoutBackup } from "../operations/repository-overview/new-streams.ts";
 import type { AccountLine } from "./account-line.ts";
 import { backUpRound } from "./backup-round.ts";
+import { request } from "./notifications/request.ts";
 import type { JobName, ShiftContext } from "./shift-context.ts";
-import { request } from "./telling/request.ts";
 
 /** An account whose cluster is in trouble is looked at again after this time. */
 const obstacleMs = 10_000;

@@ -9,8 +9,8 @@ import { ClusterWatch } from "./cluster-watch.ts";
 import { Copies } from "./copies.ts";
 import { dueWork } from "./due-work.ts";
 import { endsWithin } from "./ends-within.ts";
+import { AlarmRound } from "./notifications/alarm-round.ts";
 import type { JobName, ShiftContext } from "./shift-context.ts";
-import { AlarmRound } from "./telling/alarm-round.ts";
 import { drill, retain, verify } from "./upkeep.ts";
 
 const lookEveryMs = 2_000;

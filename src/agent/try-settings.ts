@@ -12,10 +12,10 @@ import type { Repository } from "../repository/repository.ts";
 import type { AgentHost } from "./agent-host.ts";
 import { type AgentSettings, accountEnvironment, type RepositorySettings } from "./configuration/settings.ts";
 import { openCopy } from "./copies.ts";
+import { plainMessage } from "./notifications/messages.ts";
+import { publishAlarms, reasonOf } from "./notifications/request.ts";
 import { openAccount } from "./open-account.ts";
 import { openConfigured } from "./open-repository.ts";
-import { plainMessage } from "./telling/messages.ts";
-import { publishAlarms, reasonOf } from "./telling/request.ts";
 
 /** Something that the configuration names, and what came of trying it. */
 export interface Tried {

@@ -22,26 +22,26 @@ import type { Check, Finding, Need, Severity } from "./finding.ts";
 
 /** All checks, by number. */
 export const checks: readonly Check[] = [
-  checkSingleCopies,
-  checkBackups,
-  checkDurability,
-  checkSpread,
-  checkSlack,
-  checkMembers,
-  checkReplicas,
-  checkLeaders,
-  checkDivergence,
-  checkRegressions,
-  checkContent,
-  checkStorage,
-  checkVersions,
-  checkReturned,
-  checkBacklog,
-  checkClocks,
-  checkAnswers,
-  checkMonitoring,
-  checkLeftovers,
-  checkLoad,
+  checkSingleCopies, // D1: streams with one replica
+  checkBackups, // D2: missing or old backups
+  checkDurability, // D3: losses after a power cut
+  checkSpread, // D4: replicas that can fail together
+  checkSlack, // D5: what one more failed server would stop
+  checkMembers, // D6: members of the meta group
+  checkReplicas, // D7: missing replicas
+  checkLeaders, // D8: streams and consumers without a leader
+  checkDivergence, // D9: replicas whose counters differ
+  checkRegressions, // D10: streams and consumers that went back
+  checkContent, // D11: replicas whose messages differ
+  checkStorage, // D12: full or unhealthy storage
+  checkVersions, // D13: known faults of server versions
+  checkReturned, // D14: removed servers that are back
+  checkBacklog, // D15: API requests that pile up
+  checkClocks, // D16: clocks that differ
+  checkAnswers, // D17: servers that do not answer
+  checkMonitoring, // D18: open monitoring ports
+  checkLeftovers, // D19: leftovers of killed restores
+  checkLoad, // D20: servers with very many replicas
 ];
 
 export interface Examination {

@@ -12,7 +12,7 @@ export type FindConfig = (name: string) => StreamConfig | undefined;
 
 /** One check that servers make of a stream's configuration. */
 export interface ConfigRule extends ConfigFault {
-  /** The oldest release that was seen to refuse it. Default: 2.9. */
+  /** The oldest release that was seen to refuse it: [10, 26] is 2.10.26. Default: 2.9. */
   readonly since?: readonly [minor: number, patch: number];
   /** The first minor version that accepts it. Default: none does. */
   readonly until?: number;
