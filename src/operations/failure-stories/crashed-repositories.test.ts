@@ -41,7 +41,7 @@ describe("a repository whose host crashes at any write of a command", () => {
     const early = new MemoryStore(store);
     await backupAccount(session, { directory: story.server.path("backup"), tool });
     await session.api.deleteStream("GONE");
-    for (const count of [40, 60]) {
+    for (const count of [40, 60, 80]) {
       await story.publish("S", 20);
       messages.set((await story.backUp(repository)).snapshot.id, count);
     }

@@ -24,7 +24,7 @@ describe("processes that back up, forget and prune at the same moment", () => {
       const isRefused = args[0] === "backup" && stdout.includes('"PACKS_PRUNED"');
       assert.ok(code === 0 || isRefused, `${args.join(" ")}: ${stdout}${stderr}`);
     };
-    const backup = ["backup", "-s", story.server.server.url];
+    const backup = ["backup", "-s", story.server.server.url, "--expect-purges", "*"];
     for (let round = 0; round < rounds; round++) {
       for (const name of streams) await story.publish(name, 10);
       // What the last backup stored is no longer needed.
