@@ -106,7 +106,11 @@ describe("relight cluster apply", () => {
     const recovered = await scene.run("apply", on.at("plan.json"), ...words, ...backups, "--yes", "--json");
     assert.equal(recovered.code, 0, recovered.stderr + recovered.stdout);
     const outcome = scene.outcome(recovered);
-    assert.deepEqual(done(outcome), [`peer-remove:${victim} done`, "delete-stub:APP/ONE done", "restore:APP/ONE done"]);
+    assert.deepEqual(
+      done(outcome),
+      [`peer-remove:${victim} done`, "delete-stub:APP/ONE done", "restore:APP/ONE done"],
+      recovered.stderr,
+    );
     assert.deepEqual([outcome.status, outcome.left, outcome.plan?.steps], ["recovered", [], []]);
     assert.match(recovered.stderr, new RegExp(`peer-remove ${victim}: done`));
 

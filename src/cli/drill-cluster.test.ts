@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, it } from "node:test";
@@ -62,6 +62,7 @@ describe("relight drill cluster", () => {
     assert.deepEqual(
       report.steps.map(({ kind }) => kind),
       ["peer-remove", "delete-stub", "restore"],
+      readFileSync(join(report.directory, "audit.jsonl"), "utf8"),
     );
     assert.deepEqual(
       report.streams.map(({ stream, messages, differences }) => [stream, messages, differences]),

@@ -11,6 +11,7 @@ export const ApiErrorCode = {
   consumersLimit: 10026,
   maxBytesRequired: 10113,
   streamNotFound: 10059,
+  streamNotAssigned: 10048,
   streamNotCreated: 10049,
   streamNameInUse: 10058,
   streamRestoreFailed: 10062,

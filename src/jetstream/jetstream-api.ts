@@ -2,9 +2,11 @@ import type { NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../errors.ts";
 import { serverJson } from "../formats/json/server-json.ts";
 import { apiError, requestError } from "./api-error.ts";
+import { ApiErrorCode } from "./api-error-codes.ts";
 import type { AccountInfo, ApiErrorBody, ConsumerInfo, StreamConfig, StreamInfo } from "./api-types.ts";
 import { type ListPage, readList } from "./read-list.ts";
 import { parseServerVersion, type ServerVersion } from "./server-version.ts";
+import { tryFor } from "./try-for.ts";
 import type { Wire } from "./wire/wire.ts";
 
 export interface JetStreamApiOptions {
@@ -110,7 +112,9 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
   }
 
   createStream(config: StreamConfig): Promise<StreamInfo> {
-    return this.request<StreamInfo>(`STREAM.CREATE.${config.name}`, config);
+    // A new cluster has no peers yet, or the server is removing the directory of the account's last deleted stream.
+    const passing = [ApiErrorCode.noPeers, ApiErrorCode.streamNotCreated];
+    return tryFor(5_000, passing, () => this.request<StreamInfo>(`STREAM.CREATE.${config.name}`, config));
   }
 
   updateStream(config: StreamConfig): Promise<StreamInfo> {

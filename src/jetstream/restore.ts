@@ -1,4 +1,4 @@
-import { RelightError } from "../errors.ts";
+import { isRelightError, RelightError } from "../errors.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { StreamConfig, StreamInfo } from "./api-types.ts";
 import { cureOf } from "./cures.ts";
@@ -11,6 +11,7 @@ import {
   restoreError,
   type SenderOptions,
 } from "./restore-sender.ts";
+import { tryFor } from "./try-for.ts";
 import type { Wire } from "./wire/wire.ts";
 
 export { defaultInFlight, type RestoreProgress } from "./restore-sender.ts";
@@ -60,7 +61,6 @@ export const farAwayMs = 4;
 export async function restoreStream(connection: Wire, options: RestoreOptions): Promise<StreamInfo> {
   const { config, signal } = options;
   const api = new JetStreamApi(connection, options);
-  if (signal?.aborted) throw restoreCancelled(config.name, signal);
   const deliverSubject = await requestRestore(api, config, signal);
   const sender = new RestoreSender(connection, deliverSubject, options);
   try {
@@ -89,29 +89,42 @@ export async function restoreStream(connection: Wire, options: RestoreOptions): 
 const peersMs = 8_000;
 
 /**
- * Requests a restore. If the answer is that no server can take it, the request is repeated for a while: nothing was
- * changed, and the reason may be temporary.
+ * In a cluster, the answer with the subject for the archive can be lost on its way to our server. The receiver then
+ * waits in vain, and the request is answered with one of these codes.
  */
+const stalledCodes: readonly unknown[] = [ApiErrorCode.streamRestoreFailed, ApiErrorCode.streamNotAssigned];
+
+/** Requests a restore, and returns the subject for the archive. Asks once more if that answer was lost. */
 async function requestRestore(
   api: JetStreamApi<Wire>,
   config: StreamConfig,
   signal: AbortSignal | undefined,
 ): Promise<string> {
-  const until = Date.now() + peersMs;
-  for (;;) {
-    try {
-      const answer = await api.request<{ deliver_subject: string }>(
-        `STREAM.RESTORE.${config.name}`,
-        { config },
-        { timeoutMs: Math.max(api.timeoutMs, 30_000) },
-      );
-      return answer.deliver_subject;
-    } catch (error) {
-      const noPeers = error instanceof RelightError && error.context.errCode === ApiErrorCode.noPeers;
-      if (!noPeers || Date.now() > until) throw refused(config, error);
-      await new Promise((resolve) => setTimeout(resolve, 500));
-      if (signal?.aborted) throw restoreCancelled(config.name, signal);
-    }
+  const request = async (): Promise<string> => {
+    if (signal?.aborted) throw restoreCancelled(config.name, signal);
+    const subject = `STREAM.RESTORE.${config.name}`;
+    const timeoutMs = Math.max(api.timeoutMs, 30_000);
+    return (await api.request<{ deliver_subject: string }>(subject, { config }, { timeoutMs })).deliver_subject;
+  };
+  try {
+    return await tryFor(peersMs, [ApiErrorCode.noPeers], request).catch(async (error: unknown) => {
+      const isStalled = isRelightError(error) && stalledCodes.includes(error.context.errCode);
+      if (!isStalled || !api.connection.info?.cluster || !(await freeName(api, config.name))) throw error;
+      return await tryFor(peersMs, nameTakenCodes, request);
+    });
+  } catch (error) {
+    throw refused(config, error);
+  }
+}
+
+/** Deletes the name that our stalled request has taken. Returns false if that fails, or if a stream has the name. */
+async function freeName(api: JetStreamApi<Wire>, stream: string): Promise<boolean> {
+  try {
+    if (await api.findStream(stream)) return false;
+    await api.deleteStream(stream);
+    return true;
+  } catch {
+    return false;
   }
 }
 

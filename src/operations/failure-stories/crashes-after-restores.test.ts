@@ -31,7 +31,7 @@ for (const version of testedVersions(["2.14"], "2.10", "2.12", "2.15")) {
       }
       const stored = await readBackup(directory);
       const results = await restoreStreams(session, { stored, wishes: { ifExists: "fail" }, tool });
-      for (const result of results) assert.equal(result.status, "restored", JSON.stringify(result));
+      for (const result of results) assert.equal(result.status, "restored", "error" in result ? result.error : "");
 
       await Promise.all(cluster.servers.map((server) => server.kill()));
       await Promise.all(cluster.servers.map((server) => server.launch()));

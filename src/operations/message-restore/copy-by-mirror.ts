@@ -6,7 +6,6 @@ import { restoreStream } from "../../jetstream/restore.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { ConvertedArchive } from "../archive-convert/converted-archive.ts";
-import { createStream } from "./create-stream.ts";
 import { mirrorConfig } from "./interim-config.ts";
 
 /** Without progress for this time, the mirror has met a message that the server refuses. */
@@ -48,7 +47,7 @@ export async function copyByMirror(session: Session, options: CopyOptions): Prom
   };
   try {
     await restoreFiles(session, files, options);
-    await createStream(api, mirrorConfig(config, id, origin));
+    await api.createStream(mirrorConfig(config, id, origin));
     let copied = 0;
     for (let since = Date.now(); ; ) {
       if (signal?.aborted) {

@@ -8,6 +8,7 @@ import { conversionSpec } from "./conversion-spec.ts";
 import { archiveToSend, lateConsumers } from "./edited-copy.ts";
 import { configToSend, setInterestRetention } from "./interest-last.ts";
 import { withMixedVersionsHint } from "./mixed-versions-hint.ts";
+import { onceKnown } from "./once-known.ts";
 import { deletionNotes } from "./plan-lifetimes.ts";
 import type { PreparedRestore } from "./prepare-restore.ts";
 import { publishRestore } from "./publish-restore.ts";
@@ -136,11 +137,11 @@ async function transfer(session: Session, prepared: PreparedRestore, options: Ex
     if (!late) throw error;
   }
   const answered = Date.now();
-  if (plan.settleConfig) await settleConfig(session, config);
+  if (plan.settleConfig) await onceKnown(session, () => settleConfig(session, config));
   await recreateConsumers(session.api, config, { ...prepared.facts, consumers: lateConsumers(prepared) });
   const proven = late ?? (await proveRestored(session, prepared));
   if (config === plan.config) return withDeletions(proven, prepared, answered);
-  await setInterestRetention(session, prepared, options);
+  await onceKnown(session, () => setInterestRetention(session, prepared, options));
   return withDeletions(await proveRestored(session, prepared), prepared, answered);
 }
 

@@ -8,7 +8,6 @@ import type { Session } from "../../jetstream/session.ts";
 import { leftOutByMirrors, withoutActedUpon } from "../message-restore/acted-upon-headers.ts";
 import { awaitReplicas } from "../message-restore/await-replicas.ts";
 import { copyByMirror } from "../message-restore/copy-by-mirror.ts";
-import { createStream } from "../message-restore/create-stream.ts";
 import { gapConfig, type Interim, interimConfig } from "../message-restore/interim-config.ts";
 import { liveMessages } from "../message-restore/live-messages.ts";
 import { MessagePublisher } from "../message-restore/message-publisher.ts";
@@ -49,7 +48,7 @@ export async function publishRestore(
   const interim = interimConfig(config, api.serverVersion, id);
   try {
     if (mirror) await copy(session, prepared, options, { id, removed });
-    else await createStream(api, interim.config);
+    else await api.createStream(interim.config);
     await fill(session, prepared, options, { interim, removed, mirror });
     options.onEvent?.({ kind: "finishing", stream: config.name });
     const consumers = facts.consumers.filter(({ name }) => plan.expected.consumers.includes(name));

@@ -2,6 +2,7 @@ import { isRelightError, RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { onceKnown } from "./once-known.ts";
 import type { PreparedRestore } from "./prepare-restore.ts";
 import { type RestoreOutcome, verifyRestored } from "./verify-restored.ts";
 import { whoWrites } from "./who-writes.ts";
@@ -15,7 +16,7 @@ export interface ReadBack {
  * Compares the restored stream with the archive: counts, consumers, and a sample of messages. Throws RESTORE_MISMATCH.
  */
 export async function proveRestored(session: Session, prepared: PreparedRestore): Promise<ReadBack> {
-  const found = await readBack(session, prepared);
+  const found = await onceKnown(session, () => readBack(session, prepared));
   if (found.outcome.mismatches.length > 0) throw mismatch(prepared.plan.stream, found.outcome);
   return found;
 }
