@@ -5,6 +5,7 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import type { DebtNotes } from "../debts/debt-notes.ts";
 import { startNote, startWithin } from "../message-restore/start-within.ts";
 import { configRefusals, sourceRefusals } from "../stream-restore/config-refusals.ts";
+import { withRoomForConsumers } from "../stream-restore/consumer-fit.ts";
 import { observeAllowed } from "../stream-restore/observe-target.ts";
 import { planConfig } from "../stream-restore/plan-config.ts";
 import type { StreamRestoreEvent } from "../stream-restore/restore-events.ts";
@@ -100,7 +101,7 @@ async function restoreOne(
       hint: "Pass --update-streams to apply the settings of the backup and keep its messages.",
     });
   }
-  const { config, changes } = plannedConfig(stored.config, options);
+  const { config, changes } = plannedConfig(stored, options);
   if (options.dryRun) {
     return {
       stream,
@@ -192,7 +193,7 @@ const consumerNames = (stored: StoredConfiguration): string[] =>
 
 /** The configuration of a stream without messages. Throws RESTORE_REFUSED if the server would refuse it. */
 function plannedConfig(
-  backup: StreamConfig,
+  { config: backup, consumers }: StoredConfiguration,
   { target, wishes }: RestoreOneOptions,
 ): { readonly config: StreamConfig; readonly changes: readonly string[] } {
   const changes: string[] = [];
@@ -201,7 +202,7 @@ function plannedConfig(
   const planned = planConfig({ config: rest, facts: nothing }, target, wishes, { changes, warnings: [] });
   // first_seq is safe here, because the stream is empty.
   const begins = first && versionRules(target.version).firstSequence ? { first_seq: first } : {};
-  const config = { ...planned, ...begins };
+  const config = withRoomForConsumers({ ...planned, ...begins }, consumers, target, changes);
   const cures = {
     config: `Create it by hand: nats stream add ${backup.name}.`,
     subjects: "Change the subjects of one of them.",

@@ -89,7 +89,7 @@ for (const version of versions) {
     it("replace, refused by the server after the old stream was deleted: it is put back, byte for byte", async () => {
       const { live } = await changed("REFUSED");
       // Only the server knows all rules for a configuration.
-      const config = { ...live.info.config, name: "REFUSED", republish: { src: ">", dest: "again.*" } };
+      const config = { ...live.info.config, name: "REFUSED", republish: { src: ">", dest: "again.{{unknown(1)}}.>" } };
       const result = await restore("REFUSED", { ifExists: "replace", config });
       assert.equal(result.status, "failed");
       assert.ok(result.status === "failed" && isRelightError(result.error, "RESTORE_FAILED"));

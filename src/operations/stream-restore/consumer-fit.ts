@@ -16,6 +16,7 @@ const unlimited = 2 ** 31 - 1;
 
 const filtersOf = ({ filter_subject: one, filter_subjects: several }: Fields): string[] =>
   (one ? [one] : Array.isArray(several) ? several : []).map(String);
+const isWild = (filter: string): boolean => /[*>]/.test(filter);
 const covers = (wide: string, narrow: string): boolean =>
   SubjectPattern.isValid(wide) && new SubjectPattern(wide).covers(narrow);
 
@@ -29,6 +30,8 @@ export class ConsumerFit {
   readonly #consumers: number;
   /** The filters of a work queue that have a consumer, and its name. */
   readonly #taken = new Map<string, string>();
+  /** Those with wildcards. Thousands of plain filters need not be compared with each other. */
+  readonly #wild: string[] = [];
   readonly warnings = new Set<string>();
 
   /** `consumers`: how many the backup has. */
@@ -45,8 +48,9 @@ export class ConsumerFit {
       return `it delivers to "${to}", which is one of the stream's own subjects`;
     }
     const filters = filtersOf(config);
-    if (!isAtLeast(this.#target.version, 2, 10)) return this.#before210(filters);
-    return this.#stream.retention === "workqueue" && isCounted(config) ? this.#inQueue(name, filters) : undefined;
+    const tooNew = isAtLeast(this.#target.version, 2, 10) ? undefined : this.#before210(filters);
+    const isWorker = this.#stream.retention === "workqueue" && isCounted(config);
+    return tooNew ?? (isWorker ? this.#inQueue(name, config) : undefined);
   }
 
   #before210([filter, ...more]: readonly string[]): string | undefined {
@@ -65,17 +69,24 @@ export class ConsumerFit {
     return undefined;
   }
 
-  #inQueue(name: string, filters: readonly string[]): string | undefined {
-    // Older servers allow two filters that overlap in part. Both have wildcards then, and one has a "*".
-    if (!isAtLeast(this.#target.version, 2, 10, 26)) return undefined;
-    const wild = filters.filter((filter) => /[*>]/.test(filter));
-    for (const filter of wild) {
-      for (const [theirs, other] of this.#taken) {
-        if (!(filter.includes("*") || theirs.includes("*")) || !subjectsOverlap(filter, theirs)) continue;
-        return `its filter "${filter}" overlaps with that of "${other}", which a work queue does not allow`;
-      }
+  /** A stream that becomes a work queue through --config can have any consumers. */
+  #inQueue(name: string, config: Fields): string | undefined {
+    const { ack_policy: acks, deliver_policy: start = "all" } = config;
+    if (acks === "none" || acks === "all" || start !== "all") {
+      return "a work queue needs ack_policy: explicit and deliver_policy: all";
     }
-    for (const filter of wild) this.#taken.set(filter, name);
+    // Older servers allow two filters that overlap in part.
+    const isStrict = isAtLeast(this.#target.version, 2, 10, 26);
+    const filters = filtersOf(config);
+    if (filters.length === 0) filters.push(">");
+    for (const filter of filters) {
+      const rivals = isWild(filter) ? [...this.#taken.keys()] : this.#wild;
+      const theirs = rivals.find((one) => (isStrict ? subjectsOverlap(filter, one) : [filter, one].includes(">")));
+      const other = this.#taken.get(theirs ?? filter);
+      if (other !== undefined) return `it shares messages with "${other}", which a work queue does not allow`;
+    }
+    for (const filter of filters) this.#taken.set(filter, name);
+    this.#wild.push(...filters.filter(isWild));
     return undefined;
   }
 }

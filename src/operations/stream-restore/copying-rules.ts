@@ -32,6 +32,16 @@ function wildcardsIn(token: string): number {
   return /^(\$\d+|\{\{.*\}\})$/.test(token) ? 1 : 0;
 }
 
+/** Whether a destination fits its source: both or neither end with ">", and it uses only wildcards that exist. */
+function isMapping({ src, dest }: Transform): boolean {
+  if (!dest) return true;
+  const [from, to] = [(src || ">").split("."), dest.split(".")];
+  if (to.includes("*") || to.includes("") || from.includes(">") !== to.includes(">")) return false;
+  const wildcards = from.filter((token) => token === "*").length;
+  const indexIn = (token: string): number => Number(/^(?:\$(?=\d+$)|\{\{\s*wildcard\s*\()(\d+)/i.exec(token)?.[1] ?? 0);
+  return wildcards === 0 || to.every((token) => indexIn(token) <= wildcards);
+}
+
 const distinct = (sources: readonly StreamSource[]): StreamSource[] =>
   sources.filter((one, at) => sources.findIndex((it) => it.name === one.name && isDeepStrictEqual(it, one)) === at);
 
@@ -104,6 +114,11 @@ export const copyingRules: readonly ConfigRule[] = [
     },
     text: "it republishes to its own subjects",
     cure: "Change the dest of republish, or the subjects.",
+  },
+  {
+    broken: (config) => !isMapping(republishOf(config) ?? {}),
+    text: "the dest of republish does not fit its src",
+    cure: 'End both or neither with ">". In dest, write $1 for the first "*" of src, $2 for the second.',
   },
   {
     until: 10,
