@@ -96,7 +96,7 @@ async function apply(command: Command, path: string | undefined, flags: ApplyFla
           if (!flags.json) printPlan = planPrinter(start, useColor());
         },
         onEvent: (event) => {
-          if (event.kind === "planned") printPlan?.(event.plan);
+          if (event.kind === "planned") printPlan?.(event.plan, event.missing);
           progress.take(event);
         },
       },

@@ -9,12 +9,15 @@ import { situationLine } from "./situation-line.ts";
  * Prints the plans of a recovery: the situation at the start, then in full the first plan with more than a wait. Later
  * plans are reported step by step, see `RecoveryProgress`.
  */
-export function planPrinter({ sample, ledger }: ApplyStart, color: boolean): (plan: ClusterPlan) => void {
+export function planPrinter(
+  { sample, ledger }: ApplyStart,
+  color: boolean,
+): (plan: ClusterPlan, missing?: readonly string[]) => void {
   const picture: Picture = { format: "relight-cluster-picture", formatVersion: 1, earlier: null, later: sample };
   let started = false;
   let printed = false;
-  return (plan) => {
-    const situation = started ? null : situationLine({ plan, picture, ledger, applied: true });
+  return (plan, missing) => {
+    const situation = started ? null : situationLine({ plan, picture, ledger, missing, applied: true });
     started = true;
     const inFull = !printed && plan.outlook !== "wait" && plan.steps.length > 0;
     printed ||= plan.outlook !== "wait";

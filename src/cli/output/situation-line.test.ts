@@ -34,6 +34,12 @@ describe("the situation in one line", () => {
     assert.equal(lineOf({ servers: three, streams: [whole()] }), "All is well: 3 servers, 1 stream.");
   });
 
+  it("does not say so if a healthy stream holds less than its backup", () => {
+    const request = sketchRequest({ servers: three, streams: [whole()] });
+    const line = situationLine({ ...request, plan: planCluster(request), missing: ["APP/ORDERS"] });
+    assert.equal(line, "Messages of APP/ORDERS are missing.");
+  });
+
   it("says which server is down, and that waiting loses nothing", () => {
     const silent = { servers: withSpare, streams: [shortOfN3()], ledger: rememberingServer("n3", 25_000, null) };
     assert.match(

@@ -10,6 +10,8 @@ export interface SituationView {
   readonly plan: ClusterPlan;
   readonly picture: Picture;
   readonly ledger: Ledger | undefined;
+  /** Streams that hold less than they should. A plan may have no step for them. */
+  readonly missing?: readonly string[] | undefined;
   /** Whether the plan is about to be carried out. */
   readonly applied?: boolean;
 }
@@ -18,11 +20,12 @@ export interface SituationView {
  * The situation in one line: what is wrong, what Relight would do, and what would be lost. null when too little is
  * known; the plan's summary says so then.
  */
-export function situationLine({ plan, picture, ledger, applied = false }: SituationView): string | null {
+export function situationLine({ plan, picture, ledger, missing = [], applied = false }: SituationView): string | null {
   if (plan.outlook === "hold") return null;
   const status = clusterStatus(picture, ledger);
   const problem = problemText(status, picture);
-  if (plan.steps.length === 0) return `${problem ?? healthyText(status)}.`;
+  const lack = missing.length > 0 ? `Messages of ${shortNameList(missing, 3)} are missing` : null;
+  if (plan.steps.length === 0) return `${problem ?? lack ?? healthyText(status)}.`;
   const parts = [problem, actionText(plan, applied), lossText(plan, status, ledger)];
   return parts.flatMap((part) => (part === null ? [] : [`${part}.`])).join(" ");
 }

@@ -59,7 +59,8 @@ export type RecoveryEvent =
   | { readonly kind: "looking"; readonly waitMs: number }
   /** Backups without proof, such as those of the `nats` CLI, are being read. */
   | { readonly kind: "reading-backups"; readonly count: number; readonly bytes: number }
-  | { readonly kind: "planned"; readonly plan: ClusterPlan }
+  /** `missing`: the streams that are gone or hold less than they should, such as "APP/ORDERS". */
+  | { readonly kind: "planned"; readonly plan: ClusterPlan; readonly missing?: readonly string[] }
   | { readonly kind: "waiting"; readonly step: PlanStep; readonly giveUpMs: number }
   | { readonly kind: "step-begun"; readonly step: PlanStep }
   /** What a step in progress is still waiting for. */

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { defaultGapMs } from "../../cluster/observe/take-picture.ts";
 import type { ClusterPlan, PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { fewerReplicas } from "../../cluster/plan/fewer-replicas.ts";
-import { missingStreams } from "../../cluster/plan/missing-streams.ts";
+import { type MissingStream, missingStreams } from "../../cluster/plan/missing-streams.ts";
 import { planCluster } from "../../cluster/plan/plan-cluster.ts";
 import { defaultThresholds, type PlanRequest } from "../../cluster/plan/plan-request.ts";
 import { viewOf } from "../../cluster/plan/view.ts";
@@ -219,7 +219,7 @@ export class Recovery {
     this.#fewer = fewerReplicas(viewOf(planned));
     if (changed) {
       await this.#log.write({ event: "planned", outcome: plan.summary, evidence: plan.steps.map(shortly) });
-      this.#options.onEvent?.({ kind: "planned", plan });
+      this.#options.onEvent?.({ kind: "planned", plan, missing: this.#missing().map(({ key }) => key) });
     }
     return { plan, planned };
   }
@@ -258,11 +258,14 @@ export class Recovery {
     return null;
   }
 
-  #outcome(status: RecoveryOutcome["status"], found: readonly LeftOver[]): RecoveryOutcome {
+  #missing(): readonly MissingStream[] {
     const view = this.#planned && viewOf(this.#planned);
-    const missing = view === null ? [] : [...missingStreams(view), ...this.#backups.missedWithoutBackup(view)];
+    return view === null ? [] : [...missingStreams(view), ...this.#backups.missedWithoutBackup(view)];
+  }
+
+  #outcome(status: RecoveryOutcome["status"], found: readonly LeftOver[]): RecoveryOutcome {
     return outcomeOf(status, {
-      missing,
+      missing: this.#missing(),
       released: [...this.#released].sort(),
       begun: this.#began,
       fewer: this.#fewer,
