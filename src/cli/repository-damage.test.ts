@@ -3,6 +3,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { checkedJson } from "../testing/checked-json.ts";
+import { runRelight } from "../testing/relight-process.ts";
 import { RepositoryStory } from "../testing/repository-story.ts";
 
 const schemaOf = (command: string | undefined): string => (command === "restore" ? "stream-restore" : "repository");
@@ -25,6 +26,9 @@ describe("commands on a damaged repository", () => {
     await flip(story, `snapshots/${id}`, 60);
     await assert.rejects(story.restored({}), { code: "REPOSITORY_DAMAGED", hint: new RegExp(`relight forget ${id}`) });
     assert.deepEqual((await relight(13, "snapshots", ...place)).damaged, [id]);
+    const found = await runRelight(story.server.directory, ["find", "--limit", "1", "--json", ...place]);
+    assert.deepEqual([found.code, JSON.parse(found.stdout).snapshots.last], [13, good]);
+    assert.match(found.stderr, /is damaged, and was not searched/);
     assert.deepEqual((await relight(0, "forget", "--keep-last", "1", ...place)).snapshots, [
       { id: good, kept: true, reasons: ["last"] },
       { id, kept: true, reasons: ["damaged"] },

@@ -58,9 +58,15 @@ export function registerRepositoryFind(parent: Command): void {
       using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
       const onRead = (label: string, done: number, total: number): void =>
         progress.update({ label, phase: "reading", done, total });
+      let exitCode: ExitCode = ExitCode.ok;
+      const onDamaged = (id: string): void => {
+        exitCode = ExitCode.damaged;
+        printMessage(`snapshot ${id} is damaged, and was not searched\n`);
+      };
+      const search = { streams, select: selectionOf(flags), signal, onRead, onDamaged };
       let last = "";
       let count = 0;
-      for await (const found of findEverywhere(repository, { streams, select: selectionOf(flags), signal, onRead })) {
+      for await (const found of findEverywhere(repository, search)) {
         progress.clear();
         const { stream, snapshots, message } = found;
         const heading = stream === last ? "" : `${last && "\n"}${stream}\n`;
@@ -71,7 +77,7 @@ export function registerRepositoryFind(parent: Command): void {
       }
       progress.clear();
       if (count === 0 && !json) printMessage("no message was found\n");
-      return ExitCode.ok;
+      return exitCode;
     });
   });
 }

@@ -1,4 +1,4 @@
-import { join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import type { Command } from "commander";
 import { nameList } from "../../cluster/name-list.ts";
 import { ExitCode } from "../../errors.ts";
@@ -59,7 +59,7 @@ export function registerRepositoryRestore(parent: Command): void {
         "\nExit codes: as relight stream restore, and 10 no repository, 12 wrong password.\n",
     );
   addConnectionOptions(command).action(async (snapshot: string, streams: readonly string[], flags: Flags) => {
-    const safetyDirectory = flags.safetyDir ?? process.cwd();
+    const safetyDirectory = flags.safetyDir ?? besideRepository(flags);
     const repeated = restoreCommand(command, undefined, undefined, [snapshot, ...streams]);
     await runWithSession(
       command,
@@ -176,3 +176,9 @@ const showExport =
   (progress: ProgressLine): ExportStreamsOptions["onBytes"] =>
   (label, done, total) =>
     progress.update({ label, phase: "reading", done, total });
+
+/** The current directory, unless that is inside the repository: a safety backup is not encrypted. */
+function besideRepository({ repository = process.env.RELIGHT_REPOSITORY }: RepositoryFlags): string {
+  const here = process.cwd();
+  return repository && join(here, "/").startsWith(join(resolve(repository), "/")) ? dirname(resolve(repository)) : here;
+}

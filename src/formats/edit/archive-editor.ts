@@ -77,8 +77,7 @@ export class ArchiveEditor {
     edit: ArchiveEdit,
     source: EditSource & { readonly newest?: NewestPerSubject | undefined },
     target: EditTarget,
-    { write, turns, writeHead }: EditOutput,
-    kernels = Kernels.create(),
+    { write, turns, writeHead, kernels = Kernels.create() }: EditOutput & { readonly kernels?: Kernels | undefined },
   ) {
     this.#edit = edit;
     this.#kernels = kernels;

@@ -119,7 +119,7 @@ export function runEdit({
   const last = kernels();
   const out = typeof output === "function" ? output(last) : output;
   const evidence = foreseen ? new V1Evidence({}) : undefined;
-  const editor = new ArchiveEditor(edit, { ...source, newest, evidence }, to, out, last);
+  const editor = new ArchiveEditor(edit, { ...source, newest, evidence }, to, { ...out, kernels: last });
   read((bytes) => editor.push(bytes), true);
   if (append) editor.append(append);
   const edited = editor.end();

@@ -4,7 +4,7 @@ import { findSnapshot } from "../../repository/find-snapshot.ts";
 import { type ForgetPolicy, planForget } from "../../repository/forget.ts";
 import { keepLatest, publishEarlier } from "../../repository/keep-latest.ts";
 import { newestRuns } from "../../repository/latest-entries.ts";
-import { isDamage, readableSnapshots } from "../../repository/read-snapshots.ts";
+import { isDamage, readableSnapshots, readUndamaged } from "../../repository/read-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { Run } from "../../repository/run.ts";
 import { CopiedPieces } from "./copied-pieces.ts";
@@ -86,7 +86,7 @@ export async function copySnapshots(source: Repository, target: Repository, opti
   const newest = (await target.snapshots())
     .filter(({ id }) => [...missing, ...there].some((one) => one.id === id))
     .at(-1);
-  const { streams = [] } = newest ? await target.readSnapshot(newest) : {};
+  const { streams = [] } = (newest && (await readUndamaged(target, newest))) ?? {};
   await keepLatest(run, target, { streams, tool: options.tool });
   await copied.finish();
   return { results, there: there.length };

@@ -1,7 +1,9 @@
 import { RelightError } from "../../errors.ts";
 import { MessageFilter, type MessageSelection } from "../../formats/edit/message-filter.ts";
+import type { SnapshotName } from "../../repository/catalogue.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import type { PiecePlace } from "../../repository/pack-writer.ts";
+import { readableSnapshots } from "../../repository/read-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { SegmentReader } from "../../repository/segment-reader.ts";
 import type { Segment, StreamRecord } from "../../repository/stream-record.ts";
@@ -22,6 +24,8 @@ export interface FindOptions {
   readonly streams: readonly string[];
   readonly select?: MessageSelection | undefined;
   readonly signal?: AbortSignal | undefined;
+  /** Called for each damaged snapshot, which is then skipped. Without it, the search throws. */
+  readonly onDamaged?: ((id: string) => void) | undefined;
   /** Stored bytes of a stream that were read. */
   readonly onRead?: (stream: string, done: number, total: number) => void;
 }
@@ -37,19 +41,23 @@ interface Version {
  * STREAM_NOT_FOUND and the repository's read errors.
  */
 export async function* findEverywhere(repository: Repository, options: FindOptions): AsyncGenerator<FoundMessage> {
-  const streams = await versionsOf(repository, options.streams);
+  const streams = await versionsOf(repository, options);
   const reader = new SegmentReader();
   for (const [stream, versions] of streams) yield* findInStream(repository, reader, { stream, versions }, options);
 }
 
 async function versionsOf(
   repository: Repository,
-  names: readonly string[],
+  { streams: names, onDamaged }: FindOptions,
 ): Promise<ReadonlyMap<string, readonly Version[]>> {
   const streams = new Map<string, Map<string, Version>>();
   const missing = new Set(names);
-  for (const name of await repository.snapshots()) {
-    for (const entry of (await repository.readSnapshot(name)).streams) {
+  const skip = ({ id }: SnapshotName, error: RelightError): void => {
+    if (!onDamaged) throw error;
+    onDamaged(id);
+  };
+  for await (const snapshot of readableSnapshots(repository, await repository.snapshots(), skip)) {
+    for (const entry of snapshot.streams) {
       const found = names.filter((one) => isNamed(entry, one));
       if (names.length > 0 && found.length === 0) continue;
       for (const one of found) missing.delete(one);
@@ -57,7 +65,7 @@ async function versionsOf(
       streams.set(keyOf(entry), versions);
       const version = versions.get(placeText(entry.record)) ?? { place: entry.record, snapshots: [] };
       versions.set(placeText(entry.record), version);
-      version.snapshots.push(name.id);
+      version.snapshots.push(snapshot.id);
     }
   }
   const [first] = missing;

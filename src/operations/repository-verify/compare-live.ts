@@ -4,6 +4,7 @@ import { inParallel } from "../../in-parallel.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { keyOf, latestEntries } from "../../repository/latest-entries.ts";
+import { readableSnapshots } from "../../repository/read-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { accountName } from "../repository-backup/account-name.ts";
 import { isNamed } from "../repository-restore/select-streams.ts";
@@ -37,8 +38,8 @@ export async function compareLive(
   { exclude = [], onMessages, onResult, ...options }: CompareLiveOptions,
 ): Promise<readonly LiveStream[]> {
   const entries = await latestEntries(repository);
-  const last = (await repository.snapshots()).at(-1);
-  const lastRun = last ? Date.parse((await repository.readSnapshot(last)).started) : 0;
+  const runs = await Array.fromAsync(readableSnapshots(repository, (await repository.snapshots()).slice(-2)));
+  const lastRun = Math.max(0, ...runs.map(({ started }) => Date.parse(started)));
   const results: LiveStream[] = [];
   const settle = (result: Pick<LiveStream, "stream" | "verdict"> & Partial<LiveStream>): void => {
     const whole = { problems: [], newer: 0, removed: new SequenceRanges(), config: [], consumers: [], ...result };
