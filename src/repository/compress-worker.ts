@@ -1,4 +1,5 @@
 /** The worker that compresses segments. */
+import { copyBytes } from "../workers/copy-bytes.ts";
 import { serveOrders } from "../workers/worker-task.ts";
 import { compressNow } from "./compress-now.ts";
 import { freeMemory } from "./free-memory.ts";
@@ -12,7 +13,7 @@ export interface CompressAnswer {
 serveOrders((content: Uint8Array): CompressAnswer => {
   const compressed = compressNow(content);
   const bytes = compressed.length;
-  new Uint8Array(content.buffer, content.byteOffset).set(compressed);
+  copyBytes(compressed, new Uint8Array(content.buffer, content.byteOffset, bytes));
   freeMemory(compressed);
   return { kind: "compressed", bytes };
 });

@@ -5,6 +5,7 @@ import type { UpdateResult, UpdateSource } from "../../operations/stream-update/
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { configurationResultJson, restoreResultJson, unreadableBackupJson } from "../../results/restore-result-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import { keepHeapSmall } from "../keep-heap-small.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { addRestoreOptions, type RestoreFlags, restoreWishes } from "../options/restore-options.ts";
 import { reportConfiguration } from "../output/configuration-report.ts";
@@ -49,6 +50,7 @@ export function registerAccountRestore(parent: Command): void {
         "\nExit codes: 0 all restored, 3 some failed, 1 all failed, 13 the backup is damaged, 14 server unreachable.\n",
     );
   addConnectionOptions(command).action(async (path: string, flags: Flags) => {
+    keepHeapSmall();
     const debts = { near: [path, ...(flags.safetyDir ? [flags.safetyDir] : [])], command: restoreCommand(command) };
     await runWithSession(command, { debts }, async (context) => {
       const { isConfigurationLayout } = await import("../../operations/account-restore/read-configuration.ts");

@@ -1,4 +1,3 @@
-import { setFlagsFromString } from "node:v8";
 import type { Command } from "commander";
 import type { AgentEvent } from "../../agent/agent-event.ts";
 import type { AgentHost } from "../../agent/agent-host.ts";
@@ -6,6 +5,7 @@ import { ExitCode } from "../../errors.ts";
 import { errorJson } from "../../results/error-json.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import { keepHeapSmall } from "../keep-heap-small.ts";
 import { openRepository } from "../options/repository-options.ts";
 import { asTyped } from "../output/as-typed.ts";
 import { printText } from "../output/print-text.ts";
@@ -72,9 +72,7 @@ async function run(
   signal: AbortSignal,
   reload: { now: () => void },
 ): Promise<ExitCode> {
-  // V8 would double its space for new objects at the first burst of work, and never give it back: that is a fourth of
-  // all memory.
-  setFlagsFromString("--semi-space-growth-factor=1");
+  keepHeapSmall();
   const { keepAgent } = await import("../../agent/keep-agent.ts");
   // Neither a store that does not answer nor work that was left behind may hold up the end.
   const leaveAfter = (ms: number): unknown => setTimeout(() => process.exit(ExitCode.ok), ms).unref();

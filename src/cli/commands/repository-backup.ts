@@ -4,6 +4,7 @@ import { isLoss, type Snapshot } from "../../repository/snapshot.ts";
 import { exitCodeOfRun } from "../../results/exit-code-of.ts";
 import { runResultJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import { keepHeapSmall } from "../keep-heap-small.ts";
 import { addAccountOptions } from "../options/account-options.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { streamInRepository } from "../options/repository-names.ts";
@@ -53,6 +54,7 @@ export function registerRepositoryBackup(parent: Command): void {
         "unreachable, 12 wrong password, 10 no repository, 130 cancelled.\n",
     );
   addAccountOptions(addConnectionOptions(command)).action(async (streams: readonly string[], flags: Flags) => {
+    keepHeapSmall();
     await runCommand(command, {}, async ({ signal }) => {
       const load = () =>
         Promise.all([

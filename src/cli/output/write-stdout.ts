@@ -1,6 +1,6 @@
 import { once } from "node:events";
-import { setFlagsFromString } from "node:v8";
 import { GarbageNudge } from "../../files/garbage-nudge.ts";
+import { keepHeapSmall } from "../keep-heap-small.ts";
 
 /** Waits for a slow reader of stdout. */
 export async function writeStdout(text: string | Uint8Array): Promise<void> {
@@ -10,8 +10,7 @@ export async function writeStdout(text: string | Uint8Array): Promise<void> {
 /** Writes many short texts in fewer pieces. */
 export async function writeEach(texts: Iterable<string>): Promise<void> {
   const nudge = new GarbageNudge();
-  // V8 would double its young generation again and again while texts pass through, up to 128 MB.
-  setFlagsFromString("--semi-space-growth-factor=1");
+  keepHeapSmall();
   let text = "";
   for (const next of texts) {
     text += next;
