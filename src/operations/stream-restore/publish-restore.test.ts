@@ -221,7 +221,7 @@ for (const version of testedVersions(["2.10", "2.14"], "2.9", "2.11", "2.12")) {
       );
     });
 
-    it("replaces another stream, which is put back if the restore fails", async () => {
+    it("replaces another stream, which is put back if the restore fails", async (t) => {
       await createStream(story.nc, { name: "PLACE", subjects: ["place.>"], storage: "memory" });
       await publishAll(story.nc, numbered("place", 50));
       await comesBack("PLACE");
@@ -232,11 +232,21 @@ for (const version of testedVersions(["2.10", "2.14"], "2.9", "2.11", "2.12")) {
       assert.equal(before.messages.length, 50);
       for (const durable_name of ["one", "two"]) await createConsumer(story.nc, "PLACE", { durable_name });
       await backupStream(story.session, { stream: "PLACE", directory: story.path("PLACE"), tool, force: true });
-      // The second consumer cannot be created, so the restore fails at the very end.
       const config = { ...before.info.config, name: "PLACE", retention: "workqueue" as const };
-      const failed = await restore("PLACE", { ifExists: "replace", config });
+      const refused = await restore("PLACE", { ifExists: "replace", config });
+      assert.ok(refused.status === "refused", JSON.stringify(refused));
+      assert.match(refused.error.message, /which a work queue does not allow/);
+      // The request for the second consumer is spoiled once, so the restore fails at the very end.
+      const { api } = story.session;
+      const request = api.request.bind(api);
+      const spoiling = t.mock.method(api, "request", (...args: Parameters<typeof request>) => {
+        if (!/CREATE\.PLACE\.two/.test(args[0])) return request(...args);
+        spoiling.mock.restore();
+        return request(args[0], { stream_name: "OTHER" });
+      });
+      const failed = await restore("PLACE", { ifExists: "replace" });
       assert.ok(failed.status === "failed", JSON.stringify(failed));
-      assert.match(failed.error.message, /not allowed on workqueue.*was put back$/);
+      assert.match(failed.error.message, /does not match.*was put back$/);
       const now = await readStream(story.nc, "PLACE");
       assert.equal(now.messages.length, 50);
       assert.equal(now.consumers.length, 2);

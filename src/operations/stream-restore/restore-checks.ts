@@ -1,9 +1,11 @@
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { leftoversOf, leftoverText, type RestoreLeftover, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { VersionRules } from "../../jetstream/version-rules.ts";
 import { limitRefusals } from "./account-limits.ts";
 import { duplicatesUntil, sequencesRestart } from "./choose-route.ts";
 import { configRefusals, sourceRefusals } from "./config-refusals.ts";
+import { ConsumerFit } from "./consumer-fit.ts";
 import { messageRefusals, messageWarnings } from "./plan-by-message.ts";
 import { checkAges, checkCopying, checkTtl, type Finding, type PlanCheck } from "./plan-checks.ts";
 import type { RestorePlan, RestoreSource, RestoreTarget, RestoreWishes } from "./restore-plan.ts";
@@ -95,6 +97,20 @@ const checkConfig: Check = ({ config, target }) => [
     : [`streams that do not answer could not be checked for overlapping subjects: ${target.missing.join(", ")}`]),
 ];
 
+/** The user has asked for a work queue, but not for the loss of consumers that it cannot have. */
+const checkNewQueue: Check = ({ source, config, target }) => {
+  if (config.retention !== "workqueue" || source.config.retention === "workqueue") return [];
+  const consumers = source.facts.consumers.filter((one) => !isOwnConsumer(one.config));
+  const fit = new ConsumerFit(config, target, consumers.length);
+  for (const { name, config: own } of consumers) {
+    const reason = fit.reasonAgainst(name, own);
+    if (reason === undefined) continue;
+    const cure = "Keep the retention of the backup, or restore a copy made with relight archive edit --no-consumers.";
+    return [{ code: "config", text: `consumer "${name}" cannot be restored: ${reason}`, cure }];
+  }
+  return [];
+};
+
 const checkLimits: Check = ({ config, source, target, wishes, existing }) =>
   limitRefusals(config, source.facts, target.account, wishes.ifExists === "replace" ? existing : undefined);
 
@@ -171,6 +187,7 @@ export const restoreChecks: readonly Check[] = [
   checkMemory,
   checkSequences,
   checkConfig,
+  checkNewQueue,
   checkLimits,
   // Messages that are published again get a new time, so none of them has expired.
   ({ source, config, route }): readonly Finding[] =>

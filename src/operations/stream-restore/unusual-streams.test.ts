@@ -17,8 +17,6 @@ interface Case {
   readonly consumers: readonly object[];
   /** A change of the stream after its consumers were created. */
   readonly update?: object;
-  /** A change that is passed to the restore. */
-  readonly wished?: object;
   /** For each restored consumer, how many of the two messages it has yet to get. */
   readonly pending: readonly number[];
   readonly says?: RegExp;
@@ -52,10 +50,6 @@ const cases: Readonly<Record<string, Case>> = {
     ...{ from: "2.9", to: "2.15", stream: queue, pending: [0], says: /which a work queue does not allow/ },
     consumers: [{ filter_subject: "s.*.a" }, { filter_subject: "s.b.*" }],
   },
-  "consumers that do not suit the work queue that it becomes": {
-    ...{ to: "2.15", wished: queue, pending: [2], says: /"c1" is left out: it shares messages with "c0"/ },
-    consumers: [{}, { filter_subject: "s.b" }, { ack_policy: "none" }, { deliver_policy: "new" }],
-  },
   "limits of the largest 64-bit integer": {
     ...{ from: "2.15", to: "2.14", stream: { max_msgs: 2 ** 63 } },
     ...{ consumers: [{ max_deliver: 2 ** 63 }], pending: [2] },
@@ -86,9 +80,7 @@ describe("a stream that the server would refuse as it was backed up", () => {
     await Promise.all(servers.map((server) => server.stop()));
   });
 
-  for (const [title, { from = "2.14", to, stream, consumers, update, wished, pending, says }] of Object.entries(
-    cases,
-  )) {
+  for (const [title, { from = "2.14", to, stream, consumers, update, pending, says }] of Object.entries(cases)) {
     it(`is restored with ${title}`, async (test) => {
       const [source, target] = [sessions.get(from) ?? assert.fail(), sessions.get(to) ?? assert.fail()];
       test.after(() => Promise.allSettled([source, target].map(({ api }) => api.deleteStream("S"))));
@@ -104,8 +96,7 @@ describe("a stream that the server would refuse as it was backed up", () => {
       const directory = join(servers[0]?.directory ?? assert.fail(), title);
       await backupStream(source, { stream: "S", directory, tool: "test" });
       const stored = await readBackup(directory);
-      const wishes = { ifExists: "fail", config: wished && { ...stored[0]?.config, ...config, ...wished } } as const;
-      const [result] = await restoreStreams(target, { stored, wishes, tool: "test" });
+      const [result] = await restoreStreams(target, { stored, wishes: { ifExists: "fail" }, tool: "test" });
       assert.ok(result?.status === "restored", result && "error" in result ? result.error : undefined);
       if (says) assert.match([...result.plan.changes, ...result.plan.warnings].join("\n"), says);
       const restored = (await target.api.consumers("S")).consumers;
