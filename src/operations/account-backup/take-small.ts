@@ -9,7 +9,7 @@ import type { Wire } from "../../jetstream/wire/wire.ts";
 import { taskKernels } from "../../workers/kept-kernels.ts";
 import { needsCapture } from "../stream-backup/capture-archive.ts";
 import { judgeBackup } from "../stream-backup/judge-backup.ts";
-import { listedConsumers } from "../stream-backup/listed-consumers.ts";
+import { lacksConsumers, listedConsumers } from "../stream-backup/listed-consumers.ts";
 import type { ReceiveOptions } from "../stream-backup/receive-archive.ts";
 import type { Taken } from "../stream-backup/take-proven-archive.ts";
 
@@ -77,7 +77,7 @@ export async function takeSmall(
   inspector.push(archive);
   const report = inspector.end();
   const verdict = judgeBackup({ before: listed, after, state, report });
-  if (!verdict.complete || after === undefined) return undefined;
+  if (!verdict.complete || after === undefined || lacksConsumers(report, consumers)) return undefined;
   options.onEvent?.({
     kind: "progress",
     stream,

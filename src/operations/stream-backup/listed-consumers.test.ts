@@ -1,21 +1,36 @@
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { it } from "node:test";
-import { StoryServer } from "../../testing/story-server.ts";
-import { createConsumer } from "../../testing/stream-setup.ts";
+import { connect } from "@nats-io/transport-node";
+import { readBackup } from "../../backups/read-backup.ts";
+import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { eventually } from "../../testing/eventually.ts";
+import { StoryCluster } from "../../testing/story-cluster.ts";
+import { createConsumer, createStream } from "../../testing/stream-setup.ts";
+import { backupAccount } from "../account-backup/backup-account.ts";
 import { backupStream } from "./backup-stream.ts";
 
 it("a backup has the listed consumers, also if the server's snapshot has none", async (context) => {
-  await using story = await StoryServer.start("2.15");
+  await using story = await StoryCluster.start("2.15");
   const { api } = story.session;
-  await story.fill("S", 1);
-  await createConsumer(story.nc, "S", { durable_name: "worker" });
+  const nc = await connect({ servers: story.cluster.url });
+  context.after(() => nc.close());
+  await createStream(nc, { name: "S", subjects: ["s"] });
+  await createConsumer(nc, "S", { durable_name: "worker" });
   // Clusters do this only by a rare race, so the list stays as it was.
-  const listed = await api.consumers("S");
+  const listed = await eventually(async () => {
+    const list = await api.consumers("S");
+    assert.equal(list.consumers.length, 1);
+    return list;
+  });
   await api.request("CONSUMER.DELETE.S.worker");
-  context.mock.method(api, "consumers", async () => listed);
-  const { manifest } = await backupStream(story.session, { stream: "S", directory: story.path("S"), tool: "test" });
-  assert.deepEqual(
-    manifest.content.consumers.map(({ name }) => name),
-    ["worker"],
-  );
+  context.mock.method(JetStreamApi.prototype, "consumers", async () => listed);
+  await backupStream(story.session, { stream: "S", directory: join(story.directory, "S"), tool: "test" });
+  // Small streams of an account take another path.
+  await backupAccount(story.session, { directory: join(story.directory, "all"), tool: "test" });
+  for (const directory of ["S", "all/S"]) {
+    const [stored] = await readBackup(join(story.directory, directory));
+    const names = stored?.manifest?.content.consumers.map(({ name }) => name);
+    assert.deepEqual(names, ["worker"], directory);
+  }
 });
