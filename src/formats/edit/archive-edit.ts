@@ -25,6 +25,8 @@ export interface ArchiveEdit {
   /** Default true. */
   readonly consumers?: boolean | undefined;
   readonly leaveOutConsumers?: readonly { readonly name: string; readonly reason: string }[];
+  /** Consumers that the source lacks. They are edited like its own. */
+  readonly addConsumers?: readonly ArchivedConsumer[] | undefined;
   readonly changeConsumers?: readonly ConsumerChange[] | undefined;
 }
 

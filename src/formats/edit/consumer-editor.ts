@@ -28,7 +28,9 @@ export class ConsumerEditor {
    * Returns the edited consumers. `content` is known only at the end; without it, they have their greatest length, with
    * all positions unchanged.
    */
-  result(consumers: readonly ArchivedConsumer[], content: ConsumerEdit | undefined): EditedConsumers {
+  result(archived: readonly ArchivedConsumer[], content: ConsumerEdit | undefined): EditedConsumers {
+    const names = new Set(archived.map(({ name }) => name));
+    const consumers = [...archived, ...(this.#edit.addConsumers ?? []).filter(({ name }) => !names.has(name))];
     if (this.#edit.consumers === false) {
       return {
         kept: [],

@@ -1,5 +1,6 @@
 import { ArchiveInspector, type ArchiveReport } from "../archive/archive-inspector.ts";
 import type { ArchiveOutline } from "../archive/archive-outline.ts";
+import type { ArchivedConsumer } from "../archive/archive-report.ts";
 import { ArchiveWalk } from "../archive/archive-walk.ts";
 import { checkConsumers } from "../archive/check-consumers.ts";
 import { fewOfEach } from "../archive/few-of-each.ts";
@@ -30,6 +31,8 @@ export interface EditSpec {
   readonly renumber?: boolean | undefined;
   readonly consumers?: boolean | undefined;
   readonly leaveOutConsumers?: readonly { readonly name: string; readonly reason: string }[];
+  /** Consumers that the source lacks. They are edited like its own. */
+  readonly addConsumers?: readonly ArchivedConsumer[] | undefined;
   readonly changeConsumers?: readonly ConsumerChange[] | undefined;
 }
 

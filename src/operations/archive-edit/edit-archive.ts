@@ -17,6 +17,7 @@ import { type KeyFile, keyFileHint, Obfuscator } from "../../formats/edit/obfusc
 import { savedText } from "../../formats/json/read-edited-json.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
+import { unarchivedConsumers } from "../stream-backup/unarchived-consumers.ts";
 import { editAndCheck, trustingIndex } from "./edit-and-check.ts";
 import { editInWorker } from "./edit-in-worker.ts";
 import { editNotes } from "./edit-notes.ts";
@@ -74,7 +75,7 @@ export async function editArchive(source: StoredStream, options: EditOptions): P
   const order = {
     path: stored.archive,
     from,
-    spec: plan.spec,
+    spec: { ...plan.spec, addConsumers: unarchivedConsumers(stored.manifest) },
     append: options.append,
     format: plan.format,
     config: plan.config,

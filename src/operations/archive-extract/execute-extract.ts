@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { RelightError } from "../../errors.ts";
 import { fileSystemError } from "../../files/staged-directory.ts";
 import { ArchiveInspector, type ArchiveReport } from "../../formats/archive/archive-inspector.ts";
+import type { EditSpec } from "../../formats/edit/run-edit.ts";
 import type { KnownMessages } from "../../formats/edit/with-limits.ts";
 import { HighwayHash } from "../../formats/filestore/highway-hash.ts";
 import { checksumText, consumerKey } from "../../formats/filestore/highway-keys.ts";
@@ -19,7 +20,7 @@ import { StagedStream } from "./staged-stream.ts";
 import { inUseRefusals } from "./store-refusals.ts";
 import { unpackStoreFiles } from "./unpack-store-files.ts";
 
-export interface ExecuteExtract {
+export interface ExecuteExtract extends Pick<EditSpec, "addConsumers"> {
   /** A verified snapshot. */
   readonly archive: string;
   readonly known?: KnownMessages | undefined;
@@ -43,7 +44,7 @@ export async function executeExtract(plan: ExtractPlan, options: ExecuteExtract)
   const converted = ConvertedArchive.start(
     {
       path: options.archive,
-      spec: { subjectRules: plan.subjectRules },
+      spec: { subjectRules: plan.subjectRules, addConsumers: options.addConsumers },
       config: plan.config,
       created: plan.created,
       lastSequence: plan.expected.streamLastSequence,

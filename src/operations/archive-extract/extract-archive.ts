@@ -4,6 +4,7 @@ import { noConfiguration, proveArchive } from "../../backups/prove-archive.ts";
 import type { StoredStream } from "../../backups/read-backup.ts";
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { unarchivedConsumers, withUnarchived } from "../stream-backup/unarchived-consumers.ts";
 import { executeExtract } from "./execute-extract.ts";
 import { globalAccount } from "./extract-checks.ts";
 import type { ExtractPlan, ExtractWishes } from "./extract-plan.ts";
@@ -87,6 +88,7 @@ export async function extractArchive(given: StoredStream, options: ExtractOption
     archive: stored.archive,
     salvaged: stored.salvaged,
     known: knownMessages(stored),
+    addConsumers: unarchivedConsumers(stored.manifest),
     version: options.version,
     signal,
     onProgress: (done) =>
@@ -118,7 +120,7 @@ async function proven(stored: StoredStream, { liftMaxAge, signal, onEvent }: Ext
   const found = await prove(cutOff(stored.config));
   // A configuration inside the archive was read when the archive was opened.
   if (!stored.config) throw noConfiguration(stored);
-  return { ...found, config: stored.config };
+  return { ...found, facts: withUnarchived(found.facts, stored.manifest), config: stored.config };
 }
 
 function report(plan: ExtractPlan, told: readonly string[], bytes: number | undefined): ExtractReport {

@@ -4,9 +4,9 @@ import { settingsOf } from "../../cluster/observe/picture-stream.ts";
 import type { BackedUpConsumer, BackupCover } from "../../cluster/plan/plan-request.ts";
 import { isDirectory } from "../../files/is-directory.ts";
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
-import type { Manifest } from "../../formats/directory/manifest.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { withUnarchived } from "../stream-backup/unarchived-consumers.ts";
 import { type RepositoryCover, readRepositoryCovers } from "./repository-covers.ts";
 
 /** The backups that `--backups` and `--repository` offer to a plan. */
@@ -81,12 +81,13 @@ async function storedIn(
 export const savedStreams = ({ covers, inRepository = [] }: BackupCovers): readonly string[] =>
   [...covers, ...inRepository].map(({ cover }) => cover.stream);
 
-/**
- * The consumers as the archive has them, since they are restored that way. Their leaders may have reported later
- * positions.
- */
-export function consumersOf({ content }: Pick<Manifest, "content">): readonly BackedUpConsumer[] {
-  return content.consumers.map(({ name, state }) => ({ name, ackFloor: state?.ack_floor.stream_seq ?? 0 }));
+/** The consumers as they are restored. Their leaders may have reported later positions. */
+export function consumersOf({ consumers, format }: ArchiveFacts): readonly BackedUpConsumer[] {
+  return consumers.map(({ name, config, state }) => {
+    // A server reads no position from a v1 archive for a consumer in memory.
+    const startsAnew = format === "v1" && config.mem_storage === true;
+    return { name, ackFloor: startsAnew ? 0 : (state?.ack_floor.stream_seq ?? 0) };
+  });
 }
 
 /** Describes what a stored stream covers, or returns the reason why it does not count. */
@@ -109,7 +110,7 @@ async function coverOf(stored: StoredStream): Promise<FoundCover | string> {
   if (manifest === undefined) return { cluster: null, stored, cover };
   const { content, server, times, created = null } = manifest;
   const proven = { ...cover, created, takenAt: times.started, settings: settingsOf(manifest.config as StreamConfig) };
-  return { cluster: server?.cluster ?? null, stored, cover: withFacts(proven, content) };
+  return { cluster: server?.cluster ?? null, stored, cover: withFacts(proven, withUnarchived(content, manifest)) };
 }
 
 const numberOf = (value: unknown): number => (typeof value === "number" ? value : 0);
@@ -126,7 +127,7 @@ const withFacts = (cover: BackupCover, content: ArchiveFacts): BackupCover => ({
   ...cover,
   lastSeq: content.streamLastSequence,
   messages: content.messages,
-  consumers: consumersOf({ content }),
+  consumers: consumersOf(content),
   trace: {
     messages: content.messages,
     firstSeq: content.firstSequence,

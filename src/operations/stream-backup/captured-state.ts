@@ -12,6 +12,9 @@ export interface CapturedContent {
   readonly storedBytes: number;
 }
 
+/** What a consumer's leader reports, as far as an archive needs it. */
+type ReportedConsumer = Pick<ConsumerInfo, "name" | "config" | "delivered" | "ack_floor" | "num_ack_pending">;
+
 /** The zero time of Go. */
 const never = "0001-01-01T00:00:00Z";
 
@@ -58,7 +61,7 @@ export const capturedConsumers = (consumers: readonly ConsumerInfo[], lastSequen
   archivedConsumers(consumers, lastSequence).map(({ name, config, state }) => describeConsumer(name, config, state));
 
 /** The same, as whoever reads the archive finds them. */
-export function archivedConsumers(consumers: readonly ConsumerInfo[], lastSequence: number): ArchivedConsumer[] {
+export function archivedConsumers(consumers: readonly ReportedConsumer[], lastSequence: number): ArchivedConsumer[] {
   return consumers.map((info) => {
     const state = consumerState(info, lastSequence);
     // The configuration of an ephemeral consumer may have no name.
@@ -78,7 +81,7 @@ export function rolledBackNotes(consumers: readonly ConsumerInfo[]): string[] {
     );
 }
 
-function consumerState(info: ConsumerInfo, lastSequence: number): ConsumerState | undefined {
+function consumerState(info: ReportedConsumer, lastSequence: number): ConsumerState | undefined {
   const begun = info.delivered.consumer_seq > 0;
   if (!begun && info.config.deliver_policy === "last_per_subject") return undefined;
   const at = (pair: ConsumerInfo["delivered"]): ConsumerState["delivered"] => ({

@@ -3,6 +3,7 @@ import type { EditSpec } from "../../formats/edit/run-edit.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { ConversionSpec } from "../archive-convert/convert-protocol.ts";
+import { unarchivedConsumers } from "../stream-backup/unarchived-consumers.ts";
 import type { ForeseenRestore } from "./foreseen-restore.ts";
 import type { RestorePlan } from "./restore-plan.ts";
 
@@ -37,7 +38,7 @@ export function conversionSpec(
   return {
     path: stored.archive,
     known: knownMessages(stored),
-    spec: consumerSpec(plan),
+    spec: { ...consumerSpec(plan), addConsumers: unarchivedConsumers(stored.manifest) },
     config: plan.config,
     created: facts.inside?.created ?? stored.manifest?.created ?? stored.created ?? new Date().toISOString(),
     lastSequence: facts.streamLastSequence,

@@ -1,6 +1,7 @@
 import type { StoredStream } from "../../backups/read-backup.ts";
 import { AcknowledgedCounter } from "../../formats/archive/acknowledged-counter.ts";
 import { checkArchive, scanArchive } from "../archive-read/scan-archive.ts";
+import { unarchivedConsumers } from "../stream-backup/unarchived-consumers.ts";
 import type { RestorePlan } from "./restore-plan.ts";
 
 /**
@@ -16,7 +17,8 @@ export async function countAcknowledged(
   if (retention !== "interest" && retention !== "workqueue") return 0;
   if (expected.consumers.length === 0 || expected.messages === 0) return 0;
   const { report } = await checkArchive(stored, signal);
-  const consumers = report.consumers.filter(({ name }) => expected.consumers.includes(name));
+  const all = [...report.consumers, ...unarchivedConsumers(stored.manifest)];
+  const consumers = all.filter(({ name }) => expected.consumers.includes(name));
   const counter = new AcknowledgedCounter(consumers, retention);
   await scanArchive(stored, { report, signal, messages: (batch) => counter.messages(batch) });
   return counter.count;

@@ -4,6 +4,7 @@ import { readBackup } from "../../backups/read-backup.ts";
 import { scratchDirectory } from "../../files/scratch-directory.ts";
 import type { ConsumerFacts } from "../../formats/directory/archive-facts.ts";
 import { editArchive } from "../archive-edit/edit-archive.ts";
+import { unarchivedConsumers } from "../stream-backup/unarchived-consumers.ts";
 import { consumerSpec } from "./conversion-spec.ts";
 import type { PreparedRestore } from "./prepare-restore.ts";
 
@@ -33,7 +34,7 @@ export async function archiveToSend(
   const { change } = plan.consumerEdit;
   const late = lateConsumers(prepared).map(({ name }) => ({ name, reason: "it is created afterwards" }));
   const leaveOut = [...plan.consumerEdit.leaveOut, ...late];
-  const same = leaveOut.length + change.length === 0;
+  const same = leaveOut.length + change.length + unarchivedConsumers(stored.manifest).length === 0;
   if (plan.route !== "as-is" || same) return { ...stored, [Symbol.asyncDispose]: async () => {} };
   const directory = await scratchDirectory();
   const dispose = (): Promise<void> => rm(directory, { recursive: true, force: true });

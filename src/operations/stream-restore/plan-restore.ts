@@ -5,6 +5,7 @@ import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { chooseRoute } from "./choose-route.ts";
 import { withRoomForConsumers } from "./consumer-fit.ts";
+import { consumerNames } from "./consumer-names.ts";
 import { messagesAtLeast } from "./messages-at-least.ts";
 import { messageRoute } from "./plan-by-message.ts";
 import { runChecks } from "./plan-checks.ts";
@@ -39,9 +40,15 @@ export function planRestore(source: RestoreSource, target: RestoreTarget, wishes
   const besideOriginal = stream !== original && target.streams.some((info) => info.config.name === original);
   const copies = planPushCopies(besideOriginal ? restored : [], { original, copy: stream });
   changes.push(...lifetimes.changes, ...copies.changes);
+  const added = restored.filter(({ name }) => source.unarchived?.includes(name));
+  if (added.length > 0) {
+    changes.push(
+      `${consumerNames(added)}: added from the manifest; messages after the acknowledgement floor are delivered again`,
+    );
+  }
   const change = merged([...consumers.change, ...lifetimes.change, ...copies.change]);
   // The archive of a stream in memory cannot be converted to v1.
-  const changesConsumers = config.storage !== "memory" && consumers.leaveOut.length + change.length > 0;
+  const changesConsumers = config.storage !== "memory" && consumers.leaveOut.length + change.length + added.length > 0;
   const route = oneByOne ?? (changesConsumers ? "as-v1" : quickest);
 
   const exists = existing !== undefined || target.missing.includes(stream);

@@ -3,6 +3,7 @@ import type { StoredStream } from "../../backups/read-backup.ts";
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import { withFields } from "../../jetstream/adapt-consumer.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { unarchivedConsumers, withUnarchived } from "../stream-backup/unarchived-consumers.ts";
 import { withoutConsumersAhead } from "./consumers-ahead.ts";
 import { countAcknowledged } from "./count-acknowledged.ts";
 import type { EarlyTransfer } from "./early-transfer.ts";
@@ -59,7 +60,8 @@ export async function prepareRestore(
     planRestore(
       {
         config,
-        facts,
+        facts: withUnarchived(facts, stored.manifest),
+        unarchived: unarchivedConsumers(stored.manifest).map(({ name }) => name),
         expired,
         now: Date.now(),
         acknowledged,
@@ -88,5 +90,5 @@ export async function prepareRestore(
   const planned = refused ? first : planFor(config, proven, await countAcknowledged(stored, first, options.signal));
   const plan = { ...planned, changes: [...(options.changes ?? []), ...planned.changes] };
   options.onEvent?.({ kind: "planned", plan });
-  return { stored, config, facts: asSent(proven.facts, plan), plan, early };
+  return { stored, config, facts: asSent(withUnarchived(proven.facts, stored.manifest), plan), plan, early };
 }

@@ -46,6 +46,8 @@ export interface RestoreTarget {
 export interface RestoreSource {
   readonly config: StreamConfig;
   readonly facts: ArchiveFacts;
+  /** Consumers in `facts` that the restore has to add to the archive, because only the manifest has them. */
+  readonly unarchived?: readonly string[] | undefined;
   /** Messages older than the planned `max_age`, now or within a minute. */
   readonly expired: number;
   /** Ms since 1970. */

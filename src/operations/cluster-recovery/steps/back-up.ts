@@ -1,5 +1,6 @@
 import type { Manifest } from "../../../formats/directory/manifest.ts";
 import { backupStream } from "../../stream-backup/backup-stream.ts";
+import { withUnarchived } from "../../stream-backup/unarchived-consumers.ts";
 import { consumersOf } from "../read-backup-covers.ts";
 import { salvageStream } from "../salvage-stream.ts";
 import { accountOf, type CarriedOut, placeOf, type StepContext, streamOf } from "./step-context.ts";
@@ -50,7 +51,7 @@ function made({ step }: StepContext, path: string, manifest: Manifest): CarriedO
         takenAt: times.started,
         lastSeq,
         messages,
-        consumers: consumersOf(manifest),
+        consumers: consumersOf(withUnarchived(manifest.content, manifest)),
         settings: null,
         proven: true,
       },
