@@ -1,10 +1,13 @@
 /** `relight cluster watch --auto` with nodes that only look dead, and nodes that really die. */
+
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { assertSameStream } from "../../../testing/compare-streams.ts";
 import { RecoveryCluster } from "../../../testing/recovery-cluster.ts";
+import { runRelight } from "../../../testing/relight-process.ts";
 import { WatchProcess } from "../../../testing/watch-process.ts";
 
 const quick = ["--interval", "1s", "--auto", "--json"];
@@ -80,3 +83,29 @@ for (const version of ["2.10", "2.15"]) {
     });
   });
 }
+
+it("an automatic watch restores a lost stream from a backup that reached the repository after its start", async () => {
+  await using on = await RecoveryCluster.start({ version: "2.15", size: 4 });
+  const repository = ["-r", on.at("repository"), "--password-file", on.at("password")];
+  const relight = async (...words: readonly string[]): Promise<void> => {
+    const { code, stderr } = await runRelight(on.directory, [...words, ...repository]);
+    assert.equal(code, 0, stderr);
+  };
+  const { url } = on.cluster.node("n1");
+  await writeFile(on.at("password"), "secret");
+  await relight("init");
+  await on.fillOneOn("n4", "ONE");
+  const [before = assert.fail()] = await on.contents("ONE");
+  await using watch = WatchProcess.start(on, [...quick, "--gone-after", "15s", ...repository], {
+    ledger: on.at("watch.json"),
+    url,
+  });
+  await watch.remembers("ONE");
+  await relight("backup", "--server", url);
+  await on.cluster.node("n4").kill();
+  const { recovery } = await watch.line("acted", undefined);
+  assert.equal(recovery?.status, "recovered", JSON.stringify(recovery?.left));
+  assert.equal((await watch.stop()).code, 0);
+  await on.reconnect();
+  assertSameStream(before, (await on.contents("ONE"))[0] ?? assert.fail(), { rolledBackToAckFloor: true });
+});
