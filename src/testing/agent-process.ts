@@ -37,9 +37,9 @@ export class AgentProcess implements AsyncDisposable {
   /** Waits for an event of this type, after the first `seen` lines. */
   async says(type: string, text = /(?:)/, seen = 0): Promise<AgentLine> {
     return await eventually(() => {
-      const { exitCode } = this.#process.child;
+      const { exitCode, signalCode } = this.#process.child;
       const found = this.lines.slice(seen).find((line) => line.type === type && text.test(line.text));
-      return found ?? assert.fail(`never: ${type} ${text} (exit code ${exitCode})\n${this.#stdout}`);
+      return found ?? assert.fail(`never: ${type} ${text} (exit code ${exitCode ?? signalCode})\n${this.#stdout}`);
     });
   }
 

@@ -253,6 +253,16 @@ const rows: readonly PlanRow[] = [
     steps: ["meta-rescue:meta ready", "wait:meta later"],
   },
   {
+    story: "CP-11: a server that is still starting is waited for, and --gone is not asked for again",
+    situation: {
+      servers: ["n1", "!n2", "!n3"],
+      server: { n1: { health: { ok: false, errors: ["failed to be ready for connections"] } } },
+      words: { gone: ["n2", "n3"] },
+    },
+    outlook: "wait",
+    steps: ["wait:meta waiting"],
+  },
+  {
     story: "CP-11: the quorum is lowered only if --gone names every missing member",
     situation: { servers: ["n1", "!n2", "!n3"], words: { gone: ["n2"] } },
     outlook: "blocked",

@@ -19,7 +19,8 @@ export function planMetaDown(view: View): readonly PlanStep[] {
   const others = [...servers.values()].filter(
     ({ kind, byWord, removedAt }) => removedAt === null && (kind === "silent" || (kind === "gone" && !byWord)),
   );
-  const starting = serversOfKind(view, "starting", "disabled");
+  const disabled = serversOfKind(view, "disabled");
+  const off = disabled.length > 0 ? `; JetStream is off on ${names(disabled)}` : "";
   const missing = meta.size - meta.living.length;
   const start = makeStep({
     kind: "wait",
@@ -38,14 +39,22 @@ export function planMetaDown(view: View): readonly PlanStep[] {
         ? [
             {
               code: "meta-quorum",
-              text: `members that do not answer: ${names([...others, ...gone]) || `${missing} of unknown names`}`,
+              text: `members that do not answer: ${names([...others, ...gone]) || `${missing} of unknown names`}${off}`,
               cure: "Start them. Pass --gone for each one that will never come back, but only if the network is not cut.",
             },
           ]
         : [],
   });
   // This also holds if enough members answer: they are about to elect a leader.
-  if (gone.length === 0 || others.length > 0 || starting.length > 0 || gone.length < missing) return [start];
+  if (gone.length === 0 || others.length > 0 || disabled.length > 0 || gone.length < missing) return [start];
+  const starting = serversOfKind(view, "starting");
+  if (starting.length > 0) {
+    // Every missing member is accounted for, so there is nothing to ask of the operator.
+    const why = `the meta group has no leader, and these servers are not ready yet: ${names(starting)}`;
+    return [
+      makeStep({ kind: "wait", id: "meta", why, verify: verifications.oneMetaLeader, safe: true, waiting: true }),
+    ];
+  }
 
   const first = backUpReadable(view);
   const after = first.map(({ id }) => id);
