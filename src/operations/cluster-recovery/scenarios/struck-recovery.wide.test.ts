@@ -65,10 +65,10 @@ describe("a recovery during which more goes wrong", () => {
     const done = outcome.steps.filter(({ state }) => state === "done").map(({ id }) => id);
     assert.ok(done.includes("restore:APP/TWO"), said);
     assert.ok(!outcome.steps.some(({ id }) => id === "restore:APP/COPY"), said);
-    assert.deepEqual(
-      outcome.left.map(({ text }) => text),
-      ["restore:APP/COPY was not begun, because restore:APP/ONE failed"],
-    );
+    const [held, owed = "", ...more] = outcome.left.map(({ text }) => text);
+    assert.equal(held, "restore:APP/COPY was not begun, because restore:APP/ONE failed");
+    assert.match(owed, /^APP\/ONE: .* \(400 messages\) is still to be restored$/);
+    assert.deepEqual(more, []);
 
     await on.session.api.deleteStream("RIVAL");
     await on.reconnect();
