@@ -37,7 +37,7 @@ for (const version of scenarioVersions(["2.9", "2.10", "2.14"], ["2.14"])) {
 
     before(async () => {
       story = await StoryCluster.start(version);
-      nc = await connect({ servers: story.cluster.url });
+      nc = story.session.api.connection;
       await createStream(nc, { name: "S", subjects: ["s.>"], num_replicas: 3 });
       await fillStream(nc, "S", { messages: 50, size: 300, kind: "json", subjects: ["s.a"] });
       for (const config of [
@@ -56,10 +56,7 @@ for (const version of scenarioVersions(["2.9", "2.10", "2.14"], ["2.14"])) {
       });
       stored = (await readBackup(directory))[0] ?? assert.fail();
     });
-    after(async () => {
-      await nc.close();
-      await story[Symbol.asyncDispose]();
-    });
+    after(() => story[Symbol.asyncDispose]());
 
     const restore = async (session: Session, wishes: Partial<RestoreWishes>): Promise<string> => {
       const [result] = await restoreStreams(session, {

@@ -35,7 +35,7 @@ export function buildManifest(input: ManifestInput): Manifest {
     if (consumer.archived === "absent") {
       input.notes.push(
         `consumer "${consumer.name}" is not in the archive (kept in memory, or on another node); its configuration ` +
-          `and position are in the manifest${consumer.config.durable_name ? ": Relight restores it, the nats CLI does not" : ""}`,
+          `and position are in the manifest${consumer.config.durable_name ? ". Relight restores this consumer, but the nats CLI does not" : ""}`,
       );
     } else if (consumer.archived === "behind") {
       input.notes.push(

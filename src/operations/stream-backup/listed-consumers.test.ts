@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { it } from "node:test";
-import { connect } from "@nats-io/transport-node";
 import { readBackup } from "../../backups/read-backup.ts";
 import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { eventually } from "../../testing/eventually.ts";
+import { fillStream } from "../../testing/fill.ts";
 import { StoryCluster } from "../../testing/story-cluster.ts";
 import { createConsumer, createStream } from "../../testing/stream-setup.ts";
 import { backupAccount } from "../account-backup/backup-account.ts";
@@ -13,9 +13,9 @@ import { backupStream } from "./backup-stream.ts";
 it("a backup has the listed consumers, also if the server's snapshot has none", async (context) => {
   await using story = await StoryCluster.start("2.15");
   const { api } = story.session;
-  const nc = await connect({ servers: story.cluster.url });
-  context.after(() => nc.close());
+  const nc = api.connection;
   await createStream(nc, { name: "S", subjects: ["s"] });
+  await fillStream(nc, "S", { messages: 400, size: 300, kind: "json", subjects: ["s"] });
   await createConsumer(nc, "S", { durable_name: "worker" });
   // Clusters do this only by a rare race, so the list stays as it was.
   const listed = await eventually(async () => {
