@@ -14,6 +14,8 @@ const foundations = [
   "group-digits",
   "in-parallel",
   "newest-time",
+  "shell-command",
+  "visible-text",
 ];
 
 /** What each part of src/ may import, besides itself and the foundations, which are below everything. */
@@ -25,6 +27,8 @@ const below: Readonly<Record<string, readonly string[]>> = {
   "group-digits": [],
   "in-parallel": [],
   "newest-time": [],
+  "shell-command": [],
+  "visible-text": [],
   formats: [],
   files: [],
   workers: ["formats"],
