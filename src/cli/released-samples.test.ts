@@ -1,0 +1,79 @@
+import assert from "node:assert/strict";
+import { cp, readFile } from "node:fs/promises";
+import { describe, it } from "node:test";
+import { mergeLedger } from "../cluster/merge-ledger.ts";
+import { planCluster } from "../cluster/plan/plan-cluster.ts";
+import { readLedgerFile } from "../operations/cluster-ledger/ledger-file.ts";
+import { openRepository } from "../operations/repository-library/index.ts";
+import { publishOne } from "../testing/publish.ts";
+import {
+  readSampleStream,
+  releasedSample,
+  type SampleSnapshots,
+  type SampleStream,
+} from "../testing/released-samples.ts";
+import { runRelight } from "../testing/relight-process.ts";
+import { sketchRequest, three } from "../testing/sketch-situation.ts";
+import { StoryServer } from "../testing/story-server.ts";
+
+const readJson = async <Value>(name: string): Promise<Value> =>
+  JSON.parse(await readFile(releasedSample(name), "utf8"));
+
+describe("what earlier versions of Relight wrote", () => {
+  it("a repository opens, verifies, restores every snapshot, and takes another backup", async () => {
+    await using story = await StoryServer.start("2.14");
+    const { nc, session } = story;
+    const server = { server: story.server.url, context: false } as const;
+    const expected = await readJson<SampleSnapshots>("repository.json");
+    const [held = "", beforePurge = "", , last = ""] = Object.keys(expected);
+    await cp(releasedSample("repository"), story.path("copy"), { recursive: true });
+    const identity = (await readFile(releasedSample("repository.key"), "utf8")).trim();
+    const repository = await openRepository(story.path("copy"), { identities: [identity] });
+    const assertRestores = async (at: string, streams: SampleSnapshots[string] = {}): Promise<void> => {
+      for (const name of Object.keys(streams)) await session.api.deleteStream(name).catch(() => {});
+      await repository.restore(server, { at });
+      assert.equal(Object.keys(streams).length, 5);
+      for (const [name, stream] of Object.entries(streams)) {
+        assert.deepEqual(await readSampleStream(nc, name), stream, `${name} of ${at}`);
+      }
+    };
+    const snapshots = async (): Promise<readonly string[]> => (await repository.snapshots()).map(({ id }) => id);
+    assert.deepEqual(await snapshots(), Object.keys(expected));
+    assert.deepEqual(await repository.verify({ readData: true }), []);
+    for (const [id, streams] of Object.entries(expected)) await assertRestores(id === last ? "latest" : id, streams);
+
+    await publishOne(nc, { subject: "$KV.app.k0", payload: "new" });
+    await publishOne(nc, { subject: "orders.k0", payload: "new" });
+    const now: Record<string, SampleStream> = {};
+    for (const name of Object.keys(expected[last] ?? {})) now[name] = await readSampleStream(nc, name);
+    const added = await repository.backup(server);
+    assert.deepEqual(added.unexpected, []);
+    await repository.forget({ last: 1 });
+    const kept = await snapshots();
+    assert.ok(kept.includes(held) && kept.includes(added.snapshot) && !kept.includes(last), kept.join(" "));
+    assert.deepEqual(await repository.verify({ readData: true }), []);
+    await assertRestores("latest", now);
+    await assertRestores(beforePurge, expected[beforePurge]);
+  });
+
+  it("backup directories with manifest version 1 restore", async () => {
+    await using story = await StoryServer.start("2.15");
+    const expected = await readJson<Record<string, SampleStream>>("directory.json");
+    for (const version of ["2.10", "2.15"]) {
+      const backup = releasedSample(`directory/${version}`);
+      const run = await runRelight(story.directory, ["stream", "restore", backup, "-s", story.server.url]);
+      assert.equal(run.code, 0, run.stdout + run.stderr);
+      assert.deepEqual(await readSampleStream(story.nc, "ORDERS"), expected[version]);
+      await story.session.api.deleteStream("ORDERS");
+    }
+  });
+
+  it("a ledger tells the planner which streams a cluster has lost", async () => {
+    const ledger = (await readLedgerFile(releasedSample("ledger"))) ?? assert.fail("no ledger");
+    const request = sketchRequest({ servers: three });
+    const { steps } = planCluster({ ...request, ledger: mergeLedger(ledger, request.picture) });
+    const said = JSON.stringify(steps);
+    assert.match(said, /APP\/AUDIT[^"]* up to 12/);
+    assert.match(said, /APP\/ORDERS[^"]* up to 20/);
+  });
+});
