@@ -1,10 +1,16 @@
 import { hiddenCharacters } from "./visible-text.ts";
 
 /**
- * What is put into a command. A list gives several words. `undefined` and an empty list give none, and take the flag
- * before them along. `typed` holds words as a person types them, with their flags.
+ * What is put into a command. A list gives several words. `undefined`, null and an empty list give none, and take the
+ * flag before them along. `typed` holds words as a person types them, with their flags.
  */
-export type CommandValue = string | number | undefined | readonly string[] | { readonly typed: readonly string[] };
+export type CommandValue =
+  | string
+  | number
+  | undefined
+  | null
+  | readonly string[]
+  | { readonly typed: readonly string[] };
 
 /** Flags whose values must not be printed. */
 const secret = /^--(?:system-)?(?:password|token|seed|jwt)$/;

@@ -1,12 +1,14 @@
 import { type ErrorCode, isRelightError, RelightError } from "../errors.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { Store } from "../repository/store/store.ts";
+import { shellCommand } from "../shell-command.ts";
 import type { AgentHost } from "./agent-host.ts";
 import type { RepositorySettings } from "./configuration/settings.ts";
 
 /** The catalogue's hints name flags, which the agent does not take. */
 const hints: Partial<Record<ErrorCode, (address: string) => string>> = {
-  REPOSITORY_NOT_FOUND: (address) => `Correct the address, or make the repository: relight init -r ${address}`,
+  REPOSITORY_NOT_FOUND: (address) =>
+    `Correct the address, or make the repository: ${shellCommand`relight init -r ${address}`}`,
   WRONG_KEY: () => "Correct its `password file`, `password command` or `identity`, or $RELIGHT_PASSWORD.",
 };
 

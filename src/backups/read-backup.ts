@@ -11,6 +11,7 @@ import { type Manifest, manifestName, parseManifest } from "../formats/directory
 import { savedText } from "../formats/json/read-edited-json.ts";
 import type { StreamConfig } from "../jetstream/api-types.ts";
 import { comparedStream, differingFields } from "../jetstream/compared-config.ts";
+import { shellCommand } from "../shell-command.ts";
 import { isSafetyName } from "./safety-name.ts";
 import { readStore } from "./store-directory.ts";
 import type { StoredStream } from "./stored-stream.ts";
@@ -104,7 +105,9 @@ export async function readAccountBackup(path: string, options: ReadBackupOptions
     const configLayout = names.some((name) => /^stream_.*\.json$/.test(name));
     throw new RelightError("BACKUP_NOT_FOUND", `${path} holds no stream backup`, {
       context: { path },
-      hint: configLayout ? `This is the configuration layout: use relight account restore ${path}` : undefined,
+      hint: configLayout
+        ? `This is the configuration layout: use ${shellCommand`relight account restore ${path}`}`
+        : undefined,
     });
   }
   return { streams, failures, passedOver };
@@ -167,7 +170,7 @@ async function readStreamDirectory(
       hint:
         manifest.stream === config.name
           ? `The archive has to be called ${manifest.archive.name}.`
-          : `If you changed the name, set it back to "${manifest.stream}" and restore with --as ${config.name}.`,
+          : `If you changed the name, set it back to "${manifest.stream}" and restore with ${shellCommand`--as ${config.name}`}.`,
     });
   }
   const described = manifest?.files.find((file) => file.name === backupJsonName);
@@ -181,7 +184,7 @@ async function readStreamDirectory(
       `${jsonPath} has changed since the backup was made: ${fields.join(", ")}`,
       {
         context: { path: jsonPath, fields },
-        hint: `To restore with the changed configuration, pass --config ${jsonPath}. To restore the original one, undo the changes.`,
+        hint: `To restore with the changed configuration, pass ${shellCommand`--config ${jsonPath}`}. To restore the original one, undo the changes.`,
       },
     );
   }

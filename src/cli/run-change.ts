@@ -5,6 +5,7 @@ import type { ChangeOutcome } from "../operations/cluster-change/change-outcome.
 import type { ChangeOptions } from "../operations/cluster-change/change-stream.ts";
 import type { LedgerChoice } from "../operations/cluster-ledger/open-ledger.ts";
 import type { ClusterSession } from "../operations/cluster-recovery/cluster-session.ts";
+import { shellCommand } from "../shell-command.ts";
 import { addLedgerOptions } from "./options/ledger-options.ts";
 import { runCommand } from "./run-command.ts";
 
@@ -69,7 +70,7 @@ export async function runChange<Connection>(
   const asks = asksBefore !== undefined && !flags.yes && !flags.dryRun && flags.force === undefined;
   const validate = (): void => {
     if (flags.force !== undefined && server !== undefined && flags.force !== server) {
-      throw new RelightError("USAGE", `--force must repeat the server's name: --force ${server}`);
+      throw new RelightError("USAGE", `--force must repeat the server's name: ${shellCommand`--force ${server}`}`);
     }
     if (!asks || process.stdin.isTTY) return;
     throw new RelightError("USAGE", `it asks before ${asksBefore}, and there is no terminal to ask on`, {

@@ -1,3 +1,4 @@
+import { shellCommand } from "../shell-command.ts";
 import type { StreamConfig } from "./api-types.ts";
 
 /**
@@ -61,5 +62,5 @@ export function leftoverText({ name, of, kind }: RestoreLeftover): string {
     kind === "half-made"
       ? `"${name}" is half-made: its restore was killed or is still running`
       : `"${name}" is a temporary stream of a restore of "${of}" that was killed or is still running`;
-  return `${what}; if no restore is running, remove it: nats stream rm ${name} --force`;
+  return `${what}; if no restore is running, remove it: ${shellCommand`nats stream rm ${name} --force`}`;
 }

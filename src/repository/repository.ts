@@ -1,5 +1,6 @@
 import { createHash, randomBytes } from "node:crypto";
 import { isRelightError, RelightError } from "../errors.ts";
+import { shellCommand } from "../shell-command.ts";
 import type { Catalogue, PackObject, SnapshotName } from "./catalogue.ts";
 import { compress } from "./compress.ts";
 import { KeyRing } from "./key-ring.ts";
@@ -117,7 +118,7 @@ export class Repository implements Catalogue {
       if (!isRelightError(error, "REPOSITORY_DAMAGED")) throw error;
       throw new RelightError("REPOSITORY_DAMAGED", error.message, {
         ...{ context: error.context, cause: error },
-        hint: `List the other snapshots with: relight snapshots. Delete this one with: relight forget ${id}`,
+        hint: `List the other snapshots with: relight snapshots. Delete this one with: ${shellCommand`relight forget ${id}`}`,
       });
     }
   }

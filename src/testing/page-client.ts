@@ -17,7 +17,7 @@ const nowhere = async (): Promise<never> => assert.fail("this test has no server
 
 export const noServers: Servers = {
   ...{ tool: "relight test", repositoryOptions: [], openAccount: nowhere, openCluster: nowhere },
-  command: (words) => words.join(" "),
+  connectionOptions: () => [],
 };
 
 const password = "correct horse";

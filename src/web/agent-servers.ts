@@ -6,14 +6,8 @@ import { RelightError } from "../errors.ts";
 import type { Servers } from "./changes/servers.ts";
 import { connectionWords, optionWords } from "./option-words.ts";
 
-export interface CommandLine {
-  /** Quotes words for a shell, and hides secrets. */
-  readonly asTyped: (words: readonly string[]) => string;
-  readonly tool: string;
-}
-
 /** The servers of an agent's configuration. */
-export function agentServers(settings: AgentSettings, view: RepositoryView, { asTyped, tool }: CommandLine): Servers {
+export function agentServers(settings: AgentSettings, view: RepositoryView, tool: string): Servers {
   const { accounts, systemContext, repository } = settings;
   const find = (account: string): AgentSettings["accounts"][number] | undefined => {
     const known = view.facts.newest.targets?.content.accounts.find(({ name }) => name === account);
@@ -35,9 +29,7 @@ export function agentServers(settings: AgentSettings, view: RepositoryView, { as
       });
     },
     openCluster: (signal) => openCluster(settings, [], signal),
-    command: (words, to) => {
-      const options = to === "cluster" ? clusterWords() : connectionWords(find(to.account)?.connection ?? {});
-      return asTyped(["relight", ...words, ...options]);
-    },
+    connectionOptions: (to) =>
+      to === "cluster" ? clusterWords() : connectionWords(find(to.account)?.connection ?? {}),
   };
 }

@@ -8,6 +8,7 @@ import {
 } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { strictestLossMs, type Targets } from "../../operations/repository-overview/targets.ts";
 import type { ForgetPolicy } from "../../repository/forget.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { longestGap, type Schedule } from "../schedule.ts";
 import { ConfigurationText } from "./configuration-text.ts";
 import { type Configuration, configurationKind, type When } from "./keys.ts";
@@ -73,7 +74,7 @@ export const accountEnvironment = (): NodeJS.ProcessEnv =>
 export async function loadSettings(path: string): Promise<AgentSettings> {
   const content = await readFile(path).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== "ENOENT") throw fileSystemError(`cannot read ${path}`, error);
-    const hint = `Name another one with --config, or make it with: relight agent example > ${path}`;
+    const hint = `Name another one with --config, or make it with: ${shellCommand`relight agent example > ${path}`}`;
     throw new RelightError("FILE_SYSTEM", `there is no configuration ${path}`, { hint });
   });
   return readSettings(savedText(content, { name: path, code: "CONFIGURATION_INVALID" }), path);

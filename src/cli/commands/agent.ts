@@ -7,7 +7,6 @@ import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { openRepository } from "../options/repository-options.ts";
-import { asTyped } from "../output/as-typed.ts";
 import { printText } from "../output/print-text.ts";
 import { printJson, runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
@@ -60,7 +59,7 @@ const host: AgentHost = {
   openRepository: (settings, wrap) => openRepository(settings, { wrap }),
   preparePage: async (settings) => {
     const { prepareAgentPage } = await import("../../web/agent-page.ts");
-    return await prepareAgentPage(settings, { asTyped, tool });
+    return await prepareAgentPage(settings, tool);
   },
 };
 

@@ -4,6 +4,7 @@ import { ExitCode, isRelightError, type RelightError } from "../../errors.ts";
 import type { ArchiveVerdict } from "../../operations/archive-read/verify-archive.ts";
 import { archiveVerdictJson } from "../../results/archive-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { readingProgress } from "../output/edit-report.ts";
 import { plural } from "../output/format-values.ts";
 import { printMessage, printText } from "../output/print-text.ts";
@@ -109,7 +110,9 @@ function renderVerdict(source: StoredStream, { sound, findings, report, readable
       ...salvageLines(readable.salvage).map((line) => `  • ${line}`),
     );
     if (live.messages > 0) {
-      lines.push(`  To back up the readable part: relight archive convert ${source.path} OUT --salvage`);
+      lines.push(
+        `  To back up the readable part: ${shellCommand`relight archive convert ${source.path} OUT --salvage`}`,
+      );
     }
   }
   return `${lines.join("\n")}\n`;

@@ -122,7 +122,7 @@ function validate({ dryRun, yes }: ApplyFlags): void {
 
 async function printOutcome(outcome: RecoveryOutcome): Promise<void> {
   const { renderRecovery } = await import("../output/recovery-report.ts");
-  const { withAccounts } = await import("../output/as-typed.ts");
+  const { withAccounts } = await import("../output/with-accounts.ts");
   printText(renderRecovery(outcome, useColor()));
   const missing = [...new Set(outcome.left.flatMap(({ account = [] }) => account))];
   if (missing.length > 0) printText(`Next: ${withAccounts(process.argv.slice(2), missing)}\n`);

@@ -4,13 +4,13 @@ import { isLoss, type Snapshot } from "../../repository/snapshot.ts";
 import { exitCodeOfRun } from "../../results/exit-code-of.ts";
 import { runResultJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { addAccountOptions } from "../options/account-options.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { streamInRepository } from "../options/repository-names.ts";
 import { addRepositoryOptions, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { collect } from "../options/size.ts";
-import { asTyped } from "../output/as-typed.ts";
 import { printBackupPlan } from "../output/backup-plan.ts";
 import { formatBytes, formatSeconds, plural } from "../output/format-values.ts";
 import { printText } from "../output/print-text.ts";
@@ -118,5 +118,5 @@ export function registerRepositoryBackup(parent: Command): void {
 /** Builds the command that restores streams to their state before a loss. */
 function restoreOf(streams: readonly string[], { started }: Snapshot, { repository }: Flags): string {
   const before = new Date(Date.parse(started) - 1).toISOString();
-  return asTyped(["relight", "restore", before, ...streams, ...(repository ? ["-r", repository] : [])]);
+  return shellCommand`relight restore ${before} ${streams} -r ${repository || undefined}`;
 }

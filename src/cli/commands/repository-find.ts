@@ -3,6 +3,7 @@ import { ExitCode } from "../../errors.ts";
 import type { FoundMessage } from "../../operations/repository-read/find-everywhere.ts";
 import { timeIn } from "../../repository/moment.ts";
 import { messageJson } from "../../results/message-json.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { addSelectOptions, refuseEmptyRange, selectionOf } from "../options/edit-options.ts";
 import { parseMoment, snapshotName, streamInRepository } from "../options/repository-names.ts";
 import { addRepositoryOptions, examples, openRepository } from "../options/repository-options.ts";
@@ -91,7 +92,7 @@ function details({ message, snapshots: { count, first, last } }: FoundMessage): 
 /** In restic the snapshot is a flag too, but other commands here take it as their first argument. */
 function streamToSearch(name: string, previous: readonly string[] | undefined): readonly string[] {
   if (name === "latest" || /^\d{8}T\d{6}/.test(name) || timeIn(name)) {
-    throw new InvalidArgumentError(`"${name}" is a snapshot: pass it as --snapshot ${name}.`);
+    throw new InvalidArgumentError(`"${name}" is a snapshot: pass it as ${shellCommand`--snapshot ${name}`}.`);
   }
   return streamInRepository(name, previous);
 }

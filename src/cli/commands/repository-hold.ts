@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
 import { releaseJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { snapshotName } from "../options/repository-names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { plural } from "../output/format-values.ts";
@@ -26,7 +27,8 @@ export function registerHold(parent: Command): void {
       const { holdSnapshot } = await import("../../repository/holds.ts");
       const id = await holdSnapshot(await openRepository(flags), wanted, { dryRun });
       if (json) printJson(summaryJson("hold", ExitCode.ok, { dry_run: dryRun, snapshot: id }));
-      else printText(`${dryRun ? "Would hold" : "Held"} ${id}. To end the hold: relight release ${id}\n`);
+      else
+        printText(`${dryRun ? "Would hold" : "Held"} ${id}. To end the hold: ${shellCommand`relight release ${id}`}\n`);
       return ExitCode.ok;
     });
   });
@@ -73,7 +75,7 @@ export function registerRelease(parent: Command): void {
       }
       printText(
         dryRun
-          ? `To restore it first: relight restore latest ${entry.stream} --at ${kept[0]?.takenAt}${plan.isGone ? "" : ` --as ${entry.stream}_BEFORE`}\n`
+          ? `To restore it first: ${shellCommand`relight restore latest ${entry.stream} --at ${kept[0]?.takenAt} --as ${plan.isGone ? undefined : `${entry.stream}_BEFORE`}`}\n`
           : "`relight forget` may delete the snapshots that have them, and `relight prune` then frees the space.\n",
       );
       return ExitCode.ok;

@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
 import type { KeyHolder } from "../../repository/keys.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import { shellCommand } from "../../shell-command.ts";
 import {
   addRepositoryOptions,
   examples,
@@ -56,7 +57,10 @@ export function registerInit(parent: Command): void {
       const { config } = await Repository.init(store, flags.encryption ? await holderOf(flags) : undefined);
       if (flags.json)
         printJson(summaryJson("init", ExitCode.ok, { dry_run: false, repository: store.address, id: config.id }));
-      else printText(`Made repository ${store.address}\nBack up with: relight backup -r ${store.address}\n`);
+      else
+        printText(
+          `Made repository ${store.address}\nBack up with: ${shellCommand`relight backup -r ${store.address}`}\n`,
+        );
       return ExitCode.ok;
     });
   });

@@ -3,6 +3,7 @@ import { ExitCode, RelightError } from "../../errors.ts";
 import { findSnapshot } from "../../repository/find-snapshot.ts";
 import { readableSnapshots } from "../../repository/read-snapshots.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { durationOption } from "../options/duration.ts";
 import { parseMoment, snapshotName } from "../options/repository-names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
@@ -44,7 +45,8 @@ export function registerSnapshots(parent: Command): void {
           ];
         });
         printText(renderTable(["Snapshot", "Streams", "Added", "Unexpected"], rows));
-        for (const id of damaged) printText(`${id} is damaged. Delete it with: relight forget ${id}\n`);
+        for (const id of damaged)
+          printText(`${id} is damaged. Delete it with: ${shellCommand`relight forget ${id}`}\n`);
       }
       return exitCode;
     });

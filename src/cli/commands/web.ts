@@ -8,7 +8,6 @@ import { accountFlags, addAccountOptions } from "../options/account-options.ts";
 import { addConnectionOptions, connectionFlags } from "../options/connection-options.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { addSystemOptions, systemFlags } from "../options/system-options.ts";
-import { asTyped } from "../output/as-typed.ts";
 import { printText } from "../output/print-text.ts";
 import { runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
@@ -57,9 +56,9 @@ export function registerWeb(parent: Command): void {
           const { openClusterSession } = await import("../open-cluster-session.ts");
           return await openClusterSession(command, signal);
         },
-        command: (words, to) => {
+        connectionOptions: (to) => {
           const further = to === "cluster" ? optionWords({ ...accountFlags(command), ...systemFlags(command) }) : [];
-          return asTyped(["relight", ...words, ...connectionWords(connectionFlags(command)), ...further]);
+          return [...connectionWords(connectionFlags(command)), ...further];
         },
       };
       await using page = new WebPage({ repository, view: new RepositoryView(repository), access, servers });

@@ -1,8 +1,8 @@
 import { type Command, CommanderError } from "commander";
 import { RelightError } from "../../errors.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { buildProgram, everyCommand } from "../build-program.ts";
 import { commandPath } from "../command-path.ts";
-import { asTyped } from "../output/as-typed.ts";
 import { commandHabits, flagHabits, natsCommands } from "./habits.ts";
 
 /** The parts of a command line. */
@@ -37,7 +37,9 @@ export function correctCommand(args: readonly string[], error: CommanderError): 
   const missing = ofNats ? [] : command.registeredArguments.slice(rest.length);
   const placeholders = missing.filter(({ required }) => required).map((argument) => `<${argument.name()}>`);
   const [first = ""] = error.message.replace(/^error: /, "").split("\n");
-  const corrected = [asTyped(words), ...placeholders, asTyped(flags)].filter(Boolean).join(" ");
+  const corrected = [shellCommand`${{ typed: words }}`, ...placeholders, shellCommand`${{ typed: flags }}`]
+    .filter(Boolean)
+    .join(" ");
   const hint = `Type: ${ofNats ? "" : "relight "}${corrected}`;
   return new RelightError("USAGE", why ?? first, { cause: error, hint });
 }

@@ -2,6 +2,7 @@ import { shortTextList } from "../../cluster/name-list.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { isLasting } from "../../operations/cluster-watch/proposal-signature.ts";
 import type { Proposal } from "../../operations/cluster-watch/watch-request.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { decisionFlags } from "./decision-flags.ts";
 import { readableTimes, stepName } from "./step-names.ts";
 
@@ -53,6 +54,5 @@ function applyCommand(steps: readonly PlanStep[], backups: readonly string[]): s
     kind === "peer-remove" && target.stream === null && target.server !== null ? [target.server] : [],
   );
   const restores = steps.some(({ kind }) => kind === "restore");
-  const servers = gone.length > 0 ? ` --gone ${gone.join(" ")}` : "";
-  return `relight cluster apply${servers}${restores && backups.length > 0 ? ` --backups ${backups.join(" ")}` : ""}`;
+  return shellCommand`relight cluster apply --gone ${gone} --backups ${restores ? backups : []}`;
 }

@@ -2,8 +2,8 @@ import { resolve } from "node:path";
 import type { Command, Option } from "commander";
 import { type Environment, expandPath } from "../../jetstream/connection/file-reference.ts";
 import { selectedContext } from "../../jetstream/connection/nats-context.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { connectionHeading, connectionVariables } from "../options/connection-options.ts";
-import { asTyped } from "./as-typed.ts";
 
 /** Options that must not be written down. The new command takes them from the environment again. */
 const secret = new Set(["password", "token", "seed", "jwt"]);
@@ -45,7 +45,7 @@ export function restoreCommand(
     const repository = repeated ? repositoryOf(command, typed, environment) : [];
     const flags = [...others, ...repository, ...connection].flatMap((one) => wordsOf(one, hidden, environment));
     const words = repeated ? ["restore", ...repeated] : ["stream", "restore", resolve(directory)];
-    return asTyped(["relight", ...words, "--if-exists", ifExists, ...flags]);
+    return shellCommand`relight ${words} --if-exists ${ifExists} ${{ typed: flags }}`;
   };
 }
 

@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { shellCommand } from "../../shell-command.ts";
 import type { StreamStanding } from "../diagnosis/stream-standing.ts";
 import type { Blocker } from "../plan/cluster-plan.ts";
 import type { PlanRequest } from "../plan/plan-request.ts";
@@ -99,7 +100,7 @@ function generalBlockers(view: View, stream: StreamStanding, change: StreamChang
       block(
         "diverged",
         `its replicas differ: ${divergence.join("; ")}`,
-        `Find the good one first: relight cluster verify --deep --stream ${key}`,
+        `Find the good one first: ${shellCommand`relight cluster verify --deep --stream ${key}`}`,
       ),
     );
   }

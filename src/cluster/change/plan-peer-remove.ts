@@ -1,3 +1,4 @@
+import { shellCommand } from "../../shell-command.ts";
 import { nameList } from "../name-list.ts";
 import { condition, makeStep, verifications } from "../plan/make-step.ts";
 import { consumersOn } from "../plan/plan-consumers.ts";
@@ -15,7 +16,7 @@ export const planPeerRemove: PlanVerb<"peer-remove"> = (view, stream, change, bl
   const others = keepingUp(view, stream).filter((one) => one !== server);
   const size = group?.length ?? 0;
   if (size <= 1) {
-    const cure = `Move it with its data: relight stream cluster move ${name} --from ${server}`;
+    const cure = `Move it with its data: ${shellCommand`relight stream cluster move ${name} --from ${server}`}`;
     blockers.push(
       block("last-copy", `${server} has the only replica: the cluster would create an empty one elsewhere`, cure),
     );

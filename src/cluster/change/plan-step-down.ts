@@ -1,3 +1,4 @@
+import { shellCommand } from "../../shell-command.ts";
 import { nameList } from "../name-list.ts";
 import { makeStep, verifications } from "../plan/make-step.ts";
 import { block, keepingUp, memberOf, type PlanVerb, placesOf } from "./group-facts.ts";
@@ -11,7 +12,7 @@ export const planStepDown: PlanVerb<"step-down"> = (view, stream, change, blocke
       block(
         "last-copy",
         "the stream has only one replica, so no other can lead",
-        `To move it to another server: relight stream cluster move ${name} --from ${leader ?? "<server>"}`,
+        `To move it to another server: ${leader ? shellCommand`relight stream cluster move ${name} --from ${leader}` : shellCommand`relight stream cluster move ${name} --from <server>`}`,
       ),
     );
   } else if (ready.length === 0) {
@@ -50,7 +51,7 @@ export const planStepDown: PlanVerb<"step-down"> = (view, stream, change, blocke
     verify: verifications.leaderStable,
     undo:
       leader !== null && view.rules.preferredLeader
-        ? `relight stream cluster step-down ${name} --preferred ${leader}`
+        ? shellCommand`relight stream cluster step-down ${name} --preferred ${leader}`
         : "repeat it",
     evidence: [placesOf(stream)],
     arguments: { preferred },

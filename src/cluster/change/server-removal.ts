@@ -1,3 +1,4 @@
+import { shellCommand } from "../../shell-command.ts";
 import type { ServerStanding } from "../diagnosis/server-standing.ts";
 import { nameList } from "../name-list.ts";
 import { isMeant } from "../peer-id.ts";
@@ -54,7 +55,7 @@ export function judgeServerRemoval(word: string, request: PlanRequest, plan: Clu
 
 function whyNoStep({ name, kind }: ServerStanding, plan: ClusterPlan): readonly Blocker[] {
   if (kind === "alive" || kind === "starting" || kind === "disabled") {
-    const cure = `Only a server that is stopped for good may be removed. To empty it first: relight cluster apply --drain ${name}`;
+    const cure = `Only a server that is stopped for good may be removed. To empty it first: ${shellCommand`relight cluster apply --drain ${name}`}`;
     return [block("answers", `${name} answers`, cure)];
   }
   const found = plan.steps.flatMap(({ blockers }) => blockers);
@@ -70,7 +71,7 @@ function whyNotYet(step: PlanStep, plan: ClusterPlan): readonly Blocker[] {
     const cure =
       before.by === "operator"
         ? (before.blockers[0]?.cure ?? "A person has to do this.")
-        : `relight cluster apply --gone ${step.target.server} does that and the other steps in order.`;
+        : `${shellCommand`relight cluster apply --gone ${step.target.server}`} does that and the other steps in order.`;
     return [block("comes-first", `${before.kind} comes first: ${before.why}`, cure)];
   });
   const until =

@@ -1,4 +1,5 @@
 import { groupDigits } from "../../group-digits.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { type LedgerStream, streamKey } from "../ledger.ts";
 import type { GivenUpStream } from "../owed-restores.ts";
 import type { StreamCounters } from "../picture.ts";
@@ -188,6 +189,6 @@ export function lossBlocker(view: View, account: string, name: string): Blocker 
     text: `every replica would be lost: ${cover.text}`,
     cure:
       `Bring the server back with its disk, or give a backup that reaches that far (--backups, -r). If you can lose what is missing, ` +
-      `release the stream by its name (--release ${key}).${mirror}`,
+      `release the stream by its name (${shellCommand`--release ${key}`}).${mirror}`,
   };
 }

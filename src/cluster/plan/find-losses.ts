@@ -1,3 +1,4 @@
+import { shellCommand } from "../../shell-command.ts";
 import type { StreamStanding } from "../diagnosis/stream-standing.ts";
 import { type LedgerStream, streamKey } from "../ledger.ts";
 import { isSeen } from "../unseen.ts";
@@ -80,7 +81,7 @@ export function findLosses(view: View): readonly Loss[] {
       block(
         "on-purpose",
         `${text}: Relight cannot tell whether a person did this or the stream was lost`,
-        `If it was lost, pass --restore ${key}. If a person did this on purpose, or has restored it by hand, pass --accept ${key}.`,
+        `If it was lost, pass ${shellCommand`--restore ${key}`}. If a person did this on purpose, or has restored it by hand, pass ${shellCommand`--accept ${key}`}.`,
       );
     }
     // If a restore is owed, messages that arrived in the meantime are kept and added after it.
@@ -112,7 +113,7 @@ export function findLosses(view: View): readonly Loss[] {
 const writtenSince = (key: string): Blocker => ({
   code: "written-since",
   text: `${key} has new messages that arrived since`,
-  cure: `Back it up, then pass --restore ${key}.`,
+  cure: `Back it up, then pass ${shellCommand`--restore ${key}`}.`,
 });
 
 /**

@@ -1,3 +1,4 @@
+import { shellCommand } from "../../shell-command.ts";
 import type { StreamStanding } from "../diagnosis/stream-standing.ts";
 import { restoredUpTo } from "../owed-restores.ts";
 import type { Blocker } from "./cluster-plan.ts";
@@ -30,7 +31,7 @@ function cutOffBlockers({ key, standing, cutOff }: Loss, { backup }: Cover): rea
   const meanwhile = standing?.remembered?.owed?.meanwhile ?? [];
   if (!cutOff || backup === null || last <= restoredUpTo({ lastSeq: backup.lastSeq, meanwhile })) return [];
   const text = `a restore of ${key} was cut off, and new messages have arrived since: the stream ends at ${last}, the backup at ${backup.lastSeq}`;
-  const cure = `Check that all its messages and consumers are there; or back it up, and pass --restore ${key}.`;
+  const cure = `Check that all its messages and consumers are there; or back it up, and pass ${shellCommand`--restore ${key}`}.`;
   return [{ code: "written-since", text, cure }];
 }
 

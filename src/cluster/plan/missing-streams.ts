@@ -1,3 +1,4 @@
+import { shellCommand } from "../../shell-command.ts";
 import { streamKey } from "../ledger.ts";
 import { coverOf } from "./cover.ts";
 import { lessThanBackups } from "./less-than-backup.ts";
@@ -30,4 +31,4 @@ export function missingStreams(view: View): readonly MissingStream[] {
 }
 
 export const cureOf = (key: string): string =>
-  `To restore it, run the command again with --restore ${key}. If it is right as it is now, use --accept ${key}.`;
+  `To restore it, run the command again with ${shellCommand`--restore ${key}`}. If it is right as it is now, use ${shellCommand`--accept ${key}`}.`;

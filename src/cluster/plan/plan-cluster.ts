@@ -1,3 +1,4 @@
+import { shellCommand } from "../../shell-command.ts";
 import { shortNameList } from "../name-list.ts";
 import { timeText } from "../time-text.ts";
 import { isSeen, seenOr, type UnseenReason } from "../unseen.ts";
@@ -144,7 +145,7 @@ function notesOf(view: View, steps: readonly PlanStep[]): readonly string[] {
   if (unknown.length > 0) {
     notes.push(
       `The backups contain streams that neither the cluster nor the ledger knows: ${shortNameList(unknown)}. ` +
-        `To restore one: --restore ${seenOr(view.request.picture.later.sight.account, "ACCOUNT")}/${unknown[0]}.`,
+        `To restore one: ${shellCommand`--restore ${seenOr(view.request.picture.later.sight.account, "ACCOUNT")}/${unknown[0]}`}.`,
     );
   }
   notes.push(...unneededRestores(view, steps));
@@ -166,7 +167,7 @@ function unneededRestores({ request, standings, backups }: View, steps: readonly
       const lastSeq = standings.get(key)?.state?.lastSeq;
       if (backup === undefined) return `You asked to restore ${key}, but no backup at hand has it.`;
       const taken = `the backup of ${timeText(backup.takenAt)}`;
-      const goBack = `To go back to it anyway: relight stream restore ${backup.path} --if-exists replace.`;
+      const goBack = `To go back to it anyway: ${shellCommand`relight stream restore ${backup.path} --if-exists replace`}`;
       if (lastSeq === undefined) return `You asked to restore ${key}, but it does not answer yet.`;
       return `Relight does not restore ${key}: the stream already has everything in ${taken}. ${goBack}`;
     });

@@ -1,3 +1,4 @@
+import { shellCommand } from "../../shell-command.ts";
 import type { StreamStanding } from "../diagnosis/stream-standing.ts";
 import { laggards } from "../keeps-up.ts";
 import { type LedgerConsumer, streamKey } from "../ledger.ts";
@@ -95,7 +96,7 @@ export function planConsumers(view: View): readonly PlanStep[] {
       ask(
         `consumer:${account}/${stream} > ${consumer}`,
         text,
-        `If messages must not be delivered twice, create it again with opt_start_seq ${floor === null ? "?" : floor + 1}. Then pass --accept ${account}/${stream}, also if the consumer is right as it is.`,
+        `If messages must not be delivered twice, create it again with opt_start_seq ${floor === null ? "?" : floor + 1}. Then pass ${shellCommand`--accept ${account}/${stream}`}, also if the consumer is right as it is.`,
         { target: { account, stream, consumer } },
       ),
     );

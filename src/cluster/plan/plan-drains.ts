@@ -1,3 +1,4 @@
+import { shellCommand } from "../../shell-command.ts";
 import { candidates } from "./candidates.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { condition, makeStep, verifications } from "./make-step.ts";
@@ -80,7 +81,7 @@ export function planDrains(view: View, missingServers: MissingServers): readonly
       id: `stop:${name}`,
       target,
       by: "operator",
-      why: `${name} is empty: stop it for good, then pass --gone ${name} to remove it from the meta group`,
+      why: `${name} is empty: stop it for good, then pass ${shellCommand`--gone ${name}`} to remove it from the meta group`,
       risk: "it must not come back under its name, nor with its old store directory",
       after: on.length > 0 ? [wait.id] : [...previous],
       verify: verifications.person,

@@ -1,3 +1,4 @@
+import { shellCommand } from "../../shell-command.ts";
 import { removedCure } from "../diagnosis/removed-and-back.ts";
 import type { ServerStanding } from "../diagnosis/server-standing.ts";
 import type { StreamStanding } from "../diagnosis/stream-standing.ts";
@@ -198,7 +199,7 @@ function troublesOf(view: View, stream: StreamStanding): readonly PlanStep[] {
         `full:${key}`,
         `the replica of ${key} on ${full} is behind and cannot catch up: the server has no storage left`,
         `Give ${full} more storage, or free some, and restart it. If another server has room, you can replace the replica ` +
-          `instead: relight stream cluster peer-remove ${stream.name} ${full}.`,
+          `instead: ${shellCommand`relight stream cluster peer-remove ${stream.name} ${full}`}`,
         { target },
       ),
     ];

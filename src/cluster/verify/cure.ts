@@ -1,3 +1,4 @@
+import { shellCommand } from "../../shell-command.ts";
 import { emptyLedger, streamKey } from "../ledger.ts";
 import { nameList } from "../name-list.ts";
 import type { Picture, Sample, StreamPicture } from "../picture.ts";
@@ -22,9 +23,9 @@ export function cureOf(verified: VerifiedStream, { later }: Picture): readonly s
   const { account, stream, leader, replicas } = verified;
   const bad = replicas.filter(({ verdict }) => verdict === "damaged").map(({ server }) => server);
   if (bad.length === 0) return [];
-  const verify = `relight cluster verify --deep --stream ${stream}`;
+  const verify = shellCommand`relight cluster verify --deep --stream ${stream}`;
   if (verified.content === null) return [`Read what each replica really holds: ${verify}`];
-  const salvage = `Before anything else, back up what can be read: relight stream backup ${stream} ./${stream}-damaged`;
+  const salvage = `Before anything else, back up what can be read: ${shellCommand`relight stream backup ${stream} ./${stream}-damaged`}`;
   if (replicas.length === 1) {
     return [
       salvage,
@@ -53,17 +54,19 @@ export function cureOf(verified: VerifiedStream, { later }: Picture): readonly s
     const { preferredLeader } = clusterRules(
       later.servers.map(({ version }) => seenOr(version, "")).filter((one) => one !== ""),
     );
-    const who = preferredLeader ? ` --preferred ${whole[0]}` : `, until ${nameList(whole)} leads`;
-    steps.push(`Make a whole replica lead: relight stream cluster step-down ${stream}${who}`);
+    const stepDown = shellCommand`relight stream cluster step-down ${stream} --preferred ${preferredLeader ? whole[0] : undefined}`;
+    steps.push(`Make a whole replica lead: ${stepDown}${preferredLeader ? "" : `, until ${nameList(whole)} leads`}`);
   }
-  steps.push(`Back it up from its leader, which is whole: relight stream backup ${stream} ./${stream}-before`);
+  steps.push(
+    `Back it up from its leader, which is whole: ${shellCommand`relight stream backup ${stream} ./${stream}-before`}`,
+  );
   const seen = streamIn(later, account, stream);
   const taker = takerOf(verified, later);
   const [first = ""] = bad;
   // The others have a quorum without the damaged replica, so the cluster can replace it.
   if (taker !== null && bad.length === 1 && whole.length >= quorumOf(replicas.length)) {
     steps.push(
-      `Replace the replica on ${first}; ${taker} can take it: relight stream cluster peer-remove ${stream} ${first}`,
+      `Replace the replica on ${first}; ${taker} can take it: ${shellCommand`relight stream cluster peer-remove ${stream} ${first}`}`,
     );
   } else for (const server of bad) steps.push(...repair(server, verified, seen));
   return [...steps, `Check that the stream is whole: ${verify}`];

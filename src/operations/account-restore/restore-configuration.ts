@@ -2,6 +2,7 @@ import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
+import { shellCommand } from "../../shell-command.ts";
 import type { DebtNotes } from "../debts/debt-notes.ts";
 import { startNote, startWithin } from "../message-restore/start-within.ts";
 import { configRefusals, sourceRefusals } from "../stream-restore/config-refusals.ts";
@@ -204,7 +205,7 @@ function plannedConfig(
   const begins = first && versionRules(target.version).firstSequence ? { first_seq: first } : {};
   const config = withRoomForConsumers({ ...planned, ...begins }, consumers, target, changes);
   const cures = {
-    config: `Create it by hand: nats stream add ${backup.name}.`,
+    config: `Create it by hand: ${shellCommand`nats stream add ${backup.name}`}`,
     subjects: "Change the subjects of one of them.",
   };
   const refusals = [...configRefusals(config, target, cures), ...sourceRefusals(backup, target.version)];

@@ -17,6 +17,7 @@ import { type KeyFile, keyFileHint, Obfuscator } from "../../formats/edit/obfusc
 import { savedText } from "../../formats/json/read-edited-json.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { unarchivedConsumers } from "../stream-backup/unarchived-consumers.ts";
 import { editAndCheck, trustingIndex } from "./edit-and-check.ts";
 import { editInWorker } from "./edit-in-worker.ts";
@@ -157,7 +158,7 @@ async function refuseOtherKeys(target: string, given: string | undefined): Promi
   if (!(await stat(path).catch(() => undefined))) return;
   throw new RelightError("BACKUP_EXISTS", `${path} has the keys of another backup`, {
     context: { path },
-    hint: `To use the same keys, pass --obfuscation-key ${path}. Otherwise move the file away, or choose another directory.`,
+    hint: `To use the same keys, pass ${shellCommand`--obfuscation-key ${path}`}. Otherwise move the file away, or choose another directory.`,
   });
 }
 

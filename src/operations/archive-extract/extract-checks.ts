@@ -2,6 +2,7 @@ import { subjectsOverlap } from "../../formats/subjects/subject-overlap.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { checkAges, checkCopying, checkTtl, type PlanCheck } from "../stream-restore/plan-checks.ts";
 import type { ExtractPlan, ExtractSource, ExtractWishes, Self, StorePicture } from "./extract-plan.ts";
 import { fieldsNewerThan29 } from "./extracted-config.ts";
@@ -50,7 +51,7 @@ const checkAccount: Check = ({ account, store }) => {
     {
       code: "account",
       text: `the store belongs to a server in operator mode, which has no account ${globalAccount}`,
-      cure: `Pass --account ${keys.length === 1 ? keys[0] : `with one of ${keys.join(", ")}`}.`,
+      cure: `Pass ${keys.map((key) => shellCommand`--account ${key}`).join(" or ")}.`,
     },
   ];
 };

@@ -10,6 +10,7 @@ import { defaultThresholds, type OperatorWords, type PlanRequest } from "../../c
 import { isUnseen, type UnseenReason } from "../../cluster/unseen.ts";
 import { RelightError } from "../../errors.ts";
 import { FileLock } from "../../files/file-lock.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { mergeLedgerFile, readLedgerFile } from "../cluster-ledger/ledger-file.ts";
 import { AuditLog } from "../cluster-recovery/audit-log.ts";
 import { ClusterObserver } from "../cluster-recovery/cluster-observer.ts";
@@ -147,10 +148,9 @@ function leftOf(
   const all = new Map([...lost, ...(afterwards?.steps ?? [])].map((one) => [one.id, one]));
   const steps = [...all.values()].filter((one) => one.kind !== "wait" && one.id !== id);
   if (steps.length === 0) return [];
-  const given = backups.map((directory) => ` --backups ${directory}`).join("");
   return [
     ...steps.map(({ kind, why }) => `${kind}: ${why}`),
-    `To do this, run: relight cluster apply --gone ${target.server}${given}${repository ? ` -r ${repository.store.address}` : ""}`,
+    `To do this, run: ${shellCommand`relight cluster apply --gone ${target.server} --backups ${backups} -r ${repository?.store.address}`}`,
   ];
 }
 

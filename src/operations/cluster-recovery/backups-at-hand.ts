@@ -5,6 +5,7 @@ import type { MissingStream } from "../../cluster/plan/missing-streams.ts";
 import type { BackupCover, PlanRequest } from "../../cluster/plan/plan-request.ts";
 import { type View, viewOf } from "../../cluster/plan/view.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { coversOfCluster } from "./covers-of-cluster.ts";
 import { fetchCover } from "./fetch-cover.ts";
 import { needsConfirmation } from "./next-step.ts";
@@ -111,7 +112,7 @@ export class BackupsAtHand {
     return lessThanBackups(viewOf({ ...request, backups })).map(({ key, text, backup }) => ({
       key,
       text: `${text}; that backup cannot be restored as it is`,
-      cure: `See why with: relight stream restore ${backup.path} --dry-run. If the stream is right as it is now, use --accept ${key}.`,
+      cure: `If the stream is right as it is now, use ${shellCommand`--accept ${key}`}. See why with: ${shellCommand`relight stream restore ${backup.path} --dry-run`}`,
     }));
   }
 

@@ -6,6 +6,7 @@ import { compareCounters } from "../../cluster/verify/compare-counters.ts";
 import { type Verdict, type VerifiedStream, worstOf } from "../../cluster/verify/verified-stream.ts";
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { Pace } from "./pace.ts";
 import { verifyStream } from "./verify-stream.ts";
 
@@ -97,7 +98,7 @@ async function readContent(
   const copies = counted.replicas.filter((replica) => replica.counted !== null).length;
   if ((copies === 1 || counted.replicas.length === 1) && options.streams.length === 0) {
     return unread(
-      `only one copy exists, and reading it can lose the messages after a damaged place. To check it, back it up (relight stream backup ${stream.name} <dir>), or read it with --stream ${stream.name}`,
+      `only one copy exists, and reading it can lose the messages after a damaged place. To check it, back it up (${shellCommand`relight stream backup ${stream.name} <dir>`}), or read it with ${shellCommand`--stream ${stream.name}`}`,
     );
   }
   const state = seenOr(stream.state, null);

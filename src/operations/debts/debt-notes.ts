@@ -6,6 +6,7 @@ import { makeDirectory } from "../../files/make-directory.ts";
 import { placeFile } from "../../files/place-file.ts";
 import { type ConnectedAs, connectedAs, isSameServer } from "../../jetstream/connected-as.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { type Debt, formatDebt, type RestoredInstead, type StoodBefore } from "./debt.ts";
 import { findDebts, type NotedDebt, notePath } from "./debt-files.ts";
 import { type DebtState, judgeDebt } from "./judge-debt.ts";
@@ -41,7 +42,7 @@ export interface Owed {
 const longestMs = 24 * 3_600_000;
 
 const plainCommand = (directory: string, ifExists: string): string =>
-  `relight stream restore ${directory} --if-exists ${ifExists}`;
+  shellCommand`relight stream restore ${directory} --if-exists ${ifExists}`;
 
 /** The debts of one account: those of earlier runs, and new ones, which are written before a stream is deleted. */
 export class DebtNotes {

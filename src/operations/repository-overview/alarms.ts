@@ -3,6 +3,7 @@ import { timeText } from "../../cluster/time-text.ts";
 import { newestTime } from "../../newest-time.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import { isLoss } from "../../repository/snapshot.ts";
+import { shellCommand } from "../../shell-command.ts";
 import type { Alarm, AlarmChanges, RaisedAlarm } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { streamsWithoutBackup } from "./new-streams.ts";
@@ -125,7 +126,7 @@ function historyAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview, 
     const id = `${code} ${account}/${stream} ${at}`;
     alarms.set(id, {
       ...{ id, kind: "history", account, stream, text: `${account}/${stream}: ${text}` },
-      cure: `Its earlier backups are kept. Restore one on the page or with relight restore. If the change was intended, run: relight release ${stream}`,
+      cure: `Its earlier backups are kept. Restore one on the page or with relight restore. If the change was intended, run: ${shellCommand`relight release ${stream}`}`,
       until: new Date(Date.parse(at) + eventMs).toISOString(),
     });
   }

@@ -3,6 +3,7 @@ import { spanText } from "../../cluster/span-text.ts";
 import { timeText } from "../../cluster/time-text.ts";
 import { countText } from "../../count-text.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
+import { shellCommand } from "../../shell-command.ts";
 import type { Alarm } from "./alarm.ts";
 import { copyReport, type RepositoryFacts } from "./facts.ts";
 import type { RepositoryOverview } from "./overview.ts";
@@ -84,7 +85,7 @@ function drillAlarms({ newest }: RepositoryFacts, { streams }: RepositoryOvervie
     ({ account, stream }): Alarm => ({
       ...{ id: `failed-drill ${account}/${stream}`, kind: "failed-drill", account, stream, until: null },
       text: `the last drill of ${account}/${stream} did not bring everything back`,
-      cure: `See what differs with: relight drill restore latest ${stream}`,
+      cure: `See what differs with: ${shellCommand`relight drill restore latest ${stream}`}`,
     }),
   );
   const withinMs = targets?.content.provenWithinMs ?? Number.POSITIVE_INFINITY;

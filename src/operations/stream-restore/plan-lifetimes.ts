@@ -1,6 +1,7 @@
 import { spanText } from "../../cluster/span-text.ts";
 import type { ArchiveFacts, ConsumerFacts } from "../../formats/directory/archive-facts.ts";
 import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { consumerNames } from "./consumer-names.ts";
 
 /**
@@ -40,7 +41,7 @@ export function planLifetimes(
       change.push({ name, fields: { inactive_threshold: null } });
       changes.push(
         `consumer "${name}" is restored without its inactive_threshold; to set it again once its program runs: ` +
-          `nats consumer edit ${stream} ${name} --inactive-threshold ${limit / 1e9}s`,
+          shellCommand`nats consumer edit ${stream} ${name} --inactive-threshold ${limit / 1e9}s`,
       );
     } else if (limit !== undefined) {
       warnings.push(

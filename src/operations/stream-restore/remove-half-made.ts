@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { shellCommand } from "../../shell-command.ts";
 import type { PreparedRestore } from "./prepare-restore.ts";
 
 /** A server gives up a restore after 5 s without data. Only then is it clear what is left. */
@@ -51,7 +52,7 @@ export async function removeHalfMade(
     failure ||= lookError instanceof Error ? lookError.message : String(lookError);
   }
   if (looked) return `the stream "${plan.stream}" was left half-made and could not be removed (${failure})`;
-  const unclear = `a half-made stream "${plan.stream}" may be left (${failure}): check with relight stream info ${plan.stream}`;
+  const unclear = `a half-made stream "${plan.stream}" may be left (${failure}): check with ${shellCommand`relight stream info ${plan.stream}`}`;
   // Up to 2.14 a cluster takes up to three minutes to call a crashed server offline, and places streams on it until
   // then.
   const clustered = session.api.connection.info?.cluster !== undefined;

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError } from "../../errors.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { consumerNames } from "./consumer-names.ts";
 
 /** How often to change the leader of a consumer, and how long each election may take. */
@@ -29,7 +30,7 @@ export async function wakeConsumers(api: JetStreamApi, stream: string, signal?: 
   if (stuck.length === 0) return [];
   return [
     `${consumerNames(stuck)} may not deliver waiting messages until a new one is published or another server leads: ` +
-      `nats consumer cluster step-down ${stream} CONSUMER`,
+      shellCommand`nats consumer cluster step-down ${stream} CONSUMER`,
   ];
 }
 

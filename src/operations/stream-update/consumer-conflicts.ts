@@ -1,5 +1,6 @@
 import { subjectsOverlap } from "../../formats/subjects/subject-overlap.ts";
 import type { ConsumerConfig, StreamConfig } from "../../jetstream/api-types.ts";
+import { shellCommand } from "../../shell-command.ts";
 import type { Refusal } from "../stream-restore/restore-plan.ts";
 import { filtersOf } from "./filters-of.ts";
 import type { ConsumerUpdate, LiveStream } from "./update-plan.ts";
@@ -22,7 +23,7 @@ export function consumerConflicts(
 ): Refusal[] {
   const refusals: Refusal[] = [];
   const all = consumersThen(live, updates);
-  const remove = `Delete one that is not needed: nats consumer rm ${stream.name}.`;
+  const remove = `Delete one that is not needed: ${shellCommand`nats consumer rm ${stream.name}`}`;
   const most = Number(stream.max_consumers ?? -1);
   if (most > 0 && all.length > most && updates.some(({ action }) => action === "create")) {
     const text = `the stream would have ${all.length} consumers, and max_consumers is ${most}`;
@@ -48,7 +49,7 @@ export function consumerConflicts(
     refusals.push({
       code: "consumer-limits",
       text,
-      cure: `Change it first: nats consumer edit ${stream.name} ${name}.`,
+      cure: `Change it first: ${shellCommand`nats consumer edit ${stream.name} ${name}`}`,
     });
   }
   return refusals;

@@ -1,6 +1,7 @@
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
 import { isAtLeast, type ServerVersion } from "../../jetstream/server-version.ts";
+import { shellCommand } from "../../shell-command.ts";
 import type { LiveStream, Loss } from "./update-plan.ts";
 
 /**
@@ -21,7 +22,7 @@ export function lostPositions({ info, consumers }: LiveStream, config: StreamCon
         const alone = Boolean(own) && Number(own) < had;
         const text = lostState(consumer, alone, version);
         if (text === undefined) return [];
-        const edit = `nats consumer edit ${before.name} ${consumer.name} --replicas ${had}`;
+        const edit = shellCommand`nats consumer edit ${before.name} ${consumer.name} --replicas ${had}`;
         return [lossOf(consumer, `num_replicas ${gets}: ${text}${alone ? `; to keep them, first run: ${edit}` : ""}`)];
       });
   }

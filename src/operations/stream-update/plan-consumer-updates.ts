@@ -2,6 +2,7 @@ import { adaptConsumer, withFields } from "../../jetstream/adapt-consumer.ts";
 import type { ConsumerConfig, ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import { comparedConsumer, differingFields } from "../../jetstream/compared-config.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { startNote, startWithin, withExistingStart } from "../message-restore/start-within.ts";
 import type { Refusal } from "../stream-restore/restore-plan.ts";
 import { describeFields } from "./describe-fields.ts";
@@ -99,7 +100,7 @@ function fixedFieldsRefusal(
     text: `consumer "${name}": ${fixed.join(", ")} cannot be changed${listens ? " while a client is subscribed to it" : ""}`,
     cure: listens
       ? "Stop that client, then run the command again."
-      : `Delete the consumer (nats consumer rm ${stream} ${name}) and run the command again: it creates the consumer, which starts where its deliver policy says.`,
+      : `Delete the consumer (${shellCommand`nats consumer rm ${stream} ${name}`}) and run the command again: it creates the consumer, which starts where its deliver policy says.`,
   };
 }
 

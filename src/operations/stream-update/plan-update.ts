@@ -1,5 +1,6 @@
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { limitRefusals } from "../stream-restore/account-limits.ts";
 import { configRefusals, sourceRefusals } from "../stream-restore/config-refusals.ts";
 import { planConfig } from "../stream-restore/plan-config.ts";
@@ -95,7 +96,7 @@ function streamRefusals(
   target: RestoreTarget,
 ): Refusal[] {
   const { info } = live;
-  const edit = `Change the settings that you need by hand: nats stream edit ${config.name}.`;
+  const edit = `Change the settings that you need by hand: ${shellCommand`nats stream edit ${config.name}`}`;
   const refusals = configRefusals(config, target, { config: edit, subjects: "Change the subjects of one of them." });
   refusals.push(...sourceRefusals(backup, target.version));
   // Ignore limits that the stream already exceeds: other settings can still change.
@@ -124,7 +125,7 @@ function fixedFieldsRefusal(stream: string, fixed: readonly string[]): Refusal {
     text: `these settings of an existing stream cannot be changed: ${fixed.join("; ")}`,
     cure:
       "Restore the stream with --if-exists replace, which replaces it with the backup after a safety backup. To keep its " +
-      `current messages, back them up and restore them with these settings: relight stream backup ${stream} ./now, then ` +
+      `current messages, back them up and restore them with these settings: ${shellCommand`relight stream backup ${stream} ./now`}, then ` +
       `relight stream restore ./now --config <backup.json or stream_${stream}.json of this backup> --if-exists replace.`,
   };
 }

@@ -6,6 +6,7 @@ import { applyRecovery } from "../../operations/cluster-recovery/apply-recovery.
 import { planRecovery } from "../../operations/cluster-recovery/plan-recovery.ts";
 import type { RecoveryEvent } from "../../operations/cluster-recovery/recovery-request.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { shellCommand } from "../../shell-command.ts";
 import type { ClusterDocument, ClusterStep, JobDocument, RecoverOrder } from "../api.ts";
 import { clusterDocument, standaloneDocument, stepDocument, stepText } from "../documents/cluster-document.ts";
 import type { Jobs, RunningJob } from "./jobs.ts";
@@ -98,8 +99,8 @@ export class RecoveryDesk {
   }
 
   #commandOf(gone: readonly string[]): string {
-    const apply = ["cluster", "apply", ...(gone.length > 0 ? ["--gone", ...gone] : [])];
-    return this.#servers.command([...apply, ...this.#servers.repositoryOptions], "cluster");
+    const typed = [...this.#servers.repositoryOptions, ...this.#servers.connectionOptions("cluster")];
+    return shellCommand`relight cluster apply --gone ${gone} ${{ typed }}`;
   }
 }
 

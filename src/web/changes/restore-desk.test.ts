@@ -33,7 +33,10 @@ describe("a restore on the page", () => {
     const copy = await plan({ as: "ORDERS_COPY" });
     assert.deepEqual([copy.refusals, copy.confirm], [[], "ORDERS_COPY"]);
     assert.match(copy.steps[0] ?? "", /^Create ORDERS_COPY in account \$G, and restore 30 messages$/);
-    assert.equal(copy.command, `restore latest $G/ORDERS --at ${at} --as ORDERS_COPY -r ${story.store.address}`);
+    assert.equal(
+      copy.command,
+      `relight restore latest '$G/ORDERS' --at ${at} --as ORDERS_COPY -r ${story.store.address}`,
+    );
 
     const { plan: id } = copy;
     await page.post("/api/restore", { plan: id, confirm: "ORDERS" }, 400);
@@ -82,6 +85,6 @@ describe("a restore on the page", () => {
     await story.server.server.stop();
     const { refusals, warnings, command } = await page.post<RestorePlanDocument>("/api/restore/plan", wish);
     assert.deepEqual([refusals, warnings.length], [[], 1]);
-    assert.match(command, /^restore latest \$G\/ORDERS --at .* --as COPY/);
+    assert.match(command, /^relight restore latest '\$G\/ORDERS' --at .* --as COPY/);
   });
 });

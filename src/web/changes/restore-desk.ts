@@ -18,6 +18,7 @@ import {
   type StreamRestoreResult,
 } from "../../operations/stream-restore/restore-streams.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { shellCommand } from "../../shell-command.ts";
 import type { JobDocument, RestoreOrder, RestorePlanDocument, RestoreWish } from "../api.ts";
 import type { JobOrder, Jobs, RunningJob } from "./jobs.ts";
 import type { Servers } from "./servers.ts";
@@ -150,7 +151,7 @@ export class RestoreDesk implements AsyncDisposable {
     const command = (directory: string, ifExists: string, anew: boolean): string =>
       anew
         ? document.command
-        : this.#servers.command(["stream", "restore", directory, "--if-exists", ifExists], { account });
+        : shellCommand`relight stream restore ${directory} --if-exists ${ifExists} ${{ typed: this.#servers.connectionOptions({ account }) }}`;
     const [result] = await restoreStates(this.#repository, session, states, {
       onBytes: (_stream, done, total) => job.step(0, percent(done, total)),
       ...{ wishes: wishesOf(wish), safetyDirectory, tool: this.#servers.tool, signal },
@@ -169,11 +170,9 @@ export class RestoreDesk implements AsyncDisposable {
   }
 
   #commandOf({ account, stream, at, as, replace }: RestoreWish): string {
-    const words = ["restore", "latest", `${account}/${stream}`];
-    if (at !== null) words.push("--at", at);
-    if (as !== null) words.push("--as", as);
-    if (replace) words.push("--if-exists", "replace");
-    return this.#servers.command([...words, ...this.#servers.repositoryOptions], { account });
+    const typed = [...this.#servers.repositoryOptions, ...this.#servers.connectionOptions({ account })];
+    const ifExists = replace ? "replace" : undefined;
+    return shellCommand`relight restore latest ${account}/${stream} --at ${at} --as ${as} --if-exists ${ifExists} ${{ typed }}`;
   }
 }
 

@@ -7,8 +7,8 @@ export interface Servers {
   readonly openAccount: (account: string, signal: AbortSignal) => Promise<Session>;
   /** The same. */
   readonly openCluster: (signal: AbortSignal) => Promise<ClusterSession>;
-  /** A command that a person can copy, with the options that lead to the same servers. Secrets are left out. */
-  readonly command: (words: readonly string[], to: { readonly account: string } | "cluster") => string;
+  /** The options of a command that lead to the same servers. They hold secrets, which `shellCommand` hides. */
+  readonly connectionOptions: (to: { readonly account: string } | "cluster") => readonly string[];
   /** Those that lead to the repository: "-r", "/backups/nats". */
   readonly repositoryOptions: readonly string[];
   /** Relight's name in manifests. */
