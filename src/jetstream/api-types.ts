@@ -37,6 +37,10 @@ export interface StreamConfig {
   readonly metadata?: Readonly<Record<string, string>> | null;
   readonly allow_msg_ttl?: boolean;
   readonly allow_direct?: boolean;
+  readonly consumer_limits?:
+    | { readonly inactive_threshold?: number; readonly max_ack_pending?: number }
+    | null
+    | undefined;
   readonly sealed?: boolean;
   readonly description?: string;
   readonly [key: string]: unknown;

@@ -1,5 +1,6 @@
 import type { RelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import type { StreamConfig } from "../api-types.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
 import type { Wire } from "../wire/wire.ts";
 
@@ -21,6 +22,9 @@ export interface CaptureRange {
   /** Opens a connection of its own for the messages, which is faster for many. */
   readonly dedicate?: (() => Promise<Wire>) | undefined;
   readonly stream: string;
+  readonly config: StreamConfig;
+  /** Take the word of any replica or mirror, as for a stream without a leader. */
+  readonly anyCopy: boolean;
   readonly from: number;
   readonly through: number;
   /** Average size of a message, which decides how much is requested at a time. */

@@ -15,9 +15,9 @@ export interface CaptureOptions {
   readonly inboxPrefix?: string | undefined;
   /** Opens a connection of its own for the messages, which is faster for many. */
   readonly dedicate?: (() => Promise<Wire>) | undefined;
-  /** Methods to try, instead of those that suit a stream with a leader. */
+  /** Methods to try, instead of those that suit a stream with a leader. Any replica or mirror may then answer. */
   readonly methods?: readonly CaptureMethod[] | undefined;
-  /** Read only from the stream's leader, even if that is slower. */
+  /** Use no direct gets, which lose an empty header block. */
   readonly exact?: boolean;
   /** Also read up to this many messages that come meanwhile, until none is left. */
   readonly further?: number | undefined;
@@ -45,8 +45,9 @@ const readers: Readonly<Record<CaptureMethod, CaptureReader>> = {
 };
 
 /**
- * Reads a stream message by message, in ascending order, up to the last sequence in `info`. If a delivery is lost, the
- * server is silent or the connection breaks, the reading continues after the last message that arrived.
+ * Reads a stream from its leader, message by message and in ascending order, up to the last sequence in `info`. If a
+ * delivery is lost, the server is silent or the connection breaks, the reading continues after the last message that
+ * arrived.
  *
  * Throws SNAPSHOT_UNSUPPORTED (no method works), SNAPSHOT_STALLED (no more messages arrive), SOURCE_CHANGED (it is no
  * longer the same stream), STREAM_NOT_FOUND, CONNECTION_LOST, CANCELLED, and the errors of the sink.
@@ -77,6 +78,8 @@ export async function captureStream(api: JetStreamApi, info: StreamInfo, options
     const end = await readers[method]({
       api,
       stream: name,
+      config: info.config,
+      anyCopy: options.methods !== undefined,
       from: next,
       through,
       averageBytes: state.bytes / state.messages,

@@ -15,8 +15,7 @@ const fewMessages = 500;
  *
  * A consumer is by far the fastest. But a work queue does not allow a second consumer, and on an interest stream it
  * would count as interest: removing it can delete messages that no other consumer waits for. Batches of direct gets are
- * answered by any replica, and by mirrors that may lag or keep deleted messages. So they are used only for streams with
- * one replica, and never with `exact`.
+ * answered by any replica, and the answer does not say by which. So they are used only for streams with one replica.
  */
 export function chooseMethods(info: StreamInfo, version: ServerVersion, options: ChooseOptions): CaptureMethod[] {
   const { config, state } = info;
@@ -25,7 +24,8 @@ export function chooseMethods(info: StreamInfo, version: ServerVersion, options:
   const roomForOne = maxConsumers <= 0 || state.consumer_count < maxConsumers;
   const limits = config.retention === undefined || config.retention === "limits";
   if (limits && roomForOne && !options.imported) methods.push("consumer");
-  const batches = config.allow_direct === true && isAtLeast(version, 2, 11) && (config.num_replicas ?? 1) === 1;
+  const isOnlyCopy = (config.num_replicas ?? 1) === 1 && !info.cluster?.replicas?.length;
+  const batches = config.allow_direct === true && isAtLeast(version, 2, 11) && isOnlyCopy;
   if (batches && !options.exact && state.messages >= fewMessages) methods.push("direct-get");
   return [...methods, "message-get"];
 }
@@ -36,6 +36,6 @@ export const isImported = (prefix: string): boolean => !/^\$JS\.(?:[^.]+\.)?API$
 export interface ChooseOptions {
   /** The API is imported from another account, so messages arrive only as answers to requests. */
   readonly imported: boolean;
-  /** Read only from the stream's leader. */
+  /** Use no direct gets. */
   readonly exact: boolean;
 }

@@ -11,25 +11,29 @@ import type { CaptureEnd, CaptureRange } from "./capture-sink.ts";
 import { parseDelivery } from "./delivery.ts";
 import { captureConsumerDescription } from "./own-consumers.ts";
 import { headerOf, rawMessage } from "./raw-message.ts";
+import { readerConfig } from "./reader-config.ts";
 
 /** How often an idle server sends a heartbeat. */
 const heartbeatNs = 500_000_000;
-/** After this time the server removes the consumer of a dead process. */
-const inactiveNs = 10_000_000_000;
+/** The server removes the consumer this long after we have stopped listening. */
+const inactiveNs = 2_000_000_000;
 /** After this many heartbeats without the message that is due, we assume that the server cannot read it. */
 const heartbeatsToGiveUp = 8;
 const longestPauseMs = 1_000;
 
 /**
  * Reads through an ordered consumer: ephemeral, in memory, without acknowledgements, with numbered deliveries. The
- * server pauses until we answer its flow-control requests, and we answer only when the sink has room. The consumer is
- * removed at the end.
+ * server pauses until we answer its flow-control requests, and we answer only when the sink has room.
+ *
+ * The consumer is `direct`, like those of mirrors. The stream's leader creates it on its own store, while an ordinary
+ * one lands on any replica. It does not count for `max_consumers`, is in no list, and needs no request to remove it.
+ * Source: nats-server server/jetstream_api.go (`jsConsumerCreateRequest`).
  *
  * Throws the errors of the API and of the sink. Returns `unsuitable` if the server rejects the consumer or stops at
  * damage.
  */
 export async function readByConsumer(range: CaptureRange): Promise<CaptureEnd> {
-  const { api, stream } = range;
+  const { api } = range;
   const own = range.sink.batch && (await range.dedicate?.());
   const nc: Wire = own ?? api.connection;
   const inbox = createInbox(range.inboxPrefix);
@@ -39,20 +43,17 @@ export async function readByConsumer(range: CaptureRange): Promise<CaptureEnd> {
     callback: (error, message) => reading.receive(error, message),
     bulk: (bytes, sid) => reading.receiveMany(bytes, sid),
   });
-  let consumer: string | undefined;
   try {
     // The server has to know the subscription before another connection creates the consumer.
     if (own) await own.rtt();
     const made = await createConsumer(range, inbox);
     if (made instanceof RelightError) return unsuitable(range.from, made);
-    consumer = made.name;
     if (made.num_pending === 0) return { outcome: "done", next: range.through + 1 };
-    return await reading.ended(made.name);
+    return await reading.ended();
   } finally {
     reading.stop();
     refusals.stop();
     subscription.unsubscribe();
-    if (consumer !== undefined) await removeConsumer(range, stream, consumer);
     await own?.close();
   }
 }
@@ -64,38 +65,25 @@ function unsuitable(next: number, why: RelightError): CaptureEnd {
 
 /** Returns the consumer, or why the server refused to create it. */
 async function createConsumer(
-  { api, stream, from }: CaptureRange,
+  { api, stream, config, from }: CaptureRange,
   inbox: string,
 ): Promise<ConsumerInfo | RelightError> {
   try {
     return await api.request<ConsumerInfo>(`CONSUMER.CREATE.${stream}`, {
       stream_name: stream,
       config: {
+        ...readerConfig(config, { from, inactiveNs }),
         description: captureConsumerDescription,
+        direct: true,
         deliver_subject: inbox,
-        ...(from > 1 ? { deliver_policy: "by_start_sequence", opt_start_seq: from } : { deliver_policy: "all" }),
-        ack_policy: "none",
-        replay_policy: "instant",
         max_deliver: 1,
         flow_control: true,
         idle_heartbeat: heartbeatNs,
-        inactive_threshold: inactiveNs,
-        mem_storage: true,
-        num_replicas: 1,
       },
     });
   } catch (error) {
     if (isRelightError(error, "API_ERROR") || isRelightError(error, "PERMISSION_DENIED")) return error;
     throw error;
-  }
-}
-
-/** Best effort: if the connection is down, the server removes the idle consumer itself. */
-async function removeConsumer({ api }: CaptureRange, stream: string, consumer: string): Promise<void> {
-  try {
-    await api.request(`CONSUMER.DELETE.${stream}.${consumer}`);
-  } catch (error) {
-    if (!(error instanceof RelightError)) throw error;
   }
 }
 
@@ -111,7 +99,6 @@ class OrderedReading {
   #stopped = false;
   /** The delivery that was expected at the last heartbeat. */
   #dueAtHeartbeat = 0;
-  #consumer: string | undefined;
   #asking = false;
   /** How many heartbeats in a row arrived while the server had messages left but sent none. */
   #withheld = 0;
@@ -126,8 +113,7 @@ class OrderedReading {
     this.#silence = new Silence(range.silenceMs, (tooLong) => this.#look(tooLong));
   }
 
-  ended(consumer: string): Promise<CaptureEnd> {
-    this.#consumer = consumer;
+  ended(): Promise<CaptureEnd> {
     this.#silence.heard();
     return this.#end.promise;
   }
@@ -229,8 +215,9 @@ class OrderedReading {
     if (sent >= this.#delivery) {
       // Messages that were sent before a heartbeat also arrive before it.
       this.#interrupt(`deliveries up to ${sent} were sent, but delivery ${this.#delivery} did not arrive`);
-    } else if (this.#dueAtHeartbeat === this.#delivery) void this.#askForTheRest();
-    else this.#dueAtHeartbeat = this.#delivery;
+    } else if (this.#dueAtHeartbeat === this.#delivery) {
+      void this.#askForTheRest(Number(headerOf(message, "Nats-Last-Stream") ?? 0));
+    } else this.#dueAtHeartbeat = this.#delivery;
   }
 
   #answer(subject: string): void {
@@ -243,17 +230,19 @@ class OrderedReading {
     );
   }
 
-  /** The remaining messages can have been deleted in the meantime, which the server does not announce. */
-  async #askForTheRest(): Promise<void> {
+  /**
+   * The remaining messages can have been deleted in the meantime, which the server does not announce. `passed`: the
+   * last sequence that the consumer has sent or skipped.
+   */
+  async #askForTheRest(passed: number): Promise<void> {
     const { api, stream, through } = this.#range;
-    if (this.#asking || this.#consumer === undefined) return;
+    if (this.#asking) return;
     this.#asking = true;
     try {
       const due = this.#delivery;
-      const info = await api.request<ConsumerInfo>(`CONSUMER.INFO.${stream}.${this.#consumer}`);
-      const nothingComes = due === this.#delivery && info.delivered.consumer_seq === due - 1;
-      if (!nothingComes) return;
-      if (info.num_pending === 0 || info.delivered.stream_seq >= through) this.#done();
+      const { state } = await api.streamInfo(stream);
+      if (due !== this.#delivery) return;
+      if (Math.max(passed, state.first_seq - 1) >= Math.min(through, state.last_seq)) this.#done();
       else if (++this.#withheld === heartbeatsToGiveUp) {
         this.#finish("unsuitable", `the server sends nothing from sequence ${this.#next} on`);
       }

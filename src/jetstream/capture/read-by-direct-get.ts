@@ -50,6 +50,7 @@ async function readBatch(range: CaptureRange, reading: Reading): Promise<BatchEn
   const nc = api.connection;
   const inbox = createInbox(range.inboxPrefix);
   const done = Promise.withResolvers<BatchEnd>();
+  let hasEnded = false;
   using silence = new Silence(silenceMs, (tooLong) => {
     if (signal?.aborted) done.resolve({ problem: "cancelled" });
     else if (nc.isClosed()) done.resolve({ problem: "the connection was closed" });
@@ -57,10 +58,12 @@ async function readBatch(range: CaptureRange, reading: Reading): Promise<BatchEn
   });
   const subscription = nc.subscribe(inbox, {
     callback: (error, message) => {
+      if (hasEnded) return;
       silence.heard();
       try {
         if (error) throw error;
         const end = receive(message, range, reading);
+        hasEnded = end !== undefined;
         if (end) done.resolve(end);
       } catch (cause) {
         done.reject(cause);
@@ -84,17 +87,23 @@ async function readBatch(range: CaptureRange, reading: Reading): Promise<BatchEn
 }
 
 /** Handles one message of a batch. Returns how the batch ended, if it has. */
-function receive(message: Msg, { through, sink }: CaptureRange, reading: Reading): BatchEnd | undefined {
+function receive(message: Msg, range: CaptureRange, reading: Reading): BatchEnd | undefined {
+  const { stream, through, sink, anyCopy } = range;
   const { headers, payload } = rawMessage(message);
   const answer = directGetAnswer(headers);
   const { field } = answer;
   if (answer.status !== undefined) {
     const { status, description } = answer;
+    // A mirror may answer for its origin, and only messages name their stream.
+    if (!anyCopy && reading.pending === undefined) return { problem: `a direct get got ${status}${description}` };
     const number = (name: string): number => Number(/^\d+$/.exec(field(name) ?? "")?.[0] ?? "0");
     if (status === "204") return { pending: number("Nats-Num-Pending"), last: number("Nats-Last-Sequence") };
     // There are no more messages.
     if (status === "404") return { pending: 0, last: through };
     return { problem: `a batch of direct gets ended with ${status}${description}` };
+  }
+  if (!anyCopy && Buffer.from(field("Nats-Stream") ?? "", "latin1").toString() !== stream) {
+    return { problem: "a mirror answered a direct get" };
   }
   const { sequence } = answer;
   const pending = field("Nats-Num-Pending");

@@ -10,6 +10,7 @@ import type { Wire, WireMessage } from "./wire.ts";
 /** The fields of the server's greeting that are used here. */
 export interface Greeting {
   readonly version: string;
+  readonly server_name: string;
   readonly max_payload: number;
   readonly nonce?: string;
   readonly tls_required?: boolean;

@@ -1,11 +1,10 @@
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
 import { type MessageSink, readFromSequence } from "./read-messages.ts";
 
-/** A server lists all deleted sequences in one answer, so we ask only up to this count. */
-export const mostDeleted = 1_000_000;
 /** The maximum number of passes if messages vanish before they are read. Each pass is shorter than the last. */
 const mostReadings = 8;
 
@@ -74,15 +73,10 @@ export async function exactState(
   if (!hasGaps(state)) return { ...seen, live: all };
   const expected = known?.live.union(all.above(known.through)).intersection(all);
   if (expected?.count === state.messages) return { ...seen, live: expected };
-  if (all.count - state.messages > mostDeleted) return undefined;
   const takenAt = now();
-  const info = await withDeleted(session, seen.info);
-  return { info, takenAt, live: messagesThere(info.state) };
+  const info = await streamWithDeleted(session.api, seen.info);
+  return info && { info, takenAt, live: messagesThere(info.state) };
 }
-
-/** The stream as it is now, with all deleted sequences. */
-export const withDeleted = ({ api }: Session, { config }: StreamInfo): Promise<StreamInfo> =>
-  api.request<StreamInfo>(`STREAM.INFO.${config.name}`, { deleted_details: true });
 
 export const hasGaps = ({ messages, first_seq: first, last_seq: last }: StreamState): boolean =>
   messages > 0 && last - first + 1 !== messages;

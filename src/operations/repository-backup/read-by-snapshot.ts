@@ -6,10 +6,11 @@ import { archiveName } from "../../formats/directory/backup-json.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { takeProvenArchive } from "../stream-backup/take-proven-archive.ts";
 import { ArchiveReading } from "./archive-reading.ts";
-import { hasGaps, messagesThere, mostDeleted, withDeleted } from "./live-messages.ts";
+import { hasGaps, messagesThere } from "./live-messages.ts";
 import type { MessageSink } from "./read-messages.ts";
 
 export interface SnapshotReading<Sink> {
@@ -69,7 +70,7 @@ export async function readBySnapshot<Sink extends MessageSink & { readonly taken
  */
 async function foreseenLive(session: Session, info: StreamInfo): Promise<SequenceRanges> {
   const isKnown = versionRules(session.api.serverVersion).writes === "v2" || !hasGaps(info.state);
-  if (!isKnown && (info.state.num_deleted ?? 0) > mostDeleted) return new SequenceRanges();
-  const { state } = isKnown ? info : await withDeleted(session, info);
+  const state = (isKnown ? info : await streamWithDeleted(session.api, info))?.state;
+  if (state === undefined) return new SequenceRanges();
   return messagesThere(state).union(SequenceRanges.from([[state.last_seq + 1, Number.MAX_SAFE_INTEGER]]));
 }

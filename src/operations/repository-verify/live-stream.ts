@@ -4,13 +4,14 @@ import { groupDigits } from "../../group-digits.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { onlySequences } from "../../repository/segment-reader.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
 import { sequenceDifference } from "../cluster-drill/sequence-difference.ts";
 import { otherHistory } from "../repository-backup/continue-stream.ts";
-import { messagesThere, mostDeleted, withDeleted } from "../repository-backup/live-messages.ts";
+import { messagesThere } from "../repository-backup/live-messages.ts";
 import { endingAt, readFromSequence } from "../repository-backup/read-messages.ts";
 import { compareConsumers } from "../repository-read/compare-streams.ts";
 import { StreamReader } from "../repository-restore/stream-reader.ts";
@@ -51,7 +52,7 @@ export async function compareLiveStream(
 ): Promise<StreamFindings> {
   const record = await repository.readRecord(entry.record);
   const deleted = listed.state.num_deleted ?? 0;
-  const info = deleted > mostDeleted ? listed : await withDeleted(session, listed);
+  const info = (await streamWithDeleted(session.api, listed)) ?? listed;
   const none = { newer: 0, removed: new SequenceRanges(), config: [], consumers: [] };
   const other = await otherHistory({ session, repository }, record, info);
   if (other !== undefined) return { verdict: "diverged", problems: [other], ...none };
@@ -126,7 +127,7 @@ async function compareContent(
 /** Reports the messages that did not arrive although the server still counts them. */
 async function unreadable(session: Session, info: StreamInfo, missed: SequenceRanges): Promise<readonly string[]> {
   if (missed.count === 0) return [];
-  const { state } = await withDeleted(session, info);
+  const { state } = (await streamWithDeleted(session.api, info)) ?? info;
   return sequenceDifference(messagesThere(state).intersection(missed), "counted by the server, and not delivered");
 }
 

@@ -1,0 +1,22 @@
+import type { ConsumerConfig, StreamConfig } from "../api-types.ts";
+
+export interface ReaderOptions {
+  /** The first sequence to read. */
+  readonly from: number;
+  /** The server removes the consumer when it was unused for this long, or sooner if the stream demands that. */
+  readonly inactiveNs: number;
+}
+
+/** The settings that all of Relight's short-lived consumers share. They suit every limit of a stream. Pure. */
+export function readerConfig(stream: StreamConfig, { from, inactiveNs }: ReaderOptions): ConsumerConfig {
+  return {
+    ...(from > 1 ? { deliver_policy: "by_start_sequence", opt_start_seq: from } : { deliver_policy: "all" }),
+    ack_policy: "none",
+    // Otherwise the server fills in the limit of the stream or the account, and refuses that without acknowledgements.
+    max_ack_pending: -1,
+    replay_policy: "instant",
+    inactive_threshold: Math.min(inactiveNs, stream.consumer_limits?.inactive_threshold || inactiveNs),
+    mem_storage: true,
+    num_replicas: 1,
+  };
+}
