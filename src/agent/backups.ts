@@ -24,6 +24,8 @@ export class Backups {
   readonly #troubled = new Map<AccountLine, { readonly since: number; isSaid: boolean }>();
   /** Large streams whose first backup is under way. */
   readonly #first = new Set<string>();
+  /** The log says that once, and not after every backup. */
+  #isClockWrong = false;
   /** No backup should begin before that, by `performance.now()`. */
   restsUntil = 0;
 
@@ -67,9 +69,11 @@ export class Backups {
     }
   }
 
-  async #say({ snapshot, results, failedAccounts }: RepositoryBackup): Promise<boolean> {
+  async #say({ snapshot, results, failedAccounts, clockWarning }: RepositoryBackup): Promise<boolean> {
     const { report, settings, view } = this.#context;
     view.learn(snapshot);
+    if (clockWarning !== undefined && !this.#isClockWrong) report("trouble", clockWarning);
+    this.#isClockWrong = clockWarning !== undefined;
     const changed = results.filter((one) => one.status === "stored" && one.how !== "unchanged").length;
     const failures = [
       ...failedAccounts.map(({ account, error }) => `${account}: ${error.message}`),

@@ -2,6 +2,7 @@ import { countText } from "../count-text.ts";
 import { asRelightError, RelightError } from "../errors.ts";
 import { copySnapshots } from "../operations/repository-copy/copy-snapshots.ts";
 import { copyReport, reportOf } from "../operations/repository-overview/facts.ts";
+import { ageOf } from "../repository/clock-tolerance.ts";
 import type { Repository } from "../repository/repository.ts";
 import { retryIfForgotten } from "../repository/retry-if-forgotten.ts";
 import type { CopySettings, RepositorySettings } from "./configuration/settings.ts";
@@ -42,7 +43,7 @@ export class Copies {
       const { results } = await retryIfForgotten(() => copySnapshots(repository, target, { policy, tool, signal }));
       const damaged = results.flatMap(({ id, status }) => (status === "failed" ? [id] : []));
       const copied = results.length - damaged.length;
-      const isThin = view.now.getTime() - Date.parse(last.retainedAt ?? "") < retainEveryMs;
+      const isThin = ageOf(last.retainedAt ?? "", view.now) < retainEveryMs;
       const thinned = policy && !isThin ? await thinOut(target, policy, signal) : undefined;
       const there = new Set((await target.snapshots()).map(({ id }) => id));
       const newest = (await repository.snapshots()).findLast(({ id }) => there.has(id));

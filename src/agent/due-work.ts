@@ -1,6 +1,7 @@
 import { crc32 } from "node:zlib";
 import { copyReport, type RepositoryFacts, type StreamDrills } from "../operations/repository-overview/facts.ts";
 import type { RepositoryOverview, StreamOverview } from "../operations/repository-overview/overview.ts";
+import { isInFuture } from "../repository/clock-tolerance.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 import { isDue, type Schedule } from "./schedule.ts";
@@ -79,7 +80,7 @@ function isDrillDue(when: Schedule, stream: StreamOverview, drills: StreamDrills
 /** When the whole account was last backed up, or when that was last tried. */
 function lastAttempt(
   { unexpected }: RepositoryFacts,
-  { streams }: RepositoryOverview,
+  { streams, at: now }: RepositoryOverview,
   { label, name, triedAt }: DueAccount,
 ): string | undefined {
   // The oldest backup counts: a person who backs up one stream must not postpone the others.
@@ -91,7 +92,7 @@ function lastAttempt(
     ({ account, stream }) => stream === "*" && (account === name || account === label),
   );
   return [oldest, triedAt, ...failures.map(({ at }) => at)]
-    .filter((time) => time !== undefined)
+    .filter((time) => time !== undefined && !isInFuture(time, Date.parse(now)))
     .sort()
     .at(-1);
 }

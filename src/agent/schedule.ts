@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { Cron } from "croner";
+import { isInFuture } from "../repository/clock-tolerance.ts";
 
 /** When something is done again and again. */
 export type Schedule =
@@ -18,7 +19,8 @@ export interface LastTime {
 /** Whether something is due. Late work is due once, however often it was missed. Pure. */
 export function isDue(schedule: Schedule, { last, name }: LastTime, now: Date): boolean {
   if ("everyMs" in schedule && schedule.everyMs === Number.POSITIVE_INFINITY) return false;
-  if (last === undefined) return true;
+  // A time in the future says nothing about when it was done.
+  if (last === undefined || isInFuture(last, now)) return true;
   if ("cron" in schedule) return last < lastMoment(schedule, now);
   const { everyMs } = schedule;
   const offset = Math.floor(everyMs * shareOf(name));

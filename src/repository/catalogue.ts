@@ -1,6 +1,7 @@
 import type { PackWriter } from "./pack-writer.ts";
 import type { Snapshot } from "./snapshot.ts";
 import type { Store, StoredObject } from "./store/store.ts";
+import type { TimeCorrections } from "./time-corrections.ts";
 
 export type PieceWriter = Pick<PackWriter, "add" | "finish" | "storedBytes">;
 
@@ -13,12 +14,35 @@ export interface SnapshotName {
   readonly id: string;
   /** The object's name. */
   readonly name: string;
+  /** The time in its id, unless a wrong clock gave that and it was corrected. */
   readonly time: Date;
+}
+
+/** A new time for a snapshot. */
+export interface Move {
+  readonly name: SnapshotName;
+  readonly time: Date;
+}
+
+/** What tells the order of snapshots without the store's clock, and corrects their times. */
+export interface SnapshotOrder {
+  /** When the repository was made. */
+  readonly created: Date;
+  /** As of the last listing of snapshots. */
+  readonly corrections: TimeCorrections;
+  /** The snapshot as it was written. Undefined if it cannot be read. */
+  stored(name: SnapshotName): Promise<Snapshot | undefined>;
+  /** The newest time that a server gave to a stream or message of the snapshot, in ms. It was made after that. */
+  serverTime(name: SnapshotName): Promise<number>;
+  /** Stores new times for snapshots, and those that the last listing has found. Throws the store's errors. */
+  correct(moves: readonly Move[]): Promise<void>;
 }
 
 /** The part of a repository that runs and prunes use: its lists of objects and its metadata. */
 export interface Catalogue {
   readonly store: Pick<Store, "list" | "delete" | "now" | "renewLocks">;
+  /** Without it, the times of snapshots are never corrected. */
+  readonly timeline?: SnapshotOrder;
   packs(): Promise<readonly PackObject[]>;
   /** Oldest first. */
   snapshots(): Promise<readonly SnapshotName[]>;

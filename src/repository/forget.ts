@@ -1,5 +1,6 @@
 import { readAhead } from "../in-parallel.ts";
 import type { Catalogue, SnapshotName } from "./catalogue.ts";
+import { isInFuture } from "./clock-tolerance.ts";
 import { heldSnapshots } from "./holds.ts";
 import { keyOf } from "./latest-entries.ts";
 import { readableSnapshots, readUndamaged } from "./read-snapshots.ts";
@@ -43,9 +44,12 @@ export function planForget(
   policy: ForgetPolicy,
   { now, held }: { readonly now: Date; readonly held: ReadonlySet<string> },
 ): readonly ForgetDecision[] {
-  const newest = [...snapshots].reverse();
+  // A snapshot from the future must not take the place of another. The next backup corrects its time.
+  const future = policy.only ? [] : snapshots.filter(({ time }) => isInFuture(time, now));
+  const newest = snapshots.slice(0, snapshots.length - future.length).reverse();
   const reasons = new Map<string, string[]>(snapshots.map(({ id }) => [id, []]));
   const keep = ({ id }: SnapshotName, why: string): void => void reasons.get(id)?.push(why);
+  for (const one of future) keep(one, "dated in the future");
   for (const one of newest.slice(0, policy.last ?? 0)) keep(one, "last");
   for (const [rule, periodOf] of Object.entries(periods)) {
     const seen = new Set<string>();
@@ -57,7 +61,7 @@ export function planForget(
     }
   }
   for (const one of newest) {
-    if (now.getTime() - one.time.getTime() <= (policy.withinMs ?? -1)) keep(one, "within");
+    if (now.getTime() - one.time.getTime() <= (policy.withinMs ?? Number.NEGATIVE_INFINITY)) keep(one, "within");
     if (policy.only && !policy.only.includes(one.id)) keep(one, "not named");
     if (held.has(one.id)) keep(one, "held");
   }
@@ -87,6 +91,12 @@ export async function forgetSnapshots(
   );
 }
 
+/** The store's time, or this host's if that is much earlier: a clock that is ahead would make every snapshot look old. */
+export async function earlierClock({ store }: Catalogue): Promise<Date> {
+  const now = await store.now();
+  return isInFuture(now, Date.now()) ? new Date() : now;
+}
+
 async function decide(catalogue: Catalogue, policy: ForgetPolicy): Promise<readonly ForgetDecision[]> {
   const names = await catalogue.snapshots();
   const held = await heldSnapshots(catalogue);
@@ -94,7 +104,7 @@ async function decide(catalogue: Catalogue, policy: ForgetPolicy): Promise<reado
   const backups = await lastBackups(catalogue, names, (id) => damaged.add(id));
   // A damaged snapshot must not take the place of a good one. It stays, because somebody may have a copy of it.
   const judged = policy.only ? names : names.filter(({ id }) => !damaged.has(id));
-  const planned = planForget(judged, policy, { now: await catalogue.store.now(), held });
+  const planned = planForget(judged, policy, { now: await earlierClock(catalogue), held });
   const reasonsOf = new Map(planned.map(({ snapshot, reasons }) => [snapshot, reasons]));
   const releases = await readReleases(catalogue);
   const kept = [...backups.values()].filter(({ entry }) => !isReleased(releases, entry));

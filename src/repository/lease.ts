@@ -96,7 +96,7 @@ export class Lease {
     this.#since = began;
     // Keep recent objects: other agents may still try to write the numbers that follow them.
     const old = found.filter(
-      ({ modified }) => (last as StoredObject).modified.getTime() - modified.getTime() > lastsMs,
+      ({ modified }) => Math.abs((last as StoredObject).modified.getTime() - modified.getTime()) > lastsMs,
     );
     for (const { name } of old) await this.#store.delete(name);
     return true;
@@ -109,7 +109,8 @@ export class Lease {
   }
 
   async #isOver({ bytes, modified }: StoredObject): Promise<boolean> {
-    return bytes === 0 || (await this.#store.now()).getTime() - modified.getTime() >= lastsMs;
+    // A lease from a clock that was ahead would otherwise last until that time.
+    return bytes === 0 || Math.abs((await this.#store.now()).getTime() - modified.getTime()) >= lastsMs;
   }
 
   #age(since: readonly number[]): number {

@@ -9,6 +9,7 @@ import type { StoredObject } from "./store/store.ts";
 export interface PruneNote {
   readonly name: string;
   readonly packs: readonly string[];
+  readonly written: Date;
   /** When they may be deleted, by the store's clock. */
   readonly due: Date;
 }
@@ -34,7 +35,7 @@ export async function readPruneNotes(catalogue: Catalogue): Promise<readonly Pru
     catalogue,
     prefix,
     ({ name, modified }, note: { packs: readonly string[]; graceMs: number }) => {
-      return { name, packs: note.packs, due: new Date(modified.getTime() + note.graceMs) };
+      return { name, packs: note.packs, written: modified, due: new Date(modified.getTime() + note.graceMs) };
     },
   );
 }

@@ -1,6 +1,7 @@
 import { isRelightError } from "../errors.ts";
 import { inParallel } from "../in-parallel.ts";
 import type { Catalogue, PackObject } from "./catalogue.ts";
+import { isInFuture } from "./clock-tolerance.ts";
 import { isNote, pendingPacks, readPruneNotes, writePruneNote } from "./prune-notes.ts";
 import { packsOf } from "./snapshot.ts";
 import type { StoredObject } from "./store/store.ts";
@@ -53,7 +54,9 @@ export async function pruneRepository(
   const result = { kept: total(needed), noted: total(noted) };
   if (dryRun) return { ...result, deleted: total(due), locked: total([]), renewedLocks: 0 };
 
-  const known = new Set(notes.flatMap((note) => note.packs));
+  // A note from a clock that was ahead is written again, or its packs would stay until that time.
+  const misdated = new Set(notes.filter(({ written }) => isInFuture(written, now)));
+  const known = new Set(notes.flatMap((note) => (misdated.has(note) ? [] : note.packs)));
   const fresh = noted.filter(({ id }) => !known.has(id)).map(({ id }) => id);
   if (fresh.length > 0) await writePruneNote(repository, fresh, graceMs);
   let done = 0;
@@ -67,7 +70,7 @@ export async function pruneRepository(
   // A note is obsolete when each of its packs is deleted or needed again.
   const left = new Set([...noted, ...locked].map(({ id }) => id));
   for (const note of notes) {
-    if (!note.packs.some((pack) => left.has(pack))) await repository.store.delete(note.name);
+    if (misdated.has(note) || !note.packs.some((pack) => left.has(pack))) await repository.store.delete(note.name);
   }
   const spareNames = new Set(spare.map(({ name }) => name));
   const isLasting = ({ name }: StoredObject): boolean => !spareNames.has(name) && !isNote(name);

@@ -13,8 +13,11 @@ export interface Release {
 
 const prefix = "snapshots/release-";
 
+/** List the snapshots first: that finds the times which a wrong clock gave. */
 export function readReleases(catalogue: Catalogue): Promise<readonly Release[]> {
-  return readNotes(catalogue, prefix, (_object, release: Release) => release);
+  return readNotes(catalogue, prefix, (_object, release: Release) => {
+    return { ...release, until: catalogue.timeline?.corrections.ofTime(release.until) ?? release.until };
+  });
 }
 
 export async function writeRelease(catalogue: Catalogue, release: Release): Promise<void> {

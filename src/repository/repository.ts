@@ -12,6 +12,7 @@ import { ObjectReader, ObjectWriter } from "./sealed-object.ts";
 import { decodeSnapshot, encodeSnapshot, type Snapshot } from "./snapshot.ts";
 import type { Store } from "./store/store.ts";
 import { decodeRecord, type StreamRecord } from "./stream-record.ts";
+import { Timeline } from "./timeline.ts";
 
 interface Config {
   readonly format: "relight-repository";
@@ -31,12 +32,14 @@ export class Repository implements Catalogue {
   readonly config: Config;
   readonly hash: KeyedHash;
   readonly keyRing: KeyRing;
+  readonly timeline: Timeline;
   readonly #packs: PackReader;
 
   private constructor(store: Store, config: Config, keyRing: KeyRing) {
     this.store = store;
     this.config = config;
     this.keyRing = keyRing;
+    this.timeline = new Timeline(this, new Date(config.created));
     const { keys } = keyRing;
     this.#packs = new PackReader(store, [...keys.messages, ...keys.catalogue]);
     // Use the oldest key, because hashes must not change when keys are rotated.
@@ -102,18 +105,13 @@ export class Repository implements Catalogue {
   }
 
   /** Oldest first. */
-  async snapshots(): Promise<readonly SnapshotName[]> {
-    const found = await this.store.list("snapshots/");
-    return found.flatMap(({ name }) => {
-      const id = name.slice("snapshots/".length);
-      const time = timeOf(id);
-      return time === undefined ? [] : [{ id, name, time }];
-    });
+  snapshots(): Promise<readonly SnapshotName[]> {
+    return this.timeline.list();
   }
 
   async readSnapshot({ id, name }: SnapshotName): Promise<Snapshot> {
     try {
-      return decodeSnapshot(id, await this.readNote(name));
+      return this.timeline.corrections.snapshot(decodeSnapshot(id, await this.readNote(name)));
     } catch (error) {
       if (!isRelightError(error, "REPOSITORY_DAMAGED")) throw error;
       throw new RelightError("REPOSITORY_DAMAGED", error.message, {
@@ -158,7 +156,7 @@ export class Repository implements Catalogue {
   }
 
   async readRecord(place: PiecePlace): Promise<StreamRecord> {
-    return decodeRecord(await this.readPiece(place));
+    return this.timeline.corrections.record(place, decodeRecord(await this.readPiece(place)));
   }
 
   /** Throws OBJECT_MISSING, REPOSITORY_DAMAGED, WRONG_KEY. */
@@ -174,13 +172,6 @@ export class Repository implements Catalogue {
   get #catalogueKey(): KeyPair {
     return this.keyRing.keys.catalogue[0] as KeyPair;
   }
-}
-
-/** Parses the creation time in an object's id. Returns undefined for prune notes and holds. */
-export function timeOf(id: string): Date | undefined {
-  const [, year, month, day, hour, minute, second] = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d+)Z/.exec(id) ?? [];
-  if (year === undefined) return undefined;
-  return new Date(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`);
 }
 
 function encodeConfig(config: Config): Uint8Array {

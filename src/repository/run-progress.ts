@@ -39,7 +39,7 @@ export async function readProgress(
       const stored = (await catalogue.readNote(name)) as StoredProgress;
       // A note without `since` belongs to a run that is about to write its snapshot, so it is kept longer.
       const lastsMs = stored.since ? abandonedMs : pendingMs;
-      if (now.getTime() - modified.getTime() > lastsMs) abandoned.push(name);
+      if (Math.abs(now.getTime() - modified.getTime()) > lastsMs) abandoned.push(name);
       for (const entry of stored.entries ?? []) entries.push(entry);
       parts.push(...(stored.parts ?? []).map((part) => decodeRecord(Buffer.from(part, "base64"))));
     } catch (error) {

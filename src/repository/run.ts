@@ -1,16 +1,19 @@
 import { randomBytes } from "node:crypto";
 import { RelightError } from "../errors.ts";
+import { newestTime } from "../newest-time.ts";
 import type { Catalogue, PieceWriter } from "./catalogue.ts";
+import { isInFuture } from "./clock-tolerance.ts";
 import { keyOf, latestEntries } from "./latest-entries.ts";
 import { pendingPrefix, readPruneNotes } from "./prune-notes.ts";
 import { encodeProgress, type RunProgress, readProgress } from "./run-progress.ts";
+import { chooseRunTime, type RunTime, type ServerClock } from "./run-time.ts";
 import { packsOf, type Snapshot, type StreamEntry, snapshotId } from "./snapshot.ts";
 import { packsOfRecord, type StreamRecord } from "./stream-record.ts";
 import { removeTruncatedObjects } from "./truncated-objects.ts";
 
 /** The state of the repository at the start of a run. */
 interface RunStart {
-  readonly started: Date;
+  readonly time: RunTime;
   readonly working: string;
   readonly known: ReadonlyMap<string, StreamEntry>;
   readonly interrupted: { readonly parts: ReadonlyMap<string, StreamRecord>; readonly abandoned: readonly string[] };
@@ -34,36 +37,46 @@ export class Run implements AsyncDisposable {
   readonly survivors: PieceWriter;
   readonly records: PieceWriter;
 
-  /** Taken from the store's clock, because the clocks of hosts may differ. */
+  /** By the store's clock, because the clocks of hosts may differ. It is after all snapshots, even if that clock is not. */
   readonly started: Date;
+  /** What is wrong with the clocks, for people. */
+  readonly clockWarning: string | undefined;
+  /** The start by the clock that dates packs. */
+  readonly #since: string;
+  readonly #began = performance.now();
   /** The size of each pack that was there at the start and is not due to be pruned. */
   readonly packBytes: ReadonlyMap<string, number>;
   readonly isUsable = (pack: string): boolean => this.packBytes.has(pack);
   #publishedBytes = 0;
 
-  private constructor(repository: Catalogue, { started, working, known, interrupted, packBytes }: RunStart) {
+  private constructor(repository: Catalogue, { time, working, known, interrupted, packBytes }: RunStart) {
     this.#interrupted = interrupted;
     this.packBytes = packBytes;
     this.#working = working;
     this.#repository = repository;
-    this.started = started;
+    this.started = time.started;
+    this.clockWarning = time.warning;
+    this.#since = time.storeTime.toISOString();
     this.#known = known;
     this.messages = repository.messageWriter();
     this.survivors = repository.messageWriter();
     this.records = repository.recordWriter();
   }
 
-  static async begin(repository: Catalogue): Promise<Run> {
+  static async begin(repository: Catalogue, serverClock?: ServerClock): Promise<Run> {
     await removeTruncatedObjects(repository);
-    const started = await repository.store.now();
+    const time = await chooseRunTime(repository, serverClock);
+    const { started, storeTime } = time;
     const working = newNoteName();
-    await repository.writeNote(working, { packs: [], since: started.toISOString() });
-    const interrupted = await readProgress(repository, started);
+    await repository.writeNote(working, { packs: [], since: storeTime.toISOString() });
+    const interrupted = await readProgress(repository, storeTime);
     const known = await latestEntries(repository);
     for (const entry of interrupted.entries) {
+      // A killed run with a wrong clock must not hide the backups that came after it.
+      if (isInFuture(entry.takenAt, started)) continue;
       if ((known.get(keyOf(entry))?.takenAt ?? "") < entry.takenAt) known.set(keyOf(entry), entry);
     }
-    const packBytes = await usablePacks(repository, started);
+    const packBytes = await usablePacks(repository, storeTime);
     const isUsable = (pack: string): boolean => packBytes.has(pack);
     const usable = [...known].filter(([, { record, packs }]) => [record.pack, ...packs].every(isUsable));
     const parts = [...interrupted.parts]
@@ -72,7 +85,7 @@ export class Run implements AsyncDisposable {
       .map((part) => [keyOf(part), part] as const);
     const { abandoned } = interrupted;
     return new Run(repository, {
-      started,
+      time,
       working,
       packBytes,
       known: new Map(usable),
@@ -98,7 +111,7 @@ export class Run implements AsyncDisposable {
   async note(progress: RunProgress): Promise<void> {
     await this.#finishPacks();
     const next = newNoteName();
-    const content = { packs: [], since: this.started.toISOString(), ...encodeProgress(progress) };
+    const content = { packs: [], since: this.#since, ...encodeProgress(progress) };
     await this.#repository.writeNote(next, content);
     const last = this.#working;
     this.#working = next;
@@ -109,7 +122,12 @@ export class Run implements AsyncDisposable {
   /** Publishes a snapshot with the current time. Throws the errors of `publish`. */
   async commit(content: Omit<Snapshot, "id" | "started" | "finished" | "addedBytes">): Promise<Snapshot> {
     await this.#finishPacks();
-    const finished = await this.#repository.store.now();
+    const storeTime = await this.#repository.store.now();
+    const now =
+      storeTime >= this.started ? storeTime : new Date(Number(this.started) + performance.now() - this.#began);
+    // A store that tells whole seconds may be a little behind the times of the run's own entries.
+    const looked = content.streams.map(({ takenAt }) => takenAt).filter((time) => !isInFuture(time, now));
+    const finished = new Date(newestTime([now.toISOString(), ...looked]));
     return await this.publish({
       ...content,
       ...{ id: snapshotId(finished), started: this.started.toISOString(), finished: finished.toISOString() },

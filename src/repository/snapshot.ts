@@ -113,3 +113,10 @@ export function snapshotId(time: Date, suffix = randomBytes(4).toString("hex")):
 /** All packs that a snapshot needs. */
 export const packsOf = ({ streams }: Snapshot): ReadonlySet<string> =>
   new Set(streams.flatMap(({ record, packs }) => [record.pack, ...packs]));
+
+/** Parses the creation time in an object's id. Returns undefined for prune notes and holds. */
+export function timeOf(id: string): Date | undefined {
+  const [, year, month, day, hour, minute, second] = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d+)Z/.exec(id) ?? [];
+  if (year === undefined) return undefined;
+  return new Date(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`);
+}

@@ -31,8 +31,10 @@ const spans = [
 /** How the streams of a repository have grown, as its snapshots tell. */
 export class StreamHistories {
   readonly #repository: Repository;
-  #read = new Set<string>();
-  #newest = "";
+  /** The time of each snapshot that was read, in ms. An id may have another time, from a wrong clock. */
+  #read = new Map<string, number>();
+  /** The time of the newest one that was read, in ms. */
+  #newest = 0;
   /** When the oldest one that was read ended; "": none was read. */
   since = "";
   #streams = new Map<string, StreamHistory>();
@@ -61,16 +63,18 @@ export class StreamHistories {
     const names = spreadOut(await this.#repository.snapshots(), Date.now());
     const unread = names.filter(({ id }) => !this.#read.has(id));
     if (unread.length === 0) return false;
-    // An import or a copy has brought older ones.
-    if ((unread[0]?.id ?? "") < this.#newest) {
-      this.#read = new Set();
+    // An import or a copy has brought older ones, or the time of one was corrected.
+    if (Number(unread[0]?.time) < this.#newest) {
+      this.#read = new Map();
       this.#streams = new Map();
       this.#unexpected = [];
-      this.#newest = "";
+      this.#newest = 0;
       this.since = "";
       return await this.update(signal);
     }
-    for await (const snapshot of readableSnapshots(this.#repository, unread, ({ id }) => this.#read.add(id))) {
+    for await (const snapshot of readableSnapshots(this.#repository, unread, ({ id, time }) =>
+      this.#read.set(id, time.getTime()),
+    )) {
       signal.throwIfAborted();
       this.#add(snapshot);
     }
@@ -93,21 +97,28 @@ export class StreamHistories {
     }
     this.#unexpected.push(...unexpected.map((one) => ({ ...one, at: finished })));
     this.since ||= finished;
-    this.#read.add(id);
-    this.#newest = id;
+    this.#read.set(id, Date.parse(finished));
+    this.#newest = Date.parse(finished);
   }
 
   /** Keeps what a new process would read: memory must not grow for months, and deleted backups must not be offered. */
   #thinOut(names: readonly SnapshotName[]): void {
     if (this.#read.size === names.length) return;
-    this.#read = new Set(names.map(({ id }) => id));
+    const times = this.#read;
+    this.#read = new Map(names.map(({ id, time }) => [id, time.getTime()]));
+    const timeOf = (id: string | undefined): number => times.get(id ?? "") ?? Number.POSITIVE_INFINITY;
     for (const [key, stream] of this.#streams) {
       let next = 0;
       stream.points = stream.points.flatMap((point, index, all) => {
         // A later snapshot holds the same state if the stream did not change until then.
-        while (next < names.length && (names[next] as SnapshotName).id < point.snapshot) next++;
+        while (next < names.length && Number(names[next]?.time) < timeOf(point.snapshot)) next++;
         const kept = names[next];
-        if (!kept || kept.id > stream.lastSeenIn || kept.id >= (all[index + 1]?.snapshot ?? "~")) return [];
+        if (
+          !kept ||
+          Number(kept.time) > timeOf(stream.lastSeenIn) ||
+          Number(kept.time) >= timeOf(all[index + 1]?.snapshot)
+        )
+          return [];
         return kept.id === point.snapshot ? point : { ...point, snapshot: kept.id, at: kept.time.toISOString() };
       });
       if (stream.points.length === 0) this.#streams.delete(key);
@@ -134,5 +145,5 @@ export function spreadOut(names: readonly SnapshotName[], now: number): readonly
     return span ? `${span.everyMs} ${end(span.everyMs)}` : id;
   };
   const last = new Map(names.map((name) => [spanOf(name), name]));
-  return [...last.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
+  return [...last.values()].sort((a, b) => Number(a.time) - Number(b.time));
 }

@@ -13,7 +13,7 @@ import { addRepositoryOptions, openRepository, type RepositoryFlags } from "../o
 import { collect } from "../options/size.ts";
 import { printBackupPlan } from "../output/backup-plan.ts";
 import { formatBytes, formatSeconds, plural } from "../output/format-values.ts";
-import { printText } from "../output/print-text.ts";
+import { printMessage, printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { printJson, runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
@@ -79,7 +79,7 @@ export function registerRepositoryBackup(parent: Command): void {
         return printBackupPlan(await planBackup(repository, sessions, selection), nameOf, json);
       }
       using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
-      const { snapshot, results, failedAccounts } = await backupToRepository(repository, sessions, {
+      const { snapshot, results, failedAccounts, clockWarning } = await backupToRepository(repository, sessions, {
         ...{ ...selection, tool },
         onRead: (done, total) => progress.update({ label: "streams", phase: "reading", done, total }),
         onResult: (result) => {
@@ -93,6 +93,7 @@ export function registerRepositoryBackup(parent: Command): void {
       });
       progress.clear();
       for (const { account, error } of json ? [] : failedAccounts) printText(`FAILED  ${account}: ${error.message}\n`);
+      if (clockWarning !== undefined) printMessage(`warning: ${clockWarning}\n`);
       const { id, addedBytes, unexpected } = snapshot;
       const exitCode = exitCodeOfRun({ results, failedAccounts, unexpected });
       if (json) {

@@ -1,4 +1,5 @@
 import { tmpdir } from "node:os";
+import { serverTime } from "../../jetstream/server-time.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -29,6 +30,8 @@ export interface RepositoryBackup {
   readonly results: readonly StreamInRun[];
   /** Accounts in which no stream could be backed up. */
   readonly failedAccounts: readonly FailedAccount[];
+  /** What is wrong with the clocks, for people. */
+  readonly clockWarning?: string | undefined;
 }
 
 /**
@@ -45,7 +48,7 @@ export async function backupToRepository(
 ): Promise<RepositoryBackup> {
   const { signal, onResult, tool } = options;
   const accounts = await nameAccounts([sessions].flat());
-  await using run = await Run.begin(repository);
+  await using run = await Run.begin(repository, async () => accounts[0] && (await serverTime(accounts[0].session.api)));
   const began = Date.now();
   const damaged = await damagedPacks(repository);
   const progress = new ProgressNotes(run, options);
@@ -76,7 +79,12 @@ export async function backupToRepository(
     started: run.started.toISOString(),
   });
   const server = accounts[0]?.session.api.serverVersion.text ?? "";
-  return { snapshot: await run.commit({ tool, server, ...content }), results, failedAccounts };
+  return {
+    snapshot: await run.commit({ tool, server, ...content }),
+    results,
+    failedAccounts,
+    clockWarning: run.clockWarning,
+  };
 }
 
 type RunContent = Pick<Parameters<Run["commit"]>[0], "streams" | "unexpected">;

@@ -1,7 +1,7 @@
 import { RelightError } from "../../errors.ts";
 import type { SnapshotName } from "../../repository/catalogue.ts";
 import { findSnapshot } from "../../repository/find-snapshot.ts";
-import { type ForgetPolicy, planForget } from "../../repository/forget.ts";
+import { earlierClock, type ForgetPolicy, planForget } from "../../repository/forget.ts";
 import { keepLatest, publishEarlier } from "../../repository/keep-latest.ts";
 import { newestRuns } from "../../repository/latest-entries.ts";
 import { isDamage, readableSnapshots, readUndamaged } from "../../repository/read-snapshots.ts";
@@ -51,6 +51,7 @@ export async function copySnapshots(source: Repository, target: Repository, opti
       hint: "Make another one with relight init, and name it with --to.",
     });
   }
+  if (!options.dryRun) await copyCorrections(source, target);
   await using run = options.dryRun ? undefined : await Run.begin(target);
   const { missing, there, near } = await chooseSnapshots(source, target, options);
   const results: CopiedSnapshot[] = [];
@@ -83,6 +84,7 @@ export async function copySnapshots(source: Repository, target: Repository, opti
       const { addedBytes: bytes } = await publishEarlier(run, { ...plan.snapshot, streams });
       return { id, status: "copied", streams: streams.length, bytes };
     });
+  await copyCorrections(source, target);
   const newest = (await target.snapshots())
     .filter(({ id }) => [...missing, ...there].some((one) => one.id === id))
     .at(-1);
@@ -90,6 +92,16 @@ export async function copySnapshots(source: Repository, target: Repository, opti
   await keepLatest(run, target, { streams, tool: options.tool });
   await copied.finish();
   return { results, there: there.length };
+}
+
+/** Gives the target's snapshots the times that were corrected in the source, so that both have the same order. */
+async function copyCorrections(source: Repository, target: Repository): Promise<void> {
+  await source.snapshots();
+  const moves = (await target.snapshots()).flatMap((name) => {
+    const time = source.timeline.corrections.ofId(name.id);
+    return time === undefined || time.getTime() === name.time.getTime() ? [] : [{ name, time }];
+  });
+  await target.timeline.correct(moves);
 }
 
 /** A damaged snapshot does not stop the others from being copied. */
@@ -131,7 +143,7 @@ async function chooseSnapshots(
   const there = chosen.filter(({ id }) => copies.has(id));
   const both = all.filter(({ id }) => copies.has(id));
   const near = new Set(
-    missing.flatMap(({ id }) => [both.findLast((one) => one.id < id), both.find((one) => one.id > id)]),
+    missing.flatMap(({ time }) => [both.findLast((one) => one.time <= time), both.find((one) => one.time > time)]),
   );
   return { missing, there, near: [...near].filter((one) => one !== undefined) };
 }
@@ -142,7 +154,7 @@ async function chooseSnapshots(
  */
 async function keptBy(policy: ForgetPolicy, source: Repository): Promise<ReadonlySet<string>> {
   const all = await source.snapshots();
-  const decisions = planForget(all, policy, { now: await source.store.now(), held: new Set() });
+  const decisions = planForget(all, policy, { now: await earlierClock(source), held: new Set() });
   const kept = decisions.filter(({ reasons }) => reasons.length > 0).map(({ snapshot }) => snapshot.id);
   const last = await Array.fromAsync(readableSnapshots(source, all.slice(-newestRuns)));
   const began = last.at(-1)?.started ?? "";

@@ -1,6 +1,7 @@
 import { spanText } from "../../cluster/span-text.ts";
 import { timeText } from "../../cluster/time-text.ts";
 import { newestTime } from "../../newest-time.ts";
+import { isInFuture } from "../../repository/clock-tolerance.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import { isLoss } from "../../repository/snapshot.ts";
 import { shellCommand } from "../../shell-command.ts";
@@ -65,6 +66,15 @@ function accountAlarms({ label, name, streams, reason, facts, now }: AccountStat
   );
   const alarms: Alarm[] = [];
   const who = name ? `account ${name}` : label;
+  if (last !== "" && isInFuture(last, now)) {
+    return [
+      {
+        ...{ id: `no-backup ${label}`, kind: "no-backup", account: name, stream: null, until: null },
+        text: `the last backup of ${who} is dated in the future, at ${timeText(last)}, so its age is unknown`,
+        cure: "Compare the clocks with: relight check. When they are right, the next backup corrects the date.",
+      },
+    ];
+  }
   if (lossMs > strictest) {
     const since = last === "" ? "has never been backed up" : `has not been backed up since ${timeText(last)}`;
     const why = reason && reason.at > last ? `: ${reason.text}` : "";

@@ -119,7 +119,9 @@ export class FactReader {
       return content as Content;
     };
     const names = (await repository.snapshots()).slice(-newestRuns);
-    const listed = names.map((name) => once<Snapshot | undefined>(name.name, () => readUndamaged(repository, name)));
+    const listed = names.map((name) =>
+      once<Snapshot | undefined>(`${name.name} ${Number(name.time)}`, () => readUndamaged(repository, name)),
+    );
     const snapshots = (await Promise.all(listed)).filter((one) => one !== undefined);
     const streams = [...mergeEntries(snapshots).values()];
     const reports = await listReports(repository);
@@ -136,7 +138,7 @@ export class FactReader {
     const isCovered = targets ? coverage(targets) : () => true;
     // Deleted streams count too: they are the ones that a person is about to restore.
     const covered = streams.filter(isCovered).map(keyOf);
-    const validFrom = (reports.at(-1)?.time.getTime() ?? 0) - (targets?.provenWithinMs ?? 0);
+    const validFrom = Math.min(reports.at(-1)?.time.getTime() ?? 0, Date.now()) - (targets?.provenWithinMs ?? 0);
     const ofDrills = reports
       .filter(({ kind }) => kind === restoreDrill)
       .filter(({ time }, index, all) => index >= all.length - drillsRead || time.getTime() > validFrom);

@@ -1,3 +1,4 @@
+import { isInFuture } from "../../repository/clock-tolerance.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { RepositoryFacts, StreamDrills } from "./facts.ts";
@@ -77,11 +78,14 @@ interface StreamContext {
 
 function streamOverview(entry: StreamEntry, { target, drills, now }: StreamContext): StreamOverview {
   const { account, stream, messages, takenAt, vanishedAt } = entry;
+  const age = now.getTime() - Date.parse(takenAt);
+  // A backup from the future may be of any age, so it must not look fresh until that time.
+  const lossMs = isInFuture(takenAt, now) ? -age : Math.max(0, age);
   const proven = drills?.proven;
   const growth = proven ? Math.max(1, messages / Math.max(proven.messages, fewMessages)) : 1;
   return {
     ...{ account, stream, messages, safeUntil: takenAt, target, vanishedAt },
-    lossMs: vanishedAt === null ? Math.max(0, now.getTime() - Date.parse(takenAt)) : 0,
+    lossMs: vanishedAt === null ? lossMs : 0,
     restoreMs: proven ? proven.restoreMs * growth : null,
     provenAt: proven?.at ?? null,
     hasFailedDrill: drills?.hasFailed ?? false,

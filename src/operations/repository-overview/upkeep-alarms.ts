@@ -2,6 +2,7 @@ import { shortNameList } from "../../cluster/name-list.ts";
 import { spanText } from "../../cluster/span-text.ts";
 import { timeText } from "../../cluster/time-text.ts";
 import { countText } from "../../count-text.ts";
+import { ageOf } from "../../repository/clock-tolerance.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import { shellCommand } from "../../shell-command.ts";
 import type { Alarm } from "./alarm.ts";
@@ -34,7 +35,7 @@ function verificationAlarms({ newest }: RepositoryFacts, now: number): readonly 
     });
   }
   const last = verification?.at ?? targets?.at ?? "";
-  if (now - Date.parse(last) > (targets?.content.verifiedWithinMs ?? Number.POSITIVE_INFINITY)) {
+  if (ageOf(last, now) > (targets?.content.verifiedWithinMs ?? Number.POSITIVE_INFINITY)) {
     alarms.push({
       ...{ id: "no-verification", kind: "no-verification", ...general },
       text: `the repository has not been verified since ${timeText(last)}`,
@@ -46,7 +47,7 @@ function verificationAlarms({ newest }: RepositoryFacts, now: number): readonly 
 
 function retentionAlarms({ newest: { targets, retention } }: RepositoryFacts, now: number): readonly Alarm[] {
   const last = retention?.at ?? targets?.at ?? "";
-  if (now - Date.parse(last) <= (targets?.content.retainedWithinMs ?? Number.POSITIVE_INFINITY)) return [];
+  if (ageOf(last, now) <= (targets?.content.retainedWithinMs ?? Number.POSITIVE_INFINITY)) return [];
   const text = `the repository keeps growing: old backups have not been deleted since ${timeText(last)}`;
   const cure = "Check the agent's log. If it should delete nothing, set `retention: {every: never}`.";
   return [{ id: "no-retention", kind: "no-retention", ...general, text, cure }];
@@ -58,7 +59,7 @@ function copyAlarms({ newest }: RepositoryFacts, now: number): readonly Alarm[] 
     const { name, withinMs } = copy;
     const { doneAt, failure, damaged } = copyReport(newest, copy);
     const alarms: Alarm[] = [];
-    if (failure || now - Date.parse(doneAt ?? targets?.at ?? "") > (withinMs ?? Number.POSITIVE_INFINITY)) {
+    if (failure || ageOf(doneAt ?? targets?.at ?? "", now) > (withinMs ?? Number.POSITIVE_INFINITY)) {
       const since = doneAt === null ? `was ever copied to ${name}` : `was copied to ${name} since ${timeText(doneAt)}`;
       alarms.push({
         ...{ id: `no-copy ${name}`, kind: "no-copy", ...general },
@@ -94,7 +95,7 @@ function drillAlarms({ newest }: RepositoryFacts, { streams }: RepositoryOvervie
   const unproven = present.filter((one) => {
     // A stream that is missing from the list of new streams is newer than that list.
     const since = one.provenAt ?? firstSeen.get(keyOf(one)) ?? (added ? one.safeUntil : targets?.at);
-    return !one.hasFailedDrill && now - Date.parse(since ?? "") > withinMs;
+    return !one.hasFailedDrill && ageOf(since ?? "", now) > withinMs;
   });
   if (unproven.length > 0) {
     const names = shortNameList(unproven.map(keyOf));

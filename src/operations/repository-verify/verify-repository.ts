@@ -6,6 +6,7 @@ import { listReports, readReport } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { SegmentReader } from "../../repository/segment-reader.ts";
 import type { Segment } from "../../repository/stream-record.ts";
+import { correctionPrefix } from "../../repository/timeline.ts";
 
 export interface VerifyOptions {
   /** The share of packs whose messages are verified too. They are chosen at random. Default: 0. */
@@ -53,6 +54,9 @@ export async function verifyRepository(
   const { snapshots, segments } = await readCatalogue(repository, report, { signal, onRead });
   const others = [
     ...(await listReports(repository)).map((one) => [one.name, () => readReport(repository, one)] as const),
+    ...(await repository.store.list(correctionPrefix)).map(
+      ({ name }) => [name, () => repository.readNote(name)] as const,
+    ),
     ...(await repository.keyRing.others()).map((id) => [`keys/${id}`, () => repository.keyRing.verify(id)] as const),
   ];
   for (const [object, check] of others) {

@@ -1,0 +1,17 @@
+import { isRelightError } from "../errors.ts";
+import type { JetStreamApi } from "./jetstream-api.ts";
+
+/**
+ * Reads the server's clock from its list of streams. Servers before 2.10 only tell the time of the newest message.
+ * Returns undefined if the account has no streams, or the server does not answer.
+ */
+export async function serverTime(api: JetStreamApi): Promise<Date | undefined> {
+  try {
+    const { streams } = await api.streams();
+    const times = streams.map(({ ts, state }) => Date.parse(String(ts ?? state.last_ts)) || 0);
+    return times.length === 0 ? undefined : new Date(times.reduce((a, b) => Math.max(a, b)));
+  } catch (error) {
+    if (isRelightError(error)) return undefined;
+    throw error;
+  }
+}

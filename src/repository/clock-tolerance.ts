@@ -1,0 +1,10 @@
+/** Clocks of different hosts may differ by this much before one of them counts as wrong. */
+export const clockToleranceMs = 60_000;
+
+/** Whether a time is so far after `now` that a wrong clock must have given one of them. */
+export const isInFuture = (time: Date | string, now: Date | number): boolean =>
+  new Date(time).getTime() > Number(now) + clockToleranceMs;
+
+/** The age of something, in ms. A time in the future proves nothing recent, so it counts as infinitely old. */
+export const ageOf = (time: Date | string, now: Date | number): number =>
+  isInFuture(time, now) ? Number.POSITIVE_INFINITY : Number(now) - new Date(time).getTime();
