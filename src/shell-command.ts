@@ -81,7 +81,11 @@ function quoted(text: string): string {
   if (/^[\w@%+:,./-][\w@%+=:,./-]*$/.test(text)) return text;
   if (text.search(hiddenCharacters) < 0) return `'${text.replaceAll("'", "'\\''")}'`;
   // Not $'...', which dash and fish do not know. Old versions of bash expand "!" even here.
-  const format = text.replace(/^-|[%\\'"!]/g, octal).replace(hiddenCharacters, octal);
+  // No argument can hold NUL, and without it the name would be another stream's. Relight reads its code.
+  const format = text
+    .replaceAll("\0", "\\x00")
+    .replace(/^-|[%\\'"!]/g, octal)
+    .replace(hiddenCharacters, octal);
   return `"$(printf '${format}')"`;
 }
 

@@ -1,8 +1,10 @@
+import { fileNameOf } from "../files/file-name-of.ts";
+
 const middle = ".before-restore-";
 
 /** The name of a safety backup, or of a directory of them: "ORDERS.before-restore-20261124T113727Z". Pure. */
 export function safetyName(of: string, time: Date): string {
-  return `${of}${middle}${time.toISOString().replace(/[-:]|\.\d+/g, "")}`;
+  return `${fileNameOf(of, 160)}${middle}${time.toISOString().replace(/[-:]|\.\d+/g, "")}`;
 }
 
 /** Whether this is the name of a safety backup or its note. Names of streams have no dots. Pure. */

@@ -1,6 +1,7 @@
 import { createInterface } from "node:readline/promises";
 import { Writable } from "node:stream";
 import { RelightError } from "../errors.ts";
+import { terminalText } from "./output/terminal-text.ts";
 
 /** Prompts on the terminal without echo. Without a terminal, it throws USAGE and suggests setting `variable`. */
 export async function askSecret(question: string, variable = "RELIGHT_PASSWORD"): Promise<string> {
@@ -9,7 +10,7 @@ export async function askSecret(question: string, variable = "RELIGHT_PASSWORD")
       hint: `Set ${variable}, or pass a file or a command that has the password: see --help.`,
     });
   }
-  process.stderr.write(question);
+  process.stderr.write(terminalText(question));
   const silent = new Writable({ write: (_text, _encoding, done) => done() });
   const terminal = createInterface({ input: process.stdin, output: silent, terminal: true });
   try {

@@ -5,6 +5,7 @@ import { unpaid, unpaidText } from "../operations/debts/unpaid.ts";
 import { failureJson } from "../results/summary-json.ts";
 import { buildProgram, everyCommand } from "./build-program.ts";
 import { askedHelp, correctCommand } from "./correction/correct-command.ts";
+import { terminalText } from "./output/terminal-text.ts";
 import { reportError } from "./report-error.ts";
 import { lastCommand, printJson } from "./run-command.ts";
 
@@ -36,7 +37,7 @@ export async function main(typed: readonly string[]): Promise<ExitCode> {
     if (flag) return main(args.map((word) => (word === `${flag}${value}` ? flag : word)));
     const corrected = correctCommand(args, error);
     if (corrected) reportError(corrected);
-    else process.stderr.write(parserMessage);
+    else process.stderr.write(terminalText(parserMessage));
     if (args.includes("--json") || args.includes("-j")) {
       printJson(failureJson(namedCommand(program, args), corrected ?? usageError(error)));
     }
@@ -56,7 +57,7 @@ function surviveClosedOutput(): void {
 function reportUnpaid(): void {
   if (unpaid.size === 0) return;
   try {
-    writeSync(process.stderr.fd, unpaidText(unpaid));
+    writeSync(process.stderr.fd, terminalText(unpaidText(unpaid)));
   } catch {
     // The debts are on disk as well.
   }

@@ -4,11 +4,11 @@ import type { BucketKey } from "../operations/archive-read/key-list.ts";
 import type { MessageSource } from "../operations/archive-read/message-source.ts";
 import type { WantedValue } from "../operations/archive-read/stored-value.ts";
 import { bucketEntryJson, messageJson } from "../results/message-json.ts";
+import { visibleJson } from "../visible-text.ts";
 import { type SelectFlags, selectionOf } from "./options/edit-options.ts";
 import { keyTable, objectTable } from "./output/message-lines.ts";
 import { printMessage } from "./output/print-text.ts";
 import { terminalWidth } from "./output/terminal-width.ts";
-import { wrapText } from "./output/wrap-text.ts";
 import { writeEach, writeStdout } from "./output/write-stdout.ts";
 
 export interface MessageFlags extends SelectFlags {
@@ -41,10 +41,8 @@ export async function printMessages(
   if (printed !== undefined) return printed;
   let count = 0;
   await eachMessage(source, flags, signal, async (message) => {
-    const line = json
-      ? `${JSON.stringify({ ...fields, ...messageJson(message, base64) })}\n`
-      : wrapText((count === 0 ? heading : "") + text(message), terminalWidth());
-    await writeStdout(line);
+    if (json) await writeStdout(`${visibleJson({ ...fields, ...messageJson(message, base64) })}\n`);
+    else await writeStdout((count === 0 ? heading : "") + text(message), terminalWidth());
     count++;
     return count < limit;
   });
@@ -63,7 +61,7 @@ export async function printValue(
 ): Promise<void> {
   const { findValue, objectContent } = await import("../operations/archive-read/stored-value.ts");
   const message = await findValue(source, wanted, signal);
-  if (json) await writeStdout(`${JSON.stringify({ ...fields, ...messageJson(message, false) })}\n`);
+  if (json) await writeStdout(`${visibleJson({ ...fields, ...messageJson(message, false) })}\n`);
   else if ("name" in wanted && message.subject.startsWith("$O.")) {
     for await (const part of objectContent(source, message, signal)) await writeStdout(part);
   } else await writeStdout(message.payload);
@@ -109,7 +107,7 @@ async function printBucket(
 }
 
 function* entryLines(entries: Iterable<BucketKey | BucketObject>, fields: object): Generator<string> {
-  for (const entry of entries) yield `${JSON.stringify({ ...fields, ...bucketEntryJson(entry) })}\n`;
+  for (const entry of entries) yield `${visibleJson({ ...fields, ...bucketEntryJson(entry) })}\n`;
 }
 
 /** Calls `visit` with each message that the flags select, until it returns false. */

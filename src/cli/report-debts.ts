@@ -2,6 +2,7 @@ import type { JetStreamApi } from "../jetstream/jetstream-api.ts";
 import type { Debt } from "../operations/debts/debt.ts";
 import type { DebtNotes, DebtNotesOptions, FoundDebt } from "../operations/debts/debt-notes.ts";
 import { printMessage } from "./output/print-text.ts";
+import { terminalText } from "./output/terminal-text.ts";
 
 /** Looks for streams that killed restores have not brought back to an account, and reports them on stderr. */
 export async function reportDebts(api: JetStreamApi, options: DebtNotesOptions = {}): Promise<DebtNotes> {
@@ -16,9 +17,8 @@ export async function reportDebts(api: JetStreamApi, options: DebtNotesOptions =
 function announce({ stream, before, command }: Debt): void {
   if (before === null || !process.stderr.isTTY) return;
   // A progress bar may be on the line. The command stays on one line, so that it can be copied.
-  process.stderr.write(
-    `\r\x1b[K${stream} is deleted now. If this restore is killed, get it back with:\n  ${command}\n`,
-  );
+  const text = `${stream} is deleted now. If this restore is killed, get it back with:\n  ${command}\n`;
+  process.stderr.write(`\r\x1b[K${terminalText(text)}`);
 }
 
 function debtText({ debt, files, state, running }: FoundDebt): string {

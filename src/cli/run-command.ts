@@ -2,7 +2,9 @@ import type { Command } from "commander";
 import { asRelightError, ExitCode, RelightError } from "../errors.ts";
 import { unpaid } from "../operations/debts/unpaid.ts";
 import { failureJson } from "../results/summary-json.ts";
+import { visibleJson } from "../visible-text.ts";
 import { commandPath } from "./command-path.ts";
+import { terminalText } from "./output/terminal-text.ts";
 import { reportError } from "./report-error.ts";
 
 export interface CommandSettings {
@@ -29,7 +31,7 @@ export const lastCommand: { exitCode: ExitCode; endsWithReader: boolean } = {
 
 /** Writes a JSON document to stdout, on a line of its own. */
 export function printJson(document: unknown): void {
-  process.stdout.write(`${JSON.stringify(document)}\n`);
+  process.stdout.write(`${visibleJson(document)}\n`);
 }
 
 /**
@@ -55,7 +57,7 @@ export async function runCommand(
     const missing = owed && `, without ${owed}`;
     // Else nobody is there to press it, as when systemd stops a service.
     const again = process.stderr.isTTY ? `; press Ctrl-C again to leave at once${missing}` : "";
-    process.stderr.write(`\nrelight: ${stopping}${again}\n`);
+    process.stderr.write(terminalText(`\nrelight: ${stopping}${again}\n`));
     controller.abort(error);
   };
   const actions = stopSignals.map((signal) => {

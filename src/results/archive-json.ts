@@ -3,6 +3,7 @@ import { isoTime } from "../formats/directory/archive-facts.ts";
 import type { StreamConfig } from "../jetstream/api-types.ts";
 import type { ArchiveOverview } from "../operations/archive-read/archive-overview.ts";
 import type { ArchiveVerdict } from "../operations/archive-read/verify-archive.ts";
+import { visibleJson } from "../visible-text.ts";
 import { salvageJson } from "./salvage-json.ts";
 
 /** What a backup holds: one document as text, in pieces, because it may have millions of subjects. */
@@ -39,13 +40,13 @@ export function* archiveOverviewJson(
     })),
     problems: report.problems.map(({ code, severity, message }) => ({ code, severity, message })),
   };
-  yield `${JSON.stringify(before).slice(0, -1)},"subjects":{`;
+  yield `${visibleJson(before).slice(0, -1)},"subjects":{`;
   let comma = "";
   for (const { subject, messages } of subjects.most()) {
-    yield `${comma}${JSON.stringify(subject)}:${messages}`;
+    yield `${comma}${visibleJson(subject)}:${messages}`;
     comma = ",";
   }
-  yield `},${JSON.stringify(after).slice(1)}\n`;
+  yield `},${visibleJson(after).slice(1)}\n`;
 }
 
 /** Whether a backup is sound; for a damaged one, what can still be read. */

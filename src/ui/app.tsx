@@ -1,4 +1,5 @@
 import { useEffect, useRef } from "preact/hooks";
+import { visibleText } from "../visible-text.ts";
 import type { OverviewDocument } from "../web/api.ts";
 import { ClusterPage } from "./cluster/cluster-page.tsx";
 import { DrillList } from "./drills/drill-list.tsx";
@@ -48,7 +49,8 @@ function usePlace(path: readonly string[], isLoaded: boolean): void {
   const key = path.join("/");
   useEffect(() => {
     const name = path.at(-1) ?? "";
-    document.title = name === "" ? "Relight" : `${name.replace(/^(?:cluster|drills)$/, capitalized)} · Relight`;
+    document.title =
+      name === "" ? "Relight" : `${visibleText(name).replace(/^(?:cluster|drills)$/, capitalized)} · Relight`;
     if (!isFirst.current) document.getElementById("main")?.focus({ preventScroll: true });
     isFirst.current = false;
   }, [key]);

@@ -1,6 +1,7 @@
 import { Counter, collectDefaultMetrics, Gauge, Registry } from "prom-client";
 import { copyReport } from "../../operations/repository-overview/facts.ts";
 import { streamsWithoutBackup } from "../../operations/repository-overview/new-streams.ts";
+import { visibleText } from "../../visible-text.ts";
 import type { RepositoryView } from "../repository-view.ts";
 import type { JobName } from "../shift-context.ts";
 
@@ -43,7 +44,7 @@ export class Metrics {
       gauge(name, help, ofStream, (one) => {
         for (const row of view.overview.streams.filter(({ vanishedAt }) => vanishedAt === null)) {
           const number = value(row);
-          if (number !== null) one.set({ account: row.account, stream: row.stream }, number);
+          if (number !== null) one.set(labelsOf(row), number);
         }
       });
     };
@@ -68,7 +69,8 @@ export class Metrics {
       const { newest } = view.facts;
       for (const copy of newest.targets?.content.copies ?? []) {
         const { newestAt } = copyReport(newest, copy);
-        if (newestAt !== null) one.set({ copy: copy.name }, (view.now.getTime() - Date.parse(newestAt)) / 1_000);
+        if (newestAt !== null)
+          one.set({ copy: visibleText(copy.name) }, (view.now.getTime() - Date.parse(newestAt)) / 1_000);
       }
     });
     gauge("alarms", "Alarms that last", ["kind"], (one) => {
@@ -89,5 +91,11 @@ export class Metrics {
     this.#seconds.set({ kind: job }, seconds);
   }
 }
+
+/** prom-client escapes only quotes, backslashes and line breaks. */
+const labelsOf = ({ account, stream }: Row): Record<"account" | "stream", string> => ({
+  account: visibleText(account),
+  stream: visibleText(stream),
+});
 
 type Row = RepositoryView["overview"]["streams"][number];

@@ -1,4 +1,5 @@
 import type { RequestListener, ServerResponse } from "node:http";
+import { visibleText } from "../../visible-text.ts";
 import type { AgentSettings } from "../configuration/settings.ts";
 import { type Listening, listen } from "./listen.ts";
 
@@ -24,7 +25,9 @@ export async function serveStatus(
   { tls, others, metrics, health, readiness }: StatusSource,
 ): Promise<Listening> {
   const say = (response: ServerResponse, { fault }: Status): void => {
-    response.writeHead(fault === undefined ? 200 : 503, { "content-type": "text/plain" }).end(`${fault ?? "ok"}\n`);
+    response
+      .writeHead(fault === undefined ? 200 : 503, { "content-type": "text/plain" })
+      .end(`${visibleText(fault ?? "ok")}\n`);
   };
   const answer: RequestListener = async (request, response) => {
     // `new URL` throws for a path such as "//", which would end the agent.

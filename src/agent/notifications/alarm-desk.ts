@@ -1,4 +1,5 @@
 import type { AlarmChanges, AlarmNews, UnsentAlarms } from "../../operations/repository-overview/alarm.ts";
+import { visibleJson } from "../../visible-text.ts";
 import type { Report } from "../agent-event.ts";
 import type { AgentSettings } from "../configuration/settings.ts";
 import { alertmanagerAlerts, plainMessage, slackMessage } from "./messages.ts";
@@ -52,10 +53,7 @@ export class AlarmDesk {
     const publishParts = async (to: string, { began, ended }: AlarmNews): Promise<void> => {
       for (let from = 0; from < Math.max(began.length, ended.length); from += alarmsInMessage) {
         const end = from + alarmsInMessage;
-        await publish(
-          to,
-          JSON.stringify(plainMessage({ began: began.slice(from, end), ended: ended.slice(from, end) })),
-        );
+        await publish(to, visibleJson(plainMessage({ began: began.slice(from, end), ended: ended.slice(from, end) })));
       }
     };
     this.#channels = [
@@ -154,6 +152,6 @@ async function post(url: string, content: object): Promise<void> {
   await request(url, {
     method: "POST",
     headers: { "content-type": "application/json" },
-    body: JSON.stringify(content),
+    body: visibleJson(content),
   });
 }

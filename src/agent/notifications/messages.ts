@@ -1,4 +1,5 @@
 import type { AlarmChanges, AlarmKind, AlarmNews, RaisedAlarm } from "../../operations/repository-overview/alarm.ts";
+import { visibleText } from "../../visible-text.ts";
 
 /** Longer messages are cut by Slack, and read by nobody. */
 const linesShown = 20;
@@ -14,7 +15,8 @@ export function slackMessage({ began, ended }: AlarmNews): object {
 }
 
 /** Names of streams must not become links or mentions. */
-const escaped = (text: string): string => text.replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;");
+const escaped = (text: string): string =>
+  visibleText(text).replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;");
 
 /** These can wait until the morning; deploy/prometheus says the same. */
 export const lesser: readonly AlarmKind[] = ["slow-restore", "no-drill", "no-verification", "no-copy", "no-retention"];
@@ -28,11 +30,11 @@ export function alertmanagerAlerts({ lasting, ended }: AlarmChanges, now: Date):
     labels: {
       ...{ alertname: `Relight ${kind}`, severity: lesser.includes(kind) ? "warning" : "critical" },
       // Alertmanager treats equal labels as one alert, so the end of one alarm would end the others.
-      alarm: id,
-      ...(account === null ? {} : { account }),
-      ...(stream === null ? {} : { stream }),
+      alarm: visibleText(id),
+      ...(account === null ? {} : { account: visibleText(account) }),
+      ...(stream === null ? {} : { stream: visibleText(stream) }),
     },
-    annotations: { summary: text, description: cure },
+    annotations: { summary: visibleText(text), description: visibleText(cure) },
     ...{ startsAt: since, endsAt },
   });
   const open = new Set(lasting.map(({ id }) => id));
@@ -42,5 +44,12 @@ export function alertmanagerAlerts({ lasting, ended }: AlarmChanges, now: Date):
   ];
 }
 
-/** For other webhooks, and for NATS. */
-export const plainMessage = ({ began, ended }: AlarmNews): object => ({ type: "alarms", began, ended });
+/** For other webhooks, and for NATS. The sentences are for people, and the other fields hold the exact names. */
+export function plainMessage({ began, ended }: AlarmNews): object {
+  const shown = (one: RaisedAlarm): RaisedAlarm => ({
+    ...one,
+    text: visibleText(one.text),
+    cure: visibleText(one.cure),
+  });
+  return { type: "alarms", began: began.map(shown), ended: ended.map(shown) };
+}

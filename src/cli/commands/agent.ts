@@ -5,6 +5,7 @@ import { ExitCode } from "../../errors.ts";
 import { errorJson } from "../../results/error-json.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import { visibleText } from "../../visible-text.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { openRepository } from "../options/repository-options.ts";
 import { printText } from "../output/print-text.ts";
@@ -80,9 +81,9 @@ async function run(
     ...{ signal, reload },
     onEvent: ({ kind, at, text, hint }) => {
       if (json) return printJson({ type: kind, time: at, text, hint });
-      // A log can go on for days, so each line has its date.
-      printText(`${at.slice(0, 19).replace("T", " ")}  ${marks[kind] ?? "ok    "}  ${text}\n`);
-      if (hint) printText(`${" ".repeat(21)}${hint}\n`);
+      // A log can go on for days, so each line has its date. No name may begin a line of its own.
+      printText(`${at.slice(0, 19).replace("T", " ")}  ${marks[kind] ?? "ok    "}  ${visibleText(text)}\n`);
+      if (hint) printText(`${" ".repeat(21)}${visibleText(hint)}\n`);
     },
   });
   leaveAfter(endMs.rest);

@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
-import { visible } from "../output/message-lines.ts";
+import { visibleText } from "../../visible-text.ts";
 import { printMessage } from "../output/print-text.ts";
 import { printJson, runCommand } from "../run-command.ts";
 
@@ -25,7 +25,7 @@ export function registerArchiveLookup(parent: Command): void {
         const keys = Obfuscator.fromKeyFile(savedText(bytes, { name: keyFile, code: "BACKUP_INVALID" }), keyFile);
         const found = values.map((value) => ({ value, original: keys.reveal(value) }));
         if (flags.json) printJson(found);
-        else for (const { value, original } of found) process.stdout.write(`${value}: ${visible(original)}\n`);
+        else for (const { value, original } of found) process.stdout.write(`${visibleText(`${value}: ${original}`)}\n`);
         const unknown = found.filter(({ value, original }) => value === original).map(({ value }) => value);
         if (unknown.length > 0) printMessage(`not in ${keyFile}: ${unknown.join(", ")}\n`);
         return ExitCode.ok;

@@ -4,7 +4,8 @@ import type { VerifiedCluster } from "../../operations/cluster-verify/verify-clu
 import { verifiedClusterJson } from "../../results/verified-cluster-json.ts";
 import { addAccountOptions } from "../options/account-options.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
-import { collect, parsePositive, parseSize } from "../options/size.ts";
+import { parsePositive, parseSize } from "../options/size.ts";
+import { streamNames } from "../options/stream-name.ts";
 import { addSystemOptions } from "../options/system-options.ts";
 import { printNotice } from "../output/print-notice.ts";
 import { printMessage, printText } from "../output/print-text.ts";
@@ -33,7 +34,7 @@ export function registerClusterVerify(parent: Command): void {
         "be read, are missing or differ. It reads through short-lived consumers in memory; it changes nothing else and moves no leader.",
     )
     .option("--deep", "read the content of every replica of the account's streams")
-    .option("--stream <names>", "only these streams, by name or ACCOUNT/NAME; may be repeated", collect)
+    .option("--stream <names>", "only these streams, by name or ACCOUNT/NAME; may be repeated", streamNames)
     .option(
       "--sample <messages>",
       "with --deep: read only this many messages of each stream, from both ends and random places",

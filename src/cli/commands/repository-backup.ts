@@ -10,7 +10,7 @@ import { addAccountOptions } from "../options/account-options.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { streamInRepository } from "../options/repository-names.ts";
 import { addRepositoryOptions, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { collect } from "../options/size.ts";
+import { streamNames } from "../options/stream-name.ts";
 import { printBackupPlan } from "../output/backup-plan.ts";
 import { formatBytes, formatSeconds, plural } from "../output/format-values.ts";
 import { printMessage, printText } from "../output/print-text.ts";
@@ -38,8 +38,8 @@ export function registerRepositoryBackup(parent: Command): void {
           "the last backup. It reports streams that are gone, were created anew, went back or lost messages.",
       ),
   )
-    .option("--exclude <stream>", "leave out this stream; may be repeated", collect)
-    .option("--expect-purges <stream>", "do not report purges of this stream as losses; may be repeated", collect)
+    .option("--exclude <stream>", "leave out this stream; may be repeated", streamNames)
+    .option("--expect-purges <stream>", "do not report purges of this stream as losses; may be repeated", streamNames)
     .option("--allow-empty", "succeed when the account has no streams, which is an error otherwise")
     .option("--dry-run", "list the changed streams and estimate the new data; store nothing")
     .option("--no-progress", "log lines instead of a progress bar")

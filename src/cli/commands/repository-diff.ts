@@ -5,6 +5,7 @@ import type { EntryDifference } from "../../operations/repository-read/compare-b
 import type { StreamDifference } from "../../operations/repository-read/compare-streams.ts";
 import { bucketEntryJson } from "../../results/message-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import { visibleJson } from "../../visible-text.ts";
 import { snapshotName, streamInRepository } from "../options/repository-names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { plural } from "../output/format-values.ts";
@@ -100,7 +101,7 @@ async function printContent(difference: StreamDifference, flags: Flags, signal: 
 
 function* entryLines(stream: string, entries: Iterable<EntryDifference>, json: boolean): Generator<string> {
   for (const { change, entry } of entries) {
-    if (json) yield `${JSON.stringify({ stream, change, ...bucketEntryJson(entry) })}\n`;
+    if (json) yield `${visibleJson({ stream, change, ...bucketEntryJson(entry) })}\n`;
     else yield `   ${signs[change]} ${entryLine(entry)}`;
   }
 }

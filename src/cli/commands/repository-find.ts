@@ -4,6 +4,7 @@ import type { FoundMessage } from "../../operations/repository-read/find-everywh
 import { timeIn } from "../../repository/moment.ts";
 import { messageJson } from "../../results/message-json.ts";
 import { shellCommand } from "../../shell-command.ts";
+import { visibleJson } from "../../visible-text.ts";
 import { addSelectOptions, refuseEmptyRange, selectionOf } from "../options/edit-options.ts";
 import { parseMoment, snapshotName, streamInRepository } from "../options/repository-names.ts";
 import { addRepositoryOptions, examples, openRepository } from "../options/repository-options.ts";
@@ -13,7 +14,6 @@ import { messageDetails } from "../output/message-lines.ts";
 import { printMessage } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { terminalWidth } from "../output/terminal-width.ts";
-import { wrapText } from "../output/wrap-text.ts";
 import { writeStdout } from "../output/write-stdout.ts";
 import { runCommand } from "../run-command.ts";
 import { printStreams, type RepositoryMessageFlags } from "./repository-messages.ts";
@@ -72,7 +72,8 @@ export function registerRepositoryFind(parent: Command): void {
         const { stream, snapshots, message } = found;
         const heading = stream === last ? "" : `${last && "\n"}${stream}\n`;
         const document = { stream, snapshots, ...messageJson(message, false) };
-        await writeStdout(json ? `${JSON.stringify(document)}\n` : wrapText(heading + details(found), terminalWidth()));
+        if (json) await writeStdout(`${visibleJson(document)}\n`);
+        else await writeStdout(heading + details(found), terminalWidth());
         last = stream;
         if (++count >= limit) break;
       }

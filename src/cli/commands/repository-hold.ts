@@ -3,6 +3,7 @@ import { ExitCode } from "../../errors.ts";
 import { releaseJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { shellCommand } from "../../shell-command.ts";
+import { shownName } from "../../visible-text.ts";
 import { snapshotName } from "../options/repository-names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { plural } from "../output/format-values.ts";
@@ -38,7 +39,7 @@ export function registerRelease(parent: Command): void {
   const command = addRepositoryOptions(
     parent
       .command("release")
-      .argument("<snapshot|stream>")
+      .argument("<snapshot|stream>", "", shownName)
       .summary("give up a hold, or the last backup before a loss")
       .description(
         "For a snapshot, ends `relight hold`. For a stream (ORDERS or APP/ORDERS), gives up the backups that are kept because it was\n" +
@@ -75,7 +76,7 @@ export function registerRelease(parent: Command): void {
       }
       printText(
         dryRun
-          ? `To restore it first: ${shellCommand`relight restore latest ${entry.stream} --at ${kept[0]?.takenAt} --as ${plan.isGone ? undefined : `${entry.stream}_BEFORE`}`}\n`
+          ? `To restore it first: ${shellCommand`relight restore latest ${entry.account}/${entry.stream} --at ${kept[0]?.takenAt} --as ${plan.isGone ? undefined : `${entry.stream}_BEFORE`}`}\n`
           : "`relight forget` may delete the snapshots that have them, and `relight prune` then frees the space.\n",
       );
       return ExitCode.ok;

@@ -2,6 +2,7 @@ import { dirname, join, resolve } from "node:path";
 import type { Command } from "commander";
 import { nameList } from "../../cluster/name-list.ts";
 import { ExitCode } from "../../errors.ts";
+import { fileNameOf } from "../../files/file-name-of.ts";
 import type { ExportStreamsOptions } from "../../operations/repository-restore/export-streams.ts";
 import type { LostMessages } from "../../operations/repository-restore/stream-reader.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
@@ -133,7 +134,7 @@ export function registerExportDirectory(parent: Command): void {
       const lost: LostMessages[] = [];
       if (dryRun) {
         const { refuseExport } = await import("../../operations/repository-restore/export-stream.ts");
-        for (const name of names) await refuseExport(join(directory, name), { force });
+        for (const name of names) await refuseExport(join(directory, fileNameOf(name)), { force });
       } else {
         const { exportStreams } = await import("../../operations/repository-restore/export-streams.ts");
         using progress = new ProgressLine(process.stderr, { progress: flags.progress && !flags.json });

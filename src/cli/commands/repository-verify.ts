@@ -9,7 +9,7 @@ import { summaryJson } from "../../results/summary-json.ts";
 import { addAccountOptions } from "../options/account-options.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { collect } from "../options/size.ts";
+import { streamNames } from "../options/stream-name.ts";
 import { formatCount, plural } from "../output/format-values.ts";
 import { printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
@@ -40,7 +40,7 @@ export function registerRepositoryVerify(parent: Command): void {
       "--against-live",
       "compare the last backups with the running streams; add --read-data to compare all messages",
     )
-    .option("--exclude <stream>", "with --against-live: leave out this stream; may be repeated", collect)
+    .option("--exclude <stream>", "with --against-live: leave out this stream; may be repeated", streamNames)
     .option("--no-progress", "log lines instead of a progress bar")
     .option("--json", "one JSON document on stdout")
     .addHelpText(

@@ -5,6 +5,7 @@ import type { ClusterSession } from "../../operations/cluster-recovery/cluster-s
 import { addAccountOptions } from "../options/account-options.ts";
 import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/backup-sources.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
+import { streamNames } from "../options/stream-name.ts";
 import { addSystemOptions } from "../options/system-options.ts";
 import { addChangeOutputOptions, type ChangeFlags, runChange } from "../run-change.ts";
 import { tool } from "../version.ts";
@@ -31,7 +32,11 @@ export function registerServerRaft(parent: Command): void {
         "recover everything that was lost with a server, use relight cluster apply.",
     )
     .option("--backups <dir...>", "backups to restore lost streams from: of accounts or of single streams")
-    .option("--release <stream...>", "accept the loss of these streams: ACCOUNT/STREAM, or ACCOUNT/* for all")
+    .option(
+      "--release <stream...>",
+      "accept the loss of these streams: ACCOUNT/STREAM, or ACCOUNT/* for all",
+      streamNames,
+    )
     .option("--without-spare", "remove the server even if streams have fewer replicas then")
     .option("-f, --force <server>", "remove the server in spite of all reasons against it; repeat its name")
     .option("--yes", "do not ask")

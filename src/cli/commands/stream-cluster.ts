@@ -3,6 +3,7 @@ import type { StreamChange } from "../../cluster/change/stream-change.ts";
 import { RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { ClusterSession } from "../../operations/cluster-recovery/cluster-session.ts";
+import { shownName } from "../../visible-text.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { addSystemOptions } from "../options/system-options.ts";
 import { addChangeOutputOptions, type ChangeFlags, runChange } from "../run-change.ts";
@@ -29,7 +30,9 @@ export function registerStreamCluster(parent: Command): void {
 
 function registerPeerRemove(parent: Command): void {
   const command = parent
-    .command("peer-remove <stream> <server>")
+    .command("peer-remove")
+    .argument("<stream>", "", shownName)
+    .argument("<server>")
     .alias("pr")
     .summary("replace a stream's replica on a server by one on another server")
     .description(
@@ -53,7 +56,8 @@ function registerPeerRemove(parent: Command): void {
 
 function registerStepDown(parent: Command): void {
   const command = parent
-    .command("step-down <stream>")
+    .command("step-down")
+    .argument("<stream>", "", shownName)
     .aliases(["stepdown", "sd", "elect", "down", "d"])
     .summary("give a stream another leader")
     .description(
@@ -72,7 +76,8 @@ function registerStepDown(parent: Command): void {
 
 function registerMove(parent: Command): void {
   const command = parent
-    .command("move <stream>")
+    .command("move")
+    .argument("<stream>", "", shownName)
     .summary("move a stream's replica from a running server to another one")
     .description(
       "Moves a replica with all its messages and consumers from a running server to another one. Use it to empty a server before you\n" +

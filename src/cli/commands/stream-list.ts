@@ -6,6 +6,7 @@ import type { Column } from "../output/fit-columns.ts";
 import { formatBytes, formatCount } from "../output/format-values.ts";
 import { printMessage } from "../output/print-text.ts";
 import { renderTable } from "../output/table.ts";
+import { writeStdout } from "../output/write-stdout.ts";
 
 import { printJson } from "../run-command.ts";
 import { runWithSession } from "../run-with-session.ts";
@@ -39,7 +40,7 @@ export function registerStreamList(parent: Command): void {
       streams.sort((a, b) => a.config.name.localeCompare(b.config.name));
       if (flags.json) printJson({ streams, missing, offline });
       else if (flags.names)
-        process.stdout.write(
+        await writeStdout(
           names
             .sort()
             .map((name) => `${name}\n`)
@@ -59,7 +60,7 @@ export function registerStreamList(parent: Command): void {
           formatCount(state.last_seq),
         ]);
         for (const name of missing) rows.push([name, "", "", "", "", "", "", "does not answer"]);
-        process.stdout.write(renderTable(missing.length > 0 ? [...columns, "State"] : columns, rows));
+        await writeStdout(renderTable(missing.length > 0 ? [...columns, "State"] : columns, rows));
         for (const reason of new Set(Object.values(offline))) {
           const unavailable = missing.filter((name) => offline[name] === reason);
           printMessage(`${shortNameList(unavailable)}: ${reason}\n`);

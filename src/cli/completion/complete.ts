@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { visibleText } from "../../visible-text.ts";
 import { connectionFlags } from "../options/connection-options.ts";
 import { candidatesFor } from "./candidates.ts";
 
@@ -12,7 +13,9 @@ const timeoutMs = 1_500;
 export async function complete(program: Command, words: readonly string[]): Promise<void> {
   const none = { kind: "words", words: [] } as const;
   const { kind, words: found } = await candidatesFor(program, words, askInTime).catch(() => none);
-  const lines = found.map(([word, about]) => (about ? `${word}\t${about.replace(/\s+/g, " ")}` : word));
+  const lines = found.map(([word, about]) =>
+    [word, ...(about ? [about.replace(/\s+/g, " ")] : [])].map(visibleText).join("\t"),
+  );
   process.stdout.write([kind, ...lines, ""].join("\n"));
 }
 

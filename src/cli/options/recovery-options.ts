@@ -2,6 +2,7 @@ import { type Command, Option } from "commander";
 import type { OperatorWords } from "../../cluster/plan/plan-request.ts";
 import type { LedgerChoice } from "../../operations/cluster-ledger/open-ledger.ts";
 import { addRepositorySource, type BackupSourceFlags } from "./backup-sources.ts";
+import { streamNames } from "./stream-name.ts";
 
 /** The flags of `cluster plan` and `cluster apply`: what only the operator knows or decides. */
 export interface RecoveryFlags extends BackupSourceFlags {
@@ -28,7 +29,10 @@ export function addRecoveryOptions(command: Command): Command {
     ["--drain <server...>", "empty these running servers, so that they can be replaced"],
     ["--without-spare", "remove dead servers even if streams have fewer replicas then"],
   ] as const;
-  for (const [flags, help] of options) command.addOption(new Option(flags, help));
+  for (const [flags, help] of options) {
+    const option = new Option(flags, help);
+    command.addOption(flags.includes("<stream") ? option.argParser(streamNames) : option);
+  }
   return addRepositorySource(command);
 }
 

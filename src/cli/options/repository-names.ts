@@ -1,6 +1,7 @@
 import { InvalidArgumentError } from "commander";
 import { isStreamName } from "../../formats/directory/backup-json.ts";
 import { timeIn } from "../../repository/moment.ts";
+import { shownName } from "../../visible-text.ts";
 
 /** Other tools take these words as subcommands, but `relight backup` takes stream names. */
 const otherTools = ["stream", "account", "restore", "info", "edit", "lookup", "validate", "verify"];
@@ -9,7 +10,8 @@ const otherTools = ["stream", "account", "restore", "info", "edit", "lookup", "v
  * Parses "ORDERS", "APP/ORDERS" or "APP/*". Throws commander's InvalidArgumentError, so that the syntax of other tools
  * gets a correction.
  */
-export function streamInRepository(name: string, previous: readonly string[] | undefined): readonly string[] {
+export function streamInRepository(typed: string, previous: readonly string[] | undefined): readonly string[] {
+  const name = shownName(typed);
   const parts = name.split("/");
   // The account is empty if the server did not report it. A leading dot means a path.
   const isName = isStreamName((parts.at(-1) ?? "").replaceAll("*", "_"));

@@ -4,7 +4,6 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { ArchiveOverview } from "../../operations/archive-read/archive-overview.ts";
 import { type Gap, type GapReason, gapReasons, type ReasonCounts } from "../../operations/archive-read/gaps.ts";
 import { formatBytes, formatCount, plural } from "./format-values.ts";
-import { visible } from "./message-lines.ts";
 import { configRows, type Row, renderSections } from "./stream-details.ts";
 
 const shownSubjects = 20;
@@ -53,7 +52,7 @@ export function renderOverview(
   if (subjects.size > 0) {
     sections.push([
       shown.length < subjects.size ? `Subjects, the ${shown.length} with most messages` : "Subjects",
-      shown.map(({ subject, messages }): Row => [visible(subject), plural(messages, "message")]),
+      shown.map(({ subject, messages }): Row => [subject, plural(messages, "message")]),
     ]);
   }
   if (report.consumers.length > 0) {

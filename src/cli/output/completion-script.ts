@@ -7,6 +7,7 @@ export type Shell = (typeof shells)[number];
  * itself.
  */
 export const completionScripts: Readonly<Record<Shell, string>> = {
+  // bash inserts a candidate as it is, so the script quotes it: a name may hold shell syntax.
   // bash breaks words at "=" and ":", so the script splits the line itself and removes what is before those.
   bash: `_relight() {
   local line="\${COMP_LINE:0:COMP_POINT}" words kind word found=() before=""
@@ -29,7 +30,7 @@ export const completionScripts: Readonly<Record<Shell, string>> = {
     paths)
       compopt -o filenames 2>/dev/null
       COMPREPLY=("\${found[@]%/}") ;;
-    *) COMPREPLY=("\${found[@]}") ;;
+    *) for word in "\${found[@]}"; do printf -v word %q "$word"; COMPREPLY+=("$word"); done ;;
   esac
 }
 complete -F _relight relight

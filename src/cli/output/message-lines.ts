@@ -3,6 +3,7 @@ import type { ArchivedMessage } from "../../operations/archive-read/archived-mes
 import type { BucketObject } from "../../operations/archive-read/bucket-content.ts";
 import type { BucketKey } from "../../operations/archive-read/key-list.ts";
 import { decodeText } from "../../results/message-json.ts";
+import { visibleText } from "../../visible-text.ts";
 import { formatBytes } from "./format-values.ts";
 import { renderPages } from "./table.ts";
 
@@ -12,20 +13,20 @@ const pageRows = 500;
 
 /** A message in one line: sequence, time, size, subject. */
 export function messageLine({ sequence, time, subject, payload }: ArchivedMessage): string {
-  return `${String(sequence).padStart(10)}  ${isoTime(time)}  ${formatBytes(payload.length).padStart(9)}  ${visible(subject)}\n`;
+  return `${String(sequence).padStart(10)}  ${isoTime(time)}  ${formatBytes(payload.length).padStart(9)}  ${visibleText(subject)}\n`;
 }
 
 /** A key or an object in one line, in the columns of a message. */
 export function entryLine(entry: BucketKey | BucketObject): string {
   const [name, sequence] = "key" in entry ? [entry.key, entry.revision] : [entry.name, entry.sequence];
   const { time, bytes } = entry;
-  return `${String(sequence).padStart(10)}  ${isoTime(time)}  ${formatBytes(bytes).padStart(9)}  ${visible(name)}\n`;
+  return `${String(sequence).padStart(10)}  ${isoTime(time)}  ${formatBytes(bytes).padStart(9)}  ${visibleText(name)}\n`;
 }
 
 /** A message with its headers and the beginning of its payload. */
 export function messageDetails(message: ArchivedMessage): string {
   const lines = [messageLine(message).trimEnd()];
-  for (const { name, value } of message.headers) lines.push(`            ${visible(name)}: ${visible(value)}`);
+  for (const { name, value } of message.headers) lines.push(`            ${visibleText(name)}: ${visibleText(value)}`);
   if (message.payload.length > 0) lines.push(`            ${preview(message.payload)}`);
   return `${lines.join("\n")}\n`;
 }
@@ -33,12 +34,12 @@ export function messageDetails(message: ArchivedMessage): string {
 function preview(payload: Uint8Array): string {
   if (payload.length <= previewBytes) {
     const text = decodeText(payload);
-    return text === undefined ? `${payload.length} bytes of binary data` : visible(text);
+    return text === undefined ? `${payload.length} bytes of binary data` : visibleText(text);
   }
   // The cut may go through a character, which has up to 4 bytes.
   for (let end = previewBytes; end > previewBytes - 4; end--) {
     const text = decodeText(payload.subarray(0, end));
-    if (text !== undefined) return `${visible(text)} ...`;
+    if (text !== undefined) return `${visibleText(text)} ...`;
   }
   return `${payload.length} bytes of binary data`;
 }
@@ -55,7 +56,7 @@ export function keyTable(keys: Iterable<BucketKey>): Iterable<string> {
       { title: "Values", dropOrder: 1 },
     ],
     pagesOf(keys, ({ key, revision, time, operation, bytes, history }) => [
-      visible(key),
+      key,
       String(revision),
       isoTime(time) ?? "",
       operation,
@@ -70,7 +71,7 @@ export function objectTable(objects: Iterable<BucketObject>): Iterable<string> {
   return renderPages(
     ["Object", "Size", { title: "Chunks", dropOrder: 1 }, { title: "Time", dropOrder: 2 }, "State"],
     pagesOf(objects, ({ name, bytes, chunks, time, deleted, problem }) => [
-      visible(name),
+      name,
       formatBytes(bytes),
       String(chunks),
       time === 0n ? "" : (isoTime(time) ?? ""),
@@ -90,13 +91,4 @@ function* pagesOf<Item>(items: Iterable<Item>, rowOf: (item: Item) => string[]):
     page.push(rowOf(item));
   }
   yield page;
-}
-
-/** Replaces characters that would control a terminal, and bytes of a subject that are not UTF-8, by codes. */
-export function visible(text: string): string {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is replaced
-  return text.replace(/[\x00-\x1f\x7f-\x9f\udc80-\udcff]/gu, (char) => {
-    const byte = char.charCodeAt(0) & 0xff;
-    return `\\x${byte.toString(16).padStart(2, "0")}`;
-  });
 }

@@ -1,3 +1,4 @@
+import { visibleText } from "../../visible-text.ts";
 import { formatBytes, formatCount, formatSeconds } from "./format-values.ts";
 
 export interface ProgressState {
@@ -73,11 +74,11 @@ export class ProgressLine implements Disposable {
       const barWidth = width < 90 ? narrowBar : widestBar;
       const labelWidth = Math.max(8, width - barWidth - restWidth);
       const line = renderProgress(this.#combined(), this.#rate(now), { labelWidth, barWidth });
-      this.#target.write(`\r${line.slice(0, width)}\x1b[K`);
+      this.#target.write(`\r${visibleText(line).slice(0, width)}\x1b[K`);
       this.#drawn = true;
     } else if (now - this.#lastLog >= logEveryMs) {
       this.#lastLog = now;
-      this.#target.write(`${renderPlain(this.#combined(), this.#rate(now))}\n`);
+      this.#target.write(`${visibleText(renderPlain(this.#combined(), this.#rate(now)))}\n`);
     }
   }
 
@@ -129,7 +130,8 @@ export function renderProgress(
   perSecond: number,
   { labelWidth = 40, barWidth = widestBar } = {},
 ): string {
-  const label = state.label.length > labelWidth ? `${state.label.slice(0, labelWidth - 1)}…` : state.label;
+  const name = visibleText(state.label);
+  const label = name.length > labelWidth ? `${name.slice(0, labelWidth - 1)}…` : name;
   const fraction = state.total > 0 ? Math.min(1, state.done / state.total) : 0;
   const filled = Math.round(fraction * barWidth);
   const bar = `${"█".repeat(filled)}${"░".repeat(barWidth - filled)}`;

@@ -1,9 +1,10 @@
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import type { RecoveryEvent } from "../../operations/cluster-recovery/recovery-request.ts";
+import { visibleText } from "../../visible-text.ts";
 import { formatBytes, formatSeconds, plural } from "./format-values.ts";
 import { readableTimes, stepName } from "./step-names.ts";
+import { terminalText } from "./terminal-text.ts";
 import { terminalWidth } from "./terminal-width.ts";
-import { wrapText } from "./wrap-text.ts";
 
 const shownSteps = 8;
 /** Elections after a step take less than this, and are not worth a line in a log. */
@@ -48,7 +49,7 @@ export class RecoveryProgress implements Disposable {
         this.#lastLog = Date.now();
         return;
       case "progress":
-        this.#progress(`${stepName(event.step)}, ${formatSeconds(event.seconds)}: ${event.text}`);
+        this.#progress(visibleText(`${stepName(event.step)}, ${formatSeconds(event.seconds)}: ${event.text}`));
         return;
       case "changed":
         this.#line(`looking again: ${event.changes.join("; ")}`);
@@ -83,7 +84,7 @@ export class RecoveryProgress implements Disposable {
 
   #line(text: string): void {
     this.clear();
-    this.#target.write(wrapText(`${clock(new Date().toISOString())}  ${text}\n`, terminalWidth(this.#target)));
+    this.#target.write(terminalText(`${clock(new Date().toISOString())}  ${text}\n`, terminalWidth(this.#target)));
   }
 
   #progress(text: string): void {

@@ -1,6 +1,7 @@
 import stringWidth from "fast-string-width";
 import type { StreamConfig, StreamInfo, StreamState } from "../../jetstream/api-types.ts";
 import { formatBytes, formatCount, formatNanoseconds } from "./format-values.ts";
+import { cellText } from "./terminal-text.ts";
 import { terminalWidth } from "./terminal-width.ts";
 import { wrapWords } from "./wrap-text.ts";
 
@@ -34,14 +35,15 @@ export function renderStreamInfo(info: StreamInfo): string {
 
 /** A title and sections of rows, with the labels aligned. */
 export function renderSections(title: string, sections: readonly (readonly [string, readonly Row[]])[]): string {
-  const widths = sections.flatMap(([, rows]) => rows.map(([label]) => stringWidth(label)));
+  const shown = sections.map(([heading, rows]) => [heading, rows.map((row) => row.map(cellText))] as const);
+  const widths = shown.flatMap(([, rows]) => rows.map(([label = ""]) => stringWidth(label)));
   const columns = terminalWidth();
   // Very long labels, such as subjects, are not aligned: they would leave no room for the values.
   const width = widths.reduce((most, one) => (one > most && one <= columns / 2 ? one : most), 0);
   const lines = [title];
-  for (const [heading, rows] of sections) {
+  for (const [heading, rows] of shown) {
     lines.push("", `${heading}:`, "");
-    for (const [label, value] of rows) {
+    for (const [label = "", value = ""] of rows) {
       const start = `  ${" ".repeat(Math.max(0, width - stringWidth(label)))}${label}: `;
       lines.push(start + wrapWords(value, columns - width - 4).join(`\n${" ".repeat(width + 4)}`));
     }

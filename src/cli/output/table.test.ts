@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { styleText } from "node:util";
 import stringWidth from "fast-string-width";
 import { renderTable } from "./table.ts";
+import { paint } from "./use-color.ts";
 
 const columns = [
   { title: "" },
@@ -58,7 +58,7 @@ describe("a table", () => {
   });
 
   it("measures wide characters and colours by their width on the screen", () => {
-    const red = styleText("red", "FAIL", { validateStream: false });
+    const red = paint("red", "FAIL", true);
     const [, , colored, wide, plain] = renderTable(
       ["", "Name", "State"],
       [

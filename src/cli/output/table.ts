@@ -1,5 +1,6 @@
 import stringWidth from "fast-string-width";
 import { type Column, fitColumns, gap, measureColumns, type SizedColumn } from "./fit-columns.ts";
+import { cellText } from "./terminal-text.ts";
 import { terminalWidth } from "./terminal-width.ts";
 import { wrapWords } from "./wrap-text.ts";
 
@@ -23,7 +24,8 @@ export function* renderPages(
 ): Generator<string> {
   let named = columns.map((column): Column => (typeof column === "string" ? { title: column } : column));
   let isFirst = true;
-  for (const rows of pages) {
+  for (const page of pages) {
+    const rows = page.map((row) => row.map(cellText));
     const sized = measureColumns(named, rows);
     const shown = fitColumns(sized, rows, width);
     const titles = shown.map(({ title }) => title);

@@ -3,8 +3,23 @@ import stringWidth from "fast-string-width";
 /** A label with two spaces or more after it, such as "  Why:    " and "1. READY  ". It may be coloured. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: colours begin with one
 const label = /^ *\S.{0,28}? {2,}(?:\x1b\[\d+m *)?(?=[^\s\x1b])/;
-/** A command that is meant to be copied. A line break in it would make a shell run its first half. */
-const command = /\brelight(?: [a-z][a-z-]*){1,3}(?: [-<./~'"A-Z\d][^\s,;)]*(?: [^\s,;)]+)*)?/g;
+/** How `shellCommand` writes a name with hidden characters. */
+const printed = String.raw`"\$\(printf '[^']*'\)"`;
+/** A word of a command. The punctuation of the sentence around it is no part of it. */
+const argument = String.raw`(?:${printed}|(?<!\w)'[^']*'|\\'|[^ ,;)]|,(?=\S))+`;
+const words = String.raw`${argument}(?:(?<![^. ]\.) ${argument})*`;
+/**
+ * A command that is meant to be copied. A line break in it would make a shell run its first half. After a colon it is
+ * one for sure, and within a sentence if an argument follows that is no common word.
+ */
+const command = new RegExp(
+  [
+    String.raw`(?<=: |\()(?:relight|nats) ${words}`,
+    String.raw`\b(?:relight|nats)(?: [a-z][a-z-]*){1,4}(?![^ ,;.)\x60])(?: (?=[-<./~'"A-Z\d]|[a-z]+[\d_])${words})?`,
+    `(?:--[a-z-]+[ =])?${printed}`,
+  ].join("|"),
+  "g",
+);
 
 /**
  * Wraps lines that are too wide for a terminal. Further lines are indented: below the text after a label, or by two
@@ -35,7 +50,8 @@ function wrapLine(line: string, width: number): string {
 export function wrapWords(text: string, width: number, firstWidth = width): readonly string[] {
   const lines: string[] = [];
   let line = "";
-  for (const word of text.replace(command, (found) => found.replaceAll(" ", "\u00a0")).split(" ")) {
+  for (const part of text.replace(command, (found) => found.replaceAll(" ", "\0")).split(" ")) {
+    const word = part.replaceAll("\0", " ");
     const longer = line === "" ? word : `${line} ${word}`;
     const room = lines.length === 0 ? firstWidth : width;
     // A word too wide for the rest of the first line may fit on the next.
@@ -45,7 +61,7 @@ export function wrapWords(text: string, width: number, firstWidth = width): read
       line = word;
     } else line = longer;
   }
-  return [...lines, line].map((one) => one.replaceAll("\u00a0", " "));
+  return [...lines, line];
 }
 
 /** Cuts a line into pieces that fit on the screen, for a word that is wider than it. Colours have no width. */

@@ -1,10 +1,12 @@
 import { once } from "node:events";
 import { GarbageNudge } from "../../files/garbage-nudge.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
+import { terminalText } from "./terminal-text.ts";
 
-/** Waits for a slow reader of stdout. */
-export async function writeStdout(text: string | Uint8Array): Promise<void> {
-  if (!process.stdout.write(text)) await once(process.stdout, "drain");
+/** Waits for a slow reader of stdout. Bytes are data, and stay as they are. JSON has to come from `visibleJson`. */
+export async function writeStdout(text: string | Uint8Array, width?: number): Promise<void> {
+  if (!process.stdout.write(typeof text === "string" ? terminalText(text, width) : text))
+    await once(process.stdout, "drain");
 }
 
 /** Writes many short texts in fewer pieces. */

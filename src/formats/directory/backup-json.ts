@@ -52,10 +52,12 @@ function settleState(state: BackupJson["state"]): BackupJson["state"] {
   );
 }
 
-/** Whether servers accept a stream name. It is then also safe in subjects and file names. */
+/**
+ * Whether servers accept the name of a stream or consumer (nats-server's `isValidName`). It is then one token of a
+ * subject and one part of a path. It may hold control characters, and spaces outside ASCII.
+ */
 export function isStreamName(name: string): boolean {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is refused
-  return name.length > 0 && name.length <= 255 && !/[\s.*>/\\\x00-\x1f\x7f]/.test(name);
+  return name.length > 0 && name.length <= 255 && !/[ \t\r\n\f.*>/\\]/.test(name);
 }
 
 export function formatBackupJson(backup: BackupJson): string {

@@ -71,11 +71,11 @@ describe("the description of a backup", () => {
   });
 
   it("is refused when the stream's name could be a path or a wildcard", () => {
-    for (const name of ["../x", "a/b", "a.b", "*", ">", "a b", "", "a\u0000b"]) {
+    for (const name of ["../x", "a/b", "a.b", "*", ">", "a b", "", "a\nb", "a\\b"]) {
       assert.ok(!isStreamName(name), name);
       assert.throws(() => parseBackupJson(Buffer.from(JSON.stringify({ config: { name } })), "f"), isRelightError);
     }
-    assert.ok(isStreamName("KV_config-1"));
+    for (const name of ["KV_config-1", "\x1b[31m", "a\0b", "\u00a0"]) assert.ok(isStreamName(name), name);
   });
 
   it("is refused when it is a newer manifest than this version knows, or an incomplete one", () => {

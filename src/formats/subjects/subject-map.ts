@@ -120,7 +120,7 @@ function targetTokens(from: string, to: string): readonly string[] {
       const place = placeIndex(token);
       if (place < 0 || place >= wildcards)
         throw new RangeError(`"${shown}" in "${to}" stands for a wildcard that "${from}" does not have`);
-    } else if (token === "" || token === "*" || /\s|\{\{|\}\}/.test(token)) {
+    } else if (token === "" || token === "*" || /[ \t\r\n\f]|\{\{|\}\}/.test(token)) {
       throw new RangeError(
         `"${shown}" in "${to}" is not a token of a subject; write $1 for the first wildcard of "${from}"`,
       );

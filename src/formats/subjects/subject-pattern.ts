@@ -15,7 +15,7 @@ export class SubjectPattern {
   static isValid(text: string): boolean {
     const tokens = text.split(".");
     return tokens.every(
-      (token, index) => token !== "" && !/\s/.test(token) && (token !== ">" || index === tokens.length - 1),
+      (token, index) => token !== "" && !/[ \t\r\n\f]/.test(token) && (token !== ">" || index === tokens.length - 1),
     );
   }
 

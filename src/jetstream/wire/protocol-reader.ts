@@ -116,10 +116,8 @@ export class ProtocolReader {
       this.#searched = lineEnd;
       return this.#message(
         verb === "HMSG",
-        line
-          .slice(space)
-          .trim()
-          .split(/[ \t]+/),
+        // Not `trim`: a subject may begin with a space of Unicode.
+        line.slice(space).match(/[^ \t]+/g) ?? [],
         lineEnd + 1,
       );
     }

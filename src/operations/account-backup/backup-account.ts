@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { ArchiveCheck } from "../../backups/check/archive-check.ts";
 import { isSafetyName } from "../../backups/safety-name.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
+import { fileNameOf } from "../../files/file-name-of.ts";
 import { makeDirectory } from "../../files/make-directory.ts";
 import { fileSystemError, tidyDirectory } from "../../files/staged-directory.ts";
 import { manifestName } from "../../formats/directory/manifest.ts";
@@ -98,14 +99,18 @@ export async function backupEachStream(
     const stream = info.config.name;
     if (options.signal?.aborted) throw cancelled(options.signal);
     try {
-      const result = await backupStream(session, { ...options, stream, directory: join(options.directory, stream) });
+      const result = await backupStream(session, {
+        ...options,
+        stream,
+        directory: join(options.directory, fileNameOf(stream)),
+      });
       onResult({ stream, status: "backed-up", result });
     } catch (error) {
       if (options.signal?.aborted) throw cancelled(options.signal);
       onResult({ stream, status: "failed", error: asRelightError(error) });
     }
   });
-  const present = new Set([...answering.map((info) => info.config.name), ...missing]);
+  const present = new Set([...answering.map((info) => info.config.name), ...missing].map((name) => fileNameOf(name)));
   return existing.filter((name) => !name.startsWith(".") && !isSafetyName(name) && !present.has(name));
 }
 

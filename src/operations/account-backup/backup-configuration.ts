@@ -69,6 +69,11 @@ export async function backupConfiguration(
     const files: string[] = [];
     const claim = (name: string): string => {
       if (taken.has(name)) throw sameName(name);
+      if (Buffer.byteLength(name) > 255 || name.includes("\0")) {
+        throw new RelightError("FILE_SYSTEM", `this layout needs a file "${name}", and no file can have that name`, {
+          hint: "Back up without --layout config.",
+        });
+      }
       taken.add(name);
       files.push(name);
       return join(staged.path, name);

@@ -1,4 +1,5 @@
 import { join, resolve } from "node:path";
+import { fileNameOf } from "../../files/file-name-of.ts";
 import { GarbageNudge } from "../../files/garbage-nudge.ts";
 import { backupJsonName } from "../../formats/directory/backup-json.ts";
 import { formatManifest, manifestName } from "../../formats/directory/manifest.ts";
@@ -91,7 +92,7 @@ async function backupBatch(
   const described = new Map<string, BackupDescription>();
   const directories = taken.map((one) => {
     const { first, taken, started, archive } = one;
-    const { name } = first.config;
+    const name = fileNameOf(first.config.name);
     const consumersRequested = options.consumers ?? true;
     const description = describeBackup(session, {
       ...{ first, taken, started, origins, consumersRequested },
@@ -109,11 +110,13 @@ async function backupBatch(
   const parent = resolve(options.directory);
   const replaceWith = options.force ? [backupJsonName, manifestName] : [];
   const placed = await place({ parent, directories, options: { replaceWith } });
-  for (const stream of placed) {
-    const { backupJson: _, ...description } = described.get(stream) as BackupDescription;
-    options.onBackup(stream, { directory: join(parent, stream), ...description });
+  const streams = new Set<string>();
+  for (const name of placed) {
+    const { backupJson: _, ...description } = described.get(name) as BackupDescription;
+    options.onBackup(description.manifest.stream, { directory: join(parent, name), ...description });
+    streams.add(description.manifest.stream);
   }
-  return new Set(placed);
+  return streams;
 }
 
 let placing: Promise<unknown> = Promise.resolve();

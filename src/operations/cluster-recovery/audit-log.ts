@@ -3,6 +3,7 @@ import { dirname } from "node:path";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { fileSystemError } from "../../files/file-system-error.ts";
 import { makeDirectory } from "../../files/make-directory.ts";
+import { visibleJson } from "../../visible-text.ts";
 
 /** One line of the audit log. */
 export interface AuditEntry {
@@ -55,7 +56,7 @@ export class AuditLog {
   /** Resolves when the line is on disk. Throws FILE_SYSTEM. */
   async write(entry: AuditEntry): Promise<void> {
     const { event, step, ...rest } = entry;
-    const line = JSON.stringify({
+    const line = visibleJson({
       time: new Date().toISOString(),
       run: this.#run,
       event,

@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import { access, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { hostMark, isAlive } from "../../files/dead-leftovers.ts";
+import { fileNameOf } from "../../files/file-name-of.ts";
 import { makeDirectory } from "../../files/make-directory.ts";
 import { placeFile } from "../../files/place-file.ts";
 import { type ConnectedAs, connectedAs, isSameServer } from "../../jetstream/connected-as.ts";
@@ -98,7 +99,7 @@ export class DebtNotes {
       files.push(debt.note);
     }
     if (registry !== undefined) {
-      const copy = join(registry, `${stream}-${debt.id}.bring-back.txt`);
+      const copy = join(registry, `${fileNameOf(stream, 160)}-${debt.id}.bring-back.txt`);
       try {
         await makeDirectory(registry);
         await placeFile(copy, text);

@@ -1,4 +1,5 @@
 import type { ServerMark } from "../../jetstream/connected-as.ts";
+import { visibleJson, visibleText } from "../../visible-text.ts";
 
 /**
  * A note that a stream is missing or half-made while a restore replaces or creates it. It is written before the stream
@@ -62,14 +63,14 @@ export function formatDebt(debt: Debt): string {
         "If that restore is no longer running, it was killed. This command restores it again:",
       ];
   return [
-    `The stream "${stream}" may be missing or half-made.`,
+    `The stream "${visibleText(stream)}" may be missing or half-made.`,
     "",
     ...what,
     "",
     `  ${command}`,
     "",
     "Relight removes this file once the stream is complete. The line below is for Relight.",
-    JSON.stringify({ relightDebt: version, ...debt }),
+    visibleJson({ relightDebt: version, ...debt }),
     "",
   ].join("\n");
 }

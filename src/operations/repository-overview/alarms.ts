@@ -136,7 +136,7 @@ function historyAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview, 
     const id = `${code} ${account}/${stream} ${at}`;
     alarms.set(id, {
       ...{ id, kind: "history", account, stream, text: `${account}/${stream}: ${text}` },
-      cure: `Its earlier backups are kept. Restore one on the page or with relight restore. If the change was intended, run: ${shellCommand`relight release ${stream}`}`,
+      cure: `Its earlier backups are kept. Restore one on the page or with relight restore. If the change was intended, run: ${shellCommand`relight release ${account}/${stream}`}`,
       until: new Date(Date.parse(at) + eventMs).toISOString(),
     });
   }

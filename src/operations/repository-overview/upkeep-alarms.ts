@@ -86,7 +86,7 @@ function drillAlarms({ newest }: RepositoryFacts, { streams }: RepositoryOvervie
     ({ account, stream }): Alarm => ({
       ...{ id: `failed-drill ${account}/${stream}`, kind: "failed-drill", account, stream, until: null },
       text: `the last drill of ${account}/${stream} did not bring everything back`,
-      cure: `See what differs with: ${shellCommand`relight drill restore latest ${stream}`}`,
+      cure: `See what differs with: ${shellCommand`relight drill restore latest ${account}/${stream}`}`,
     }),
   );
   const withinMs = targets?.content.provenWithinMs ?? Number.POSITIVE_INFINITY;

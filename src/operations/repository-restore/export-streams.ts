@@ -2,6 +2,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { readBackup, type StoredStream } from "../../backups/read-backup.ts";
 import type { RelightError } from "../../errors.ts";
+import { fileNameOf } from "../../files/file-name-of.ts";
 import { scratchDirectory } from "../../files/scratch-directory.ts";
 import { isDamage } from "../../repository/read-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -30,7 +31,7 @@ export async function exportStreams(
   for (const state of states) {
     const { stream } = state.entry;
     try {
-      const record = await exportStream(repository, state, join(directory, stream), {
+      const record = await exportStream(repository, state, join(directory, fileNameOf(stream)), {
         ...{ force, signal, onLost },
         onBytes: (done, total) => onBytes?.(stream, done, total),
       });
@@ -60,7 +61,7 @@ export async function exportTemporarily(
   try {
     const stored: StoredStream[] = [];
     for (const { stream, created } of await exportStreams(repository, states, directory, options)) {
-      for (const one of await readBackup(join(directory, stream)))
+      for (const one of await readBackup(join(directory, fileNameOf(stream))))
         stored.push({ ...one, created: created || undefined });
     }
     return { stored, [Symbol.asyncDispose]: dispose };

@@ -2,6 +2,7 @@ import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { readBackup, type StoredStream } from "../../backups/read-backup.ts";
 import { asRelightError, isRelightError, type RelightError } from "../../errors.ts";
+import { fileNameOf } from "../../files/file-name-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { exportStream } from "../repository-restore/export-stream.ts";
@@ -49,7 +50,7 @@ export async function restoreBatch(
     for (const planned of batch) {
       signal.throwIfAborted();
       const { stream } = planned.record;
-      const path = join(directory, stream);
+      const path = join(directory, fileNameOf(stream));
       const outliner = new Outliner(repository.hash);
       const start = performance.now();
       const about = (): Omit<RestoredStream, "error"> => {
