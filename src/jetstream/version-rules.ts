@@ -42,6 +42,10 @@ export interface VersionRules {
   readonly restoresDuplicateWindow: boolean;
   /** A stream can exceed its limits during a snapshot, and is cut back afterwards (2.9, as measured). */
   readonly limitsWaitForSnapshot: boolean;
+  /** While it unpacks a v1 archive, the files count against the limits in addition to `max_bytes` (2.10.27, 2.11.1). */
+  readonly reservesArchive: boolean;
+  /** Creates a stream although a minority of its servers is offline (2.12). */
+  readonly placesOnOfflineServers: boolean;
 }
 
 export function versionRules(version: ServerVersion): VersionRules {
@@ -61,6 +65,8 @@ export function versionRules(version: ServerVersion): VersionRules {
     repeatsRestoresAfterCrash: !v2,
     restoresDuplicateWindow: isAtLeast(version, 2, 15, 3),
     limitsWaitForSnapshot: !isAtLeast(version, 2, 10),
+    reservesArchive: isAtLeast(version, 2, 11, 1) || (is210 && version.patch >= 27),
+    placesOnOfflineServers: isAtLeast(version, 2, 12),
     snapshotBlocksDeletes:
       version.minor <= 10 ||
       (version.minor === 11 && version.patch < 12) ||

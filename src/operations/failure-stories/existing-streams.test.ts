@@ -86,16 +86,15 @@ for (const version of versions) {
       assert.equal(safety?.manifest?.content.lastSequence, live.info.state.last_seq);
     });
 
-    it("replace, refused by the server after the old stream was deleted: it is put back, byte for byte", async () => {
+    it("replace, with a configuration that the server refuses: nothing is deleted", async () => {
       const { live } = await changed("REFUSED");
       // Only the server knows all rules for a configuration.
       const config = { ...live.info.config, name: "REFUSED", republish: { src: ">", dest: "again.{{unknown(1)}}.>" } };
       const result = await restore("REFUSED", { ifExists: "replace", config });
       assert.equal(result.status, "failed");
-      assert.ok(result.status === "failed" && isRelightError(result.error, "RESTORE_FAILED"));
-      assert.match(result.error.message, /the original stream was put back/);
-      assertSameStream(live, await readStream(story.nc, "REFUSED"), { created: true });
-      assert.ok(existsSync(String(result.error.context.safety)), "the safety backup stays");
+      assert.ok(result.status === "failed" && isRelightError(result.error, "RESTORE_REFUSED"));
+      assert.match(result.error.message, /the server refuses the configuration/);
+      assertSameStream(live, await readStream(story.nc, "REFUSED"));
     });
 
     it("replace, with a cut connection: the old stream is put back, byte for byte", async () => {
@@ -107,6 +106,7 @@ for (const version of versions) {
       assert.ok(result.status === "failed" && isRelightError(result.error, "CONNECTION_LOST"), JSON.stringify(result));
       assert.match(result.error.message, /the original stream was put back/);
       assertSameStream(live, await readStream(story.nc, "CUT"), { created: true });
+      assert.ok(existsSync(String(result.error.context.safety)), "the safety backup stays");
     });
 
     it("replace, while messages are published: nothing is changed", async () => {

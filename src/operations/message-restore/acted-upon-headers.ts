@@ -17,7 +17,8 @@ const latin1 = new TextDecoder("latin1");
  * - a rollup, if the stream does not allow any: the server refuses the message. An allowed rollup is harmless, because
  *   the older messages are gone already;
  * - a TTL, if the stream does not allow any: refused from 2.11 on;
- * - a request to trace the message, from 2.11 on.
+ * - a request to trace the message, from 2.11 on;
+ * - a place in an atomic batch, an increment or a schedule: refused from 2.12 on, as the stream does not allow them yet.
  *
  * The message id stays: {@link MessagePublisher} waits until the server has forgotten the same id of an earlier
  * message. Source: nats-server server/stream.go (`processJetStreamMsg`).
@@ -40,7 +41,7 @@ function isActedUpon(name: string, value: string, sequence: number, rules: Heade
     case "Nats-Trace-Only":
       return isAtLeast(rules.version, 2, 11);
     default:
-      return false;
+      return isAtLeast(rules.version, 2, 12) && /^Nats-(?:Batch-|Incr$|Schedule)/.test(name);
   }
 }
 

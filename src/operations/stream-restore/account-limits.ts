@@ -38,18 +38,51 @@ function copiesFreed(config: StreamConfig, tiers: boolean, replaced: StreamInfo 
   return copies;
 }
 
+/** Whether the replaced stream counts for the same `max_streams` as the new one. */
+const freesPlace = (config: StreamConfig, tiers: boolean, replaced: StreamInfo | undefined): boolean =>
+  replaced !== undefined && (!tiers || (replaced.config.num_replicas ?? 1) === (config.num_replicas ?? 1));
+
+/**
+ * The account once a stream of this size is restored. What a replaced stream frees counts only for its successor, as
+ * it may have to be put back. Pure.
+ */
+export function withStream(
+  account: AccountInfo,
+  config: StreamConfig,
+  bytes: number,
+  replaced: StreamInfo | undefined,
+): AccountInfo {
+  const replicas = config.num_replicas ?? 1;
+  const tier = account.tiers?.[`R${replicas}`] as Usage | undefined;
+  const usage: Usage = tier ?? account;
+  const kind = config.storage === "memory" ? "memory" : "storage";
+  const freed = copiesFreed(config, tier !== undefined, replaced) * (tier ? replicas : 1);
+  const reserve = (of: StreamConfig | undefined): number => Math.max(0, of?.max_bytes ?? 0);
+  const grown = {
+    streams: usage.streams + (freesPlace(config, tier !== undefined, replaced) ? 0 : 1),
+    [kind]: usage[kind] + Math.max(0, bytes * replicas - freed * (replaced?.state.bytes ?? 0)),
+    [`reserved_${kind}`]:
+      (usage[`reserved_${kind}`] ?? 0) + Math.max(0, reserve(config) - (freed > 0 ? reserve(replaced?.config) : 0)),
+  };
+  return tier
+    ? { ...account, tiers: { ...account.tiers, [`R${replicas}`]: { ...tier, ...grown } } }
+    : { ...account, ...grown };
+}
+
 const mebibytes = (bytes: number): string =>
   `${(bytes / 2 ** 20).toLocaleString("en", { maximumFractionDigits: 1 })} MiB`;
 
 /**
  * Limits of the account, or of its tier for this number of replicas, that the restore would exceed. `replaced`: the
- * stream that is deleted first. -1 means unlimited, and so does 0 for streams and consumers. Pure.
+ * stream that is deleted first. `unpacked`: bytes that the server reserves during the restore, beside `max_bytes`.
+ * -1 means unlimited, and so does 0 for streams and consumers. Pure.
  */
 export function limitRefusals(
   config: StreamConfig,
   facts: Pick<ArchiveFacts, "decodedBytes" | "consumers">,
   account: AccountInfo,
   replaced: StreamInfo | undefined,
+  unpacked = 0,
 ): Refusal[] {
   const replicas = config.num_replicas ?? 1;
   const tier = account.tiers?.[`R${replicas}`] as Usage | undefined;
@@ -70,7 +103,7 @@ export function limitRefusals(
     // Without tiers every replica counts; with tiers a tier's limit is per replica.
     const factor = tier ? 1 : replicas;
     const freed = copiesFreed(config, tier !== undefined, replaced) * (replaced?.state.bytes ?? 0);
-    const used = Math.max(0, (memory ? usage.memory : usage.storage) - freed);
+    const used = Math.max(0, (memory ? usage.memory : usage.storage) / (tier ? replicas : 1) - freed);
     const needed = facts.decodedBytes * factor;
     if (used + needed > limit) {
       refusals.push({
@@ -89,10 +122,18 @@ export function limitRefusals(
         text: `max_bytes reserves ${mebibytes(reserve)}; ${mebibytes(reserved)} of the account's ${mebibytes(limit)} are reserved already`,
         cure: "Pass --config with a smaller max_bytes, or raise the account's limit.",
       });
+    } else if (unpacked > 0 && reserved + reserve + unpacked * factor > limit) {
+      refusals.push({
+        code: "account-reservation",
+        text:
+          `the server reserves ${mebibytes(unpacked * factor)} for the archive during a restore; with max_bytes of ` +
+          `all streams, ${mebibytes(reserved + reserve)}, that exceeds the account's ${mebibytes(limit)}`,
+        cure: "Raise the account's limit, or lower max_bytes until the restore is done: of this stream with --config.",
+      });
     }
   }
   const { max_streams: maxStreams, max_consumers: maxConsumers } = usage.limits;
-  if (maxStreams > 0 && !replaced && usage.streams + 1 > maxStreams) {
+  if (maxStreams > 0 && usage.streams + (freesPlace(config, tier !== undefined, replaced) ? 0 : 1) > maxStreams) {
     refusals.push({
       code: "account-streams",
       text: `the account may have ${maxStreams} streams and has ${usage.streams}`,
@@ -104,6 +145,13 @@ export function limitRefusals(
       code: "account-consumers",
       text: `a stream of this account may have ${maxConsumers} consumers, and the backup holds ${facts.consumers.length}`,
       cure: "Raise the account's limit.",
+    });
+  }
+  if (maxConsumers > 0 && Number(config.max_consumers ?? -1) > maxConsumers) {
+    refusals.push({
+      code: "account-consumers",
+      text: `max_consumers is ${config.max_consumers}, and the account allows a stream ${maxConsumers} at most`,
+      cure: "Pass --config with a smaller max_consumers, or raise the account's limit.",
     });
   }
   if (usage.limits.max_bytes_required && (config.max_bytes ?? -1) <= 0) {

@@ -1,5 +1,6 @@
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { consumersAhead } from "./consumers-ahead.ts";
 import type { Refusal, RestorePlan, RestoreTarget } from "./restore-plan.ts";
@@ -62,6 +63,13 @@ export function chooseRoute(
     (!rules.restoresDuplicateWindow && duplicatesUntil(facts, config, now) !== undefined);
   const fits = config.storage !== "memory" && v1;
   return fits && facts.largestGap <= largestGapForV1 ? "as-v1" : "as-is";
+}
+
+/** The bytes that a server reserves for the archive during the restore, in addition to `max_bytes`. Pure. */
+export function unpackedBytes(route: RestorePlan["route"], facts: ArchiveFacts, version: ServerVersion): number {
+  if (!versionRules(version).reservesArchive) return 0;
+  if (route === "as-v1") return facts.bytes ?? facts.decodedBytes;
+  return route === "as-is" && facts.format === "v1" ? facts.decodedBytes : 0;
 }
 
 /**

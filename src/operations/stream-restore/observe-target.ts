@@ -37,7 +37,7 @@ export async function observeAllowed(session: Session): Promise<RestoreTarget> {
   }
 }
 
-function serverOf(api: JetStreamApi): Pick<RestoreTarget, "version" | "clustered" | "maxPayload"> {
+export function serverOf(api: JetStreamApi): Pick<RestoreTarget, "version" | "clustered" | "maxPayload"> {
   const { info } = api.connection;
   return {
     version: api.serverVersion,

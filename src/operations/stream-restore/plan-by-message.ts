@@ -2,10 +2,14 @@ import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { isAtLeast } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
+import { limitRefusals, limitsFor, withStream } from "./account-limits.ts";
 import type { Refusal, RestorePlan, RestoreTarget } from "./restore-plan.ts";
+import { targetStreams } from "./target-streams.ts";
 
 /** Gaps are filled with messages that are deleted again. This is the most that a restore may publish. */
 const mostGaps = 2_000_000;
+/** The subject of such a message, and what a server adds for each message in memory. */
+const fillerBytes = 35 + 16;
 
 /**
  * How to restore a stream in memory to a server that cannot restore its archive; undefined if it can. From 2.12 on a
@@ -18,9 +22,28 @@ export function messageRoute(
 ): Extract<RestorePlan["route"], "by-message" | "through-mirror"> | undefined {
   if (config.storage !== "memory" || facts.format !== "v2" || versionRules(target.version).memorySnapshots)
     return undefined;
-  const mirrors = isAtLeast(target.version, 2, 12) && facts.messages > 0;
-  return mirrors && target.account.limits.max_storage !== 0 ? "through-mirror" : "by-message";
+  return mayMirror(facts, target) && hasRoomForFiles(facts, config, target) ? "through-mirror" : "by-message";
 }
+
+const mayMirror = (facts: ArchiveFacts, { version }: RestoreTarget): boolean =>
+  isAtLeast(version, 2, 12) && facts.messages > 0;
+
+/** Whether the account has room for the temporary file stream beside the restored one. */
+function hasRoomForFiles(facts: ArchiveFacts, config: StreamConfig, target: RestoreTarget): boolean {
+  const account = withStream(target.account, config, 0, targetStreams(target).byName.get(config.name));
+  const files: StreamConfig = { name: config.name, storage: "file", num_replicas: 1 };
+  const size = { decodedBytes: facts.bytes ?? facts.decodedBytes, consumers: [] };
+  return limitRefusals(files, size, account, undefined, size.decodedBytes).length === 0;
+}
+
+/** The memory that the messages take which fill gaps until the end of such a restore. Pure. */
+export function gapBytes(route: "by-message" | "through-mirror", facts: ArchiveFacts): number {
+  const last = facts.messages === 0 ? 0 : facts.streamLastSequence - facts.lastSequence;
+  return (route === "by-message" ? gapsOf(facts) : last) * fillerBytes;
+}
+
+const gapsOf = (facts: ArchiveFacts): number =>
+  facts.messages === 0 ? 0 : facts.streamLastSequence - facts.firstSequence + 1 - facts.messages;
 
 /** Why such a restore would lose something, or take forever. Pure. */
 export function messageRefusals(facts: ArchiveFacts, config: StreamConfig, target: RestoreTarget): Refusal[] {
@@ -49,7 +72,14 @@ export function messageRefusals(facts: ArchiveFacts, config: StreamConfig, targe
       `${server} deletes the messages of an interest stream before its consumers can be created`,
     );
   }
-  const gaps = facts.messages === 0 ? 0 : facts.streamLastSequence - facts.firstSequence + 1 - facts.messages;
+  if (limitsFor(target.account, config).max_bytes_required) {
+    refuse(
+      "account-max-bytes",
+      `${server} can only fill a stream in memory while it has no limits, and the account requires max_bytes`,
+      "Pass --storage file, or restore to nats-server 2.15 or newer.",
+    );
+  }
+  const gaps = gapsOf(facts);
   if (gaps > mostGaps) {
     refuse("memory-gaps", `${gaps} sequences without a message would have to be published and removed one by one`);
   }
@@ -75,6 +105,9 @@ export function messageWarnings(
       `${server} cannot restore an archive into memory: its messages are published again; they keep their sequences, get ` +
         "the time of the restore, and may lose headers on which the server would act again",
     );
+    if (mayMirror(facts, target)) {
+      warnings.push("the messages would keep their times if the account had room for one more stream, in files");
+    }
     if (!isAtLeast(target.version, 2, 10)) {
       warnings.push("messages are published to the stream's own subjects, so subscribers receive them again");
     }

@@ -6,6 +6,7 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import { chooseRoute } from "./choose-route.ts";
 import { withRoomForConsumers } from "./consumer-fit.ts";
 import { consumerNames } from "./consumer-names.ts";
+import { factsOfState } from "./foresee-facts.ts";
 import { messagesAtLeast } from "./messages-at-least.ts";
 import { messageRoute } from "./plan-by-message.ts";
 import { runChecks } from "./plan-checks.ts";
@@ -16,9 +17,28 @@ import { planPushCopies } from "./plan-push-copies.ts";
 import { restoreChecks } from "./restore-checks.ts";
 import type { RestorePlan, RestoreSource, RestoreTarget, RestoreWishes } from "./restore-plan.ts";
 import { targetStreams } from "./target-streams.ts";
+import { wayBackRefusals } from "./way-back-refusals.ts";
 
-/** Plans the restore of one stream, and finds every reason why it would fail or lose something. Pure. */
+/**
+ * Plans the restore of one stream, and finds every reason why it would fail or lose something. It replaces a stream
+ * only if that could be put back. Pure.
+ */
 export function planRestore(source: RestoreSource, target: RestoreTarget, wishes: RestoreWishes): RestorePlan {
+  const plan = planOneWay(source, target, wishes);
+  const existing = targetStreams(target).byName.get(plan.stream);
+  if (plan.action !== "replace" || existing === undefined) return plan;
+  const facts = { ...factsOfState({ ...existing.state }, []), decodedBytes: existing.state.bytes };
+  const { refusals } = planWayBack({ config: existing.config, facts, expired: 0 }, target);
+  return refusals.length === 0 ? plan : { ...plan, action: "refuse", refusals };
+}
+
+/** Plans the restore of a safety backup, while its stream still exists. Pure. */
+export function planWayBack(source: RestoreSource, target: RestoreTarget): RestorePlan {
+  const plan = planOneWay(source, target, { ifExists: "replace" });
+  return { ...plan, refusals: wayBackRefusals(plan, target) };
+}
+
+function planOneWay(source: RestoreSource, target: RestoreTarget, wishes: RestoreWishes): RestorePlan {
   const { facts, now = 0 } = source;
   const rules = versionRules(target.version);
   const changes: string[] = [];

@@ -8,11 +8,12 @@ import { withoutConsumersAhead } from "./consumers-ahead.ts";
 import { countAcknowledged } from "./count-acknowledged.ts";
 import type { EarlyTransfer } from "./early-transfer.ts";
 import type { RunningProof } from "./end-gate.ts";
+import { findUnpublishable } from "./find-unpublishable.ts";
 import { foreseeFacts } from "./foresee-facts.ts";
 import type { ForeseenRestore } from "./foreseen-restore.ts";
 import { planRestore } from "./plan-restore.ts";
 import type { StreamRestoreEvent } from "./restore-events.ts";
-import type { RestorePlan, RestoreTarget, RestoreWishes } from "./restore-plan.ts";
+import type { RestorePlan, RestoreSource, RestoreTarget, RestoreWishes } from "./restore-plan.ts";
 
 /** A planned restore whose archive is verified. Nothing has been changed yet. */
 export interface PreparedRestore extends ForeseenRestore {
@@ -56,7 +57,8 @@ export async function prepareRestore(
   options: PrepareOptions,
 ): Promise<PreparedRestore> {
   const { wishes } = options;
-  const planFor = (config: StreamConfig, { facts, expired }: ProvenArchive, acknowledged?: number): RestorePlan =>
+  type Scanned = Pick<RestoreSource, "acknowledged" | "unpublishable">;
+  const planFor = (config: StreamConfig, { facts, expired }: ProvenArchive, scanned?: Scanned): RestorePlan =>
     planRestore(
       {
         config,
@@ -64,7 +66,7 @@ export async function prepareRestore(
         unarchived: unarchivedConsumers(stored.manifest).map(({ name }) => name),
         expired,
         now: Date.now(),
-        acknowledged,
+        ...scanned,
         serverVersion: stored.manifest?.server?.version,
       },
       target,
@@ -87,7 +89,12 @@ export async function prepareRestore(
   if (!config) throw noConfiguration(stored);
   const first = planFor(config, proven);
   const refused = first.action === "refuse" || first.action === "skip";
-  const planned = refused ? first : planFor(config, proven, await countAcknowledged(stored, first, options.signal));
+  const planned = refused
+    ? first
+    : planFor(config, proven, {
+        acknowledged: await countAcknowledged(stored, first, options.signal),
+        unpublishable: await findUnpublishable(stored, first, target),
+      });
   const plan = { ...planned, changes: [...(options.changes ?? []), ...planned.changes] };
   options.onEvent?.({ kind: "planned", plan });
   return { stored, config, facts: asSent(withUnarchived(proven.facts, stored.manifest), plan), plan, early };

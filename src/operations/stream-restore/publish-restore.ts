@@ -1,6 +1,5 @@
 import { nuid } from "@nats-io/nats-core";
 import { isRelightError, RelightError } from "../../errors.ts";
-import { isText } from "../../formats/subjects/subject-text.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
@@ -13,6 +12,8 @@ import { liveMessages } from "../message-restore/live-messages.ts";
 import { MessagePublisher } from "../message-restore/message-publisher.ts";
 import { recreateConsumers } from "../message-restore/recreate-consumers.ts";
 import { RemovedHeaders } from "../message-restore/removed-headers.ts";
+import { findUnpublishable } from "./find-unpublishable.ts";
+import { serverOf } from "./observe-target.ts";
 import type { PreparedRestore } from "./prepare-restore.ts";
 import type { StreamRestoreEvent } from "./restore-events.ts";
 
@@ -44,17 +45,19 @@ export async function publishRestore(
   const { config } = plan;
   const id = nuid.next();
   const removed = new RemovedHeaders();
-  const mirror = plan.route === "through-mirror" && facts.messages > 0;
   const interim = interimConfig(config, api.serverVersion, id);
   try {
-    if (mirror) await copy(session, prepared, options, { id, removed });
-    else await api.createStream(interim.config);
+    const wantsMirror = plan.route === "through-mirror" && facts.messages > 0;
+    const refused = wantsMirror ? await copy(session, prepared, options, { id, removed }) : undefined;
+    const mirror = wantsMirror && refused === undefined;
+    if (!mirror) await api.createStream(interim.config);
     await fill(session, prepared, options, { interim, removed, mirror });
     options.onEvent?.({ kind: "finishing", stream: config.name });
     const consumers = facts.consumers.filter(({ name }) => plan.expected.consumers.includes(name));
     await settle(session, config, () => recreateConsumers(api, config, { ...facts, consumers }));
     if (mirror) await api.deleteStream(interimNames.origin(config.name, id));
-    return removed.notes();
+    const published = `the messages were published again, and have the time of the restore: ${refused}`;
+    return [...(refused === undefined ? [] : [published]), ...removed.notes()];
   } catch (error) {
     await removeInterim(session, config.name, id);
     throw failed(config.name, error);
@@ -67,17 +70,23 @@ interface FillOptions {
   readonly mirror: boolean;
 }
 
+/** What a server says if it has no room for the temporary stream. Its own limits are not visible beforehand. */
+const noRoom: ReadonlySet<unknown> = new Set([
+  ApiErrorCode.storageExceeded,
+  ApiErrorCode.insufficientResources,
+  ApiErrorCode.streamsLimit,
+  ApiErrorCode.noPeers,
+]);
+
+/** Returns the reason if the server has no room for the copy. Nothing is left of it then. */
 async function copy(
   session: Session,
   prepared: PreparedRestore,
   { signal, onEvent }: PublishOptions,
   { id, removed }: { readonly id: string; readonly removed: RemovedHeaders },
-): Promise<void> {
+): Promise<string | undefined> {
   const { plan, facts, stored } = prepared;
-  for await (const messages of liveMessages(stored.archive)) {
-    for (const { headers } of messages) removed.add(leftOutByMirrors(headers));
-  }
-  await copyByMirror(session, {
+  const refusal = await copyByMirror(session, {
     archive: stored.archive,
     config: plan.config,
     id,
@@ -86,7 +95,16 @@ async function copy(
     streamLastSequence: facts.streamLastSequence,
     signal,
     onProgress: (messages) => onEvent?.(sending(prepared, messages)),
+  }).catch(async (error: unknown) => {
+    if (!isRelightError(error) || !noRoom.has(error.context.errCode)) throw error;
+    if (await findUnpublishable(stored, { route: "by-message" }, serverOf(session.api))) throw error;
+    return error;
   });
+  if (refusal) return `there was no room for a temporary file stream (${refusal.message})`;
+  for await (const messages of liveMessages(stored.archive)) {
+    for (const { headers } of messages) removed.add(leftOutByMirrors(headers));
+  }
+  return undefined;
 }
 
 /** Publishes the missing messages: all of them, or after a mirror only the gap after the last message. */
@@ -129,7 +147,6 @@ async function fill(
     let published = 0;
     for await (const messages of mirror ? [] : liveMessages(stored.archive)) {
       for (const message of messages) {
-        if (!isText(message.subject)) throw invalidSubject(message.sequence);
         await fillUpTo(message.sequence);
         const { block, removed: names } = withoutActedUpon(message.headers, message.sequence, rules);
         removed.add(names);
@@ -177,17 +194,6 @@ async function removeInterim({ api }: Session, stream: string, id: string): Prom
   } catch {
     // The connection may be gone.
   }
-}
-
-/** The client sends subjects as text, so the message would get another subject. */
-function invalidSubject(sequence: number): RelightError {
-  return new RelightError(
-    "RESTORE_FAILED",
-    `the subject of message ${sequence} is not valid UTF-8, so it cannot be published`,
-    {
-      hint: "Restore the stream to file storage (--storage file), which accepts such subjects, or leave these messages out with --subject.",
-    },
-  );
 }
 
 function failed(stream: string, error: unknown): unknown {

@@ -5,7 +5,7 @@ import type { RestoredInstead } from "../debts/debt.ts";
 import type { DebtNotes, Owed } from "../debts/debt-notes.ts";
 import { isAsBefore } from "../debts/judge-debt.ts";
 import { backupStream } from "../stream-backup/backup-stream.ts";
-import { requireMayRestore } from "./may-restore.ts";
+import { requireRestorable, requireWayBack } from "./may-restore.ts";
 import type { PreparedRestore } from "./prepare-restore.ts";
 import { putBackStream, type RestoreAgain } from "./put-back.ts";
 import type { ReplacedStream } from "./replaced-stream.ts";
@@ -27,8 +27,9 @@ export interface ReplaceOptions {
  * Makes a verified safety backup of an existing stream and deletes the stream, unless something was published in
  * between. Before the deletion it writes a note with the command that brings the stream back.
  *
- * Throws what the backup throws, SOURCE_CHANGED, FILE_SYSTEM, and PERMISSION_DENIED if the user could not restore the
- * stream; the stream is unchanged then. An error of the deletion also says whether the stream still exists.
+ * Throws what the backup throws, SOURCE_CHANGED and FILE_SYSTEM, and PERMISSION_DENIED or RESTORE_REFUSED if either
+ * the backup or the safety backup could not be restored. The stream is unchanged then. An error of the deletion also
+ * says whether the stream still exists.
  */
 export async function replaceStream(
   session: Session,
@@ -37,7 +38,7 @@ export async function replaceStream(
 ): Promise<ReplacedStream> {
   const { stream } = prepared.plan;
   const { signal, tool, safety } = options;
-  await requireMayRestore(session, stream);
+  await requireRestorable(session, prepared);
   const directory = await safety.take(stream, prepared.stored);
   options.onEvent?.({ kind: "safety-backup", stream, directory });
   const { manifest } = await backupStream(session, { stream, directory, tool, signal }).catch(
@@ -47,6 +48,8 @@ export async function replaceStream(
     },
   );
   const { streamLastSequence, lastSequence, lastTime, messages } = manifest.content;
+  const isHalfMade = options.debts.found.some(({ debt, state }) => state === "half-made" && debt.stream === stream);
+  if (!isHalfMade) await requireWayBack(session, directory);
   const now = await session.api.streamInfo(stream);
   if (now.created !== manifest.created || now.state.last_seq > streamLastSequence) {
     throw new RelightError(

@@ -3,10 +3,10 @@ import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { leftoversOf, leftoverText, type RestoreLeftover, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { VersionRules } from "../../jetstream/version-rules.ts";
 import { limitRefusals } from "./account-limits.ts";
-import { duplicatesUntil, sequencesRestart } from "./choose-route.ts";
+import { duplicatesUntil, sequencesRestart, unpackedBytes } from "./choose-route.ts";
 import { configRefusals, sourceRefusals } from "./config-refusals.ts";
 import { ConsumerFit } from "./consumer-fit.ts";
-import { messageRefusals, messageWarnings } from "./plan-by-message.ts";
+import { gapBytes, messageRefusals, messageWarnings } from "./plan-by-message.ts";
 import { checkAges, checkCopying, checkTtl, type Finding, type PlanCheck } from "./plan-checks.ts";
 import type { RestorePlan, RestoreSource, RestoreTarget, RestoreWishes } from "./restore-plan.ts";
 import { targetStreams } from "./target-streams.ts";
@@ -70,7 +70,8 @@ const checkName: Check = ({ config, wish, halfMade, wishes, existing }) => {
 
 const checkMemory: Check = (one) => {
   const { source, target, config, rules } = one;
-  if (oneByOne(one)) return messageRefusals(source.facts, config, target);
+  const unpublishable = one.route === "by-message" && source.unpublishable ? [source.unpublishable] : [];
+  if (oneByOne(one)) return [...messageRefusals(source.facts, config, target), ...unpublishable];
   if (config.storage !== "memory" || (source.facts.format === "v2" && rules.memorySnapshots)) return [];
   return [
     {
@@ -111,8 +112,14 @@ const checkNewQueue: Check = ({ source, config, target }) => {
   return [];
 };
 
-const checkLimits: Check = ({ config, source, target, wishes, existing }) =>
-  limitRefusals(config, source.facts, target.account, wishes.ifExists === "replace" ? existing : undefined);
+const checkLimits: Check = (one) => {
+  const { config, source, target, wish, existing, route } = one;
+  const { facts } = source;
+  const way = oneByOne(one);
+  const size = { ...facts, decodedBytes: facts.decodedBytes + (way ? gapBytes(way, facts) : 0) };
+  const replaced = wish === "replace" ? existing : undefined;
+  return limitRefusals(config, size, target.account, replaced, unpackedBytes(route, facts, target.version));
+};
 
 const checkDuplicates: Check = ({ source, config, route, rules, now }) => {
   const { facts } = source;

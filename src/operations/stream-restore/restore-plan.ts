@@ -54,6 +54,8 @@ export interface RestoreSource {
   readonly now?: number;
   /** Messages that the stream drops because its consumers have acknowledged them: see {@link countAcknowledged}. */
   readonly acknowledged?: number | undefined;
+  /** Why the messages cannot be published again: see {@link findUnpublishable}. */
+  readonly unpublishable?: Refusal | undefined;
   /** The version of the server that made the backup, if the manifest says it. */
   readonly serverVersion?: string | undefined;
 }

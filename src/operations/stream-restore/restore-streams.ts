@@ -7,6 +7,7 @@ import { GarbageNudge } from "../../files/garbage-nudge.ts";
 import { isNear } from "../../jetstream/is-near.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { DebtNotes } from "../debts/debt-notes.ts";
+import { withStream } from "./account-limits.ts";
 import { conversionSpec } from "./conversion-spec.ts";
 import { EarlyTransfer } from "./early-transfer.ts";
 import type { RunningProof } from "./end-gate.ts";
@@ -87,6 +88,7 @@ export async function restoreStreams(session: Session, options: RestoreStreamsOp
   const { restored } = origins;
   const prepared: PreparedRestore[] = [];
   await using opened = new AsyncDisposableStack();
+  let { account } = target;
   const garbage = new GarbageNudge({ everyBytes: 500 });
   for (const stored of options.stored) {
     garbage.used(1);
@@ -106,7 +108,13 @@ export async function restoreStreams(session: Session, options: RestoreStreamsOp
       const halfMade = options.wishes.ifExists === "skip" && isBackupOfHalfMade(stored, debts);
       const wishes = halfMade ? { ...options.wishes, ifExists: "replace" as const } : options.wishes;
       const preparing = { ...options, wishes, changes, begin: alone ? begin : undefined };
-      prepared.push(await prepareRestore(staged.stored, target, preparing));
+      const one = await prepareRestore(staged.stored, { ...target, account }, preparing);
+      prepared.push(one);
+      // All streams must fit together: one must not take the room of another that is deleted already.
+      if (one.plan.action === "create" || one.plan.action === "replace") {
+        const replaced = targetStreams(target).byName.get(one.plan.stream);
+        account = withStream(account, one.plan.config, one.facts.bytes ?? one.facts.decodedBytes, replaced);
+      }
     } catch (error) {
       const failure = known(error, options.signal);
       if (failure.code === "CANCELLED") throw failure;
