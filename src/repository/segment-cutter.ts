@@ -4,6 +4,7 @@ import { SequenceRanges } from "../formats/sequence-ranges.ts";
 import { BuildArea, sizeOf } from "./build-area.ts";
 import type { KeyedHash } from "./keyed-hash.ts";
 import { lastMarks, marked } from "./message-mark.ts";
+import { OutlineBuilder } from "./segment-outline.ts";
 import type { MessageMark, Segment } from "./stream-record.ts";
 
 /** A segment that is not stored yet. */
@@ -30,6 +31,7 @@ export class SegmentCutter {
   #first = 0;
   #firstTime = 0;
   #last = 0;
+  #outline = new OutlineBuilder();
   /** One build area for each memory that messages arrive in. */
   readonly #areas = new Map<Kernels, BuildArea>();
   #area: BuildArea | undefined;
@@ -60,6 +62,7 @@ export class SegmentCutter {
         cut = bytes >= leastBytes && (isBoundary(sequence[to] as number, size) || bytes >= mostBytes);
         to++;
       }
+      this.#outline.add(batch, from, to);
       this.#build(batch, from, to);
       if (cut || to === count) this.#mark({ ...batch, count: to });
       if (cut) this.flush();
@@ -80,7 +83,9 @@ export class SegmentCutter {
     this.#take({
       ...{ first: this.#first, last: this.#last, messages: this.#messages, bytes: content.length },
       ...{ firstTime: this.#firstTime, name: this.#hash.ofSegment(content), content, marks: this.marks },
+      ...this.#outline.finish(),
     });
+    this.#outline = new OutlineBuilder();
     this.#bytes = 0;
     this.#messages = 0;
   }

@@ -1,9 +1,10 @@
 import { SequenceRanges } from "../formats/sequence-ranges.ts";
 import type { ConsumerInfo, StreamConfig, StreamState } from "../jetstream/api-types.ts";
 import type { PiecePlace } from "./pack-writer.ts";
+import { type SegmentOutline, withNeededOutlines } from "./segment-outline.ts";
 
 /** A run of messages of one stream: entries of the v2 archive format, in ascending order. */
-export interface Segment extends PiecePlace {
+export interface Segment extends PiecePlace, SegmentOutline {
   readonly first: number;
   readonly last: number;
   /** The time of its first message, in seconds since 1970. */
@@ -76,7 +77,8 @@ const replaces = (later: StreamRecord, earlier: StreamRecord): boolean =>
 
 /** Encodes JSON, a line feed, and the live sequences. The sequences make up most of a large bucket's record. */
 export function encodeRecord({ live, ...record }: StreamRecord): Uint8Array {
-  const stored = { format: "relight-stream", formatVersion: 1, ...record };
+  const segments = withNeededOutlines(record.segments, record.config);
+  const stored = { format: "relight-stream", formatVersion: 1, ...record, segments };
   return Buffer.concat([Buffer.from(`${JSON.stringify(stored)}\n`), live.toBytes()]);
 }
 

@@ -1,0 +1,114 @@
+import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { limitOf } from "../../jetstream/limit-of.ts";
+import { type Rollup, rollupsOf } from "../../repository/segment-outline.ts";
+import type { Segment } from "../../repository/stream-record.ts";
+import { countBetween, type StreamChange, strictest } from "./find-loss-change.ts";
+
+/** A lower bound for what was lost, and how many of those there were: messages, subjects or objects. */
+export interface Shortfall {
+  readonly lost: number;
+  readonly of: number;
+}
+
+/**
+ * Finds what new messages cannot have replaced, by `max_msgs_per_subject`, by rollups, or as objects of an object
+ * store. `evicted`: how many of the oldest gone messages the other limits explain.
+ */
+export function notReplaced(change: StreamChange, evicted: number): readonly Shortfall[] {
+  const { known, info, live, gone } = change;
+  const perSubject = strictest(change, "max_msgs_per_subject");
+  const allowsRollups = [known, info].some(({ config }) => config.allow_rollup_hdrs);
+  const since = known.exactThrough ?? known.through;
+  const { rollups, unknown } = allowsRollups ? newRollups(change, since) : { rollups: [], unknown: 0 };
+  const hasObjects = rollups.length + unknown > 0 || known.segments.some((one) => one.rollups !== undefined);
+  if (allowsRollups && known.stream.startsWith("OBJ_") && hasObjects) {
+    return lostObjects(change, evicted, { rollups, unknown });
+  }
+  const mayRollAll = unknown > 0 && gone.count === known.live.count && !Number.isFinite(perSubject);
+  if (mayRollAll || rollups.some(({ isAll }) => isAll)) return [];
+  const subjects = lostSubjects(change, evicted);
+  // A lower limit removes messages of all subjects, but leaves each one some.
+  if (perSubject < limitOf(known.config.max_msgs_per_subject)) return subjects;
+  const rolledUp = rollups.length + unknown > 0 ? (rollups.length + unknown) * (perSubject - 1) : 0;
+  // Each message that was replaced has a successor, and the last successor is still there.
+  const successors = change.exactThrough === undefined ? change.added - change.unseen : change.added;
+  const hasFullSubject = rolledUp > 0 || live.count - (info.state.num_subjects ?? 1) >= perSubject - 1;
+  const overwritten = hasFullSubject || evicted > 0 ? successors + known.through - since : 0;
+  const replaced = rolledUp + (Number.isFinite(perSubject) ? overwritten : 0);
+  return [{ lost: gone.count - evicted - replaced, of: known.live.count }, ...(replaced > 0 ? subjects : [])];
+}
+
+interface NewRollups {
+  readonly rollups: readonly Rollup[];
+  /** New messages that may be rollups: their segments do not say, or they were not read. */
+  readonly unknown: number;
+}
+
+function newRollups({ segments = [], live, added, unseen, exactThrough }: StreamChange, since: number): NewRollups {
+  const fresh = live.above(since);
+  const outlined = segments.filter(({ last, largest }) => last > since && largest !== undefined);
+  const covered = outlined.reduce((sum, { first, last }) => sum + countBetween(fresh, first, last), 0);
+  const unread = exactThrough === undefined ? 0 : Math.min(added, unseen);
+  return { rollups: rollupsAmong(outlined, fresh), unknown: fresh.count - covered + unread };
+}
+
+const rollupsAmong = (segments: readonly Segment[], live: SequenceRanges): readonly Rollup[] =>
+  segments.flatMap(rollupsOf).filter(({ sequence }) => live.has(sequence));
+
+/** A subject that gets a new message never vanishes by that. `explained`: how many others can have. */
+function lostSubjects({ known, info, live }: StreamChange, explained: number): readonly Shortfall[] {
+  const [before, now] = [known.state.num_subjects, info.state.num_subjects];
+  const areOfThen = known.state.last_seq === known.through && info.state.messages === live.count;
+  return before === undefined || now === undefined || !areOfThen
+    ? []
+    : [{ lost: before - now - explained, of: before }];
+}
+
+/**
+ * An object is some chunks on a subject of their own, and then a rollup message that describes it. To replace or delete
+ * it, a client sends a new description and purges the old chunks. A new name moves only the description.
+ */
+function lostObjects(change: StreamChange, evicted: number, { rollups, unknown }: NewRollups): readonly Shortfall[] {
+  const { known, gone } = change;
+  const objects = rollupsAmong(known.segments, known.live);
+  const isOutlined = known.segments.every(({ largest }) => largest !== undefined);
+  // The last backup may have caught clients between their steps, with chunks that no object owned.
+  const subjects = lostSubjects(change, evicted + rollups.length + unknown + (isOutlined ? 8 : 2));
+  if (unknown > 0) return subjects;
+  const unowned = isOutlined || rollups.length > 0 ? [] : [{ lost: gone.count - evicted, of: known.live.count }];
+  const successors = new Map<number, number>();
+  for (const { subject } of rollups) successors.set(subject, (successors.get(subject) ?? 0) + 1);
+  const isReplaced = ({ sequence, subject }: Rollup): boolean => {
+    const left = gone.has(sequence) ? (successors.get(subject) ?? 0) : 0;
+    if (left > 0) successors.set(subject, left - 1);
+    return left > 0;
+  };
+  const touched = objects.filter(({ sequence }) => gone.countUpTo(sequence) > evicted);
+  const others = touched.filter((one) => !isReplaced(one));
+  // The chunks of objects that were put at the same time are mixed, so those of a replaced one may be anywhere.
+  const noneReplaced = isOutlined && others.length === touched.length;
+  const chunks = chunksBefore(known.live, objects);
+  const newNames = [...successors.values()].reduce((sum, count) => sum + count, 0);
+  let [withoutChunks, withoutName, messages] = [0, 0, 0];
+  for (const { sequence } of others) {
+    const goneChunks = countBetween(gone, chunks.get(sequence) ?? sequence, sequence - 1);
+    const isGone = gone.has(sequence);
+    if (isGone) withoutName++;
+    if (goneChunks > 0 && (isGone || noneReplaced)) withoutChunks++;
+    if (noneReplaced) messages += goneChunks;
+  }
+  const lost = Math.max(withoutName - newNames, withoutChunks);
+  return [...subjects, ...unowned, { lost, of: objects.length }, { lost: messages, of: known.live.count }];
+}
+
+/** For each description, where the run of chunks before it begins. */
+function chunksBefore(live: SequenceRanges, objects: readonly Rollup[]): ReadonlyMap<number, number> {
+  const run = live.cursor();
+  run.next();
+  return new Map(
+    objects.map(({ sequence }, index) => {
+      while (run.last < sequence && run.next());
+      return [sequence, Math.max(run.first, (objects[index - 1]?.sequence ?? 0) + 1)];
+    }),
+  );
+}
