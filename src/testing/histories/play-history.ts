@@ -1,0 +1,220 @@
+import assert from "node:assert/strict";
+import { cp, rm } from "node:fs/promises";
+import { join } from "node:path";
+import type { NatsConnection } from "@nats-io/nats-core";
+import { askLeader, type LeaderContents } from "../ask-leader.ts";
+import { jsRequest } from "../js-request.ts";
+import type { NatsCli } from "../nats-cli.ts";
+import { TcpProxy } from "../tcp-proxy.ts";
+import { Dice } from "../trials/dice.ts";
+import { Application } from "./application.ts";
+import { damageStore } from "./damage-store.ts";
+import { type Backup, type History, type Kill, type Route, type Step, tellStep } from "./history.ts";
+import { HistoryRepository } from "./history-repository.ts";
+import { type Evidence, judgeBackup, type Seen } from "./judge-backup.ts";
+import { patiently } from "./patiently.ts";
+import type { Stage } from "./stage.ts";
+
+export interface Played {
+  readonly history: History;
+  /** The steps that were played, and what came of them. */
+  readonly story: readonly string[];
+  /** Empty if the history passed. It ends at its first step with a fault. */
+  readonly faults: readonly string[];
+  /** The number of backups that were restored and judged. */
+  readonly judged: number;
+}
+
+export interface Props {
+  readonly stage: Stage;
+  /** An empty directory. */
+  readonly directory: string;
+  readonly natsCli: NatsCli | undefined;
+}
+
+export const accountOf = ({ number }: History): string => `H${number}`;
+
+/** Relight did wrong. Any other error means that the history could not be played, which is no pass either. */
+class Fault extends Error {}
+
+/** Plays a history, and judges each backup in it. Does not throw. */
+export async function playHistory(history: History, props: Props): Promise<Played> {
+  const { stage, directory } = props;
+  const account = accountOf(history);
+  const played = { history, story: [] as string[], judged: 0 };
+  try {
+    await using nc = await stage.connect(account);
+    await using target = await stage.connect(account, stage.target);
+    const repository = await HistoryRepository.init(directory, account);
+    await new Player(played, props, { app: new Application(nc, history), target, repository }).play();
+    return { ...played, faults: [] };
+  } catch (error) {
+    const faults = error instanceof Fault ? error.message.split("\n") : [`the step could not be played: ${error}`];
+    return { ...played, faults };
+  } finally {
+    stage.leave();
+  }
+}
+
+const seen = ({ info, messages }: LeaderContents): Seen => ({ lastSeq: info.state.last_seq, messages });
+
+function blame(what: string): (error: unknown) => never {
+  return (error) => {
+    throw new Fault(`${what}: ${error instanceof Error ? error.message : error}`, { cause: error });
+  };
+}
+
+interface Cast {
+  readonly app: Application;
+  /** A connection to the server that backups are restored on. */
+  readonly target: NatsConnection;
+  readonly repository: HistoryRepository;
+}
+
+class Player {
+  readonly #played: { readonly history: History; readonly story: string[]; judged: number };
+  readonly #props: Props;
+  readonly #cast: Cast;
+  readonly #account: string;
+  readonly #dice: Dice;
+  readonly #backups: { readonly snapshot: string; readonly evidence: Evidence }[] = [];
+  /** A snapshot or a directory. */
+  #saved = "";
+
+  constructor(played: { history: History; story: string[]; judged: number }, props: Props, cast: Cast) {
+    this.#played = played;
+    this.#props = props;
+    this.#cast = cast;
+    this.#account = accountOf(played.history);
+    this.#dice = new Dice(`play ${played.history.seed} ${played.history.number}`);
+  }
+
+  async play(): Promise<void> {
+    const { app, repository } = this.#cast;
+    await app.create();
+    await this.#steps(this.#played.history.steps);
+    const index = this.#dice.between(0, this.#backups.length - 1);
+    const { snapshot, evidence } = this.#backups[index] ?? assert.fail("the history has no backup");
+    this.#played.story.push(`verify, and restore backup ${index + 1} again`);
+    const damages = await repository.verify().catch(blame("verify failed"));
+    if (damages.length > 0) throw new Fault(`verify found damage: ${JSON.stringify(damages)}`);
+    await this.#judge(repository, snapshot, evidence);
+    await app.remove();
+  }
+
+  async #steps(steps: readonly Step[] = [], when = ""): Promise<void> {
+    const { app } = this.#cast;
+    for (const step of steps) {
+      this.#played.story.push(when + tellStep(step));
+      if (step.do === "backup") await this.#backUp(step);
+      else if (step.do === "kill") await this.#kill(step);
+      else if (step.do === "create-again") await app.remove().then(() => app.create());
+      else if ("by" in step) await (step.do === "save" ? this.#save(step.by) : this.#goBack(step.by));
+      else await app.change(step);
+    }
+  }
+
+  /** Adds to the line of the present step. */
+  #note(text: string): void {
+    this.#played.story.push(`${this.#played.story.pop()} -> ${text}`);
+  }
+
+  #path(): string {
+    return join(this.#props.directory, `step-${this.#played.story.length}`);
+  }
+
+  async #backUp({ busy, link, fresh, via }: Backup): Promise<string | undefined> {
+    const { app } = this.#cast;
+    const { history, story } = this.#played;
+    const repository = fresh ? await HistoryRepository.init(this.#path(), this.#account) : this.#cast.repository;
+    const server = this.#props.stage.server(via);
+    const slow = { delayMs: this.#dice.pick([2, 15]), bytesPerSecond: this.#dice.pick([700_000, 2_000_000]) };
+    await using proxy = link && (await TcpProxy.start({ targetPort: server.port, ...(link === "slow" && slow) }));
+    if (link === "cut") void proxy?.cutAfter("toClient", this.#dice.between(2_000, 30_000));
+    const before = await app.read();
+    const writing = busy ? await app.keepWriting(`${history.seed} ${history.number} ${story.length}`) : undefined;
+    const { log: written = [], batches = [] } = writing?.writer ?? {};
+    const acknowledged = written.reduce((last, { seq = 0 }) => Math.max(last, seq), 0);
+    const backup = await repository
+      .backUp((proxy ?? server).url)
+      .catch(link === "cut" ? () => undefined : blame("the backup failed without a cause"))
+      .finally(() => writing?.stop());
+    this.#note(backup?.said ?? "failed");
+    if (!backup) return undefined;
+    const after = await app.read();
+    this.#note(`${after.messages.length} messages up to ${after.info.state.last_seq}`);
+    const evidence = { kind: history.kind, before: seen(before), after: seen(after), written, batches, acknowledged };
+    await this.#judge(repository, fresh ? backup.snapshot : "latest", evidence);
+    if (!fresh) this.#backups.push({ snapshot: backup.snapshot, evidence });
+    return backup.snapshot;
+  }
+
+  async #judge(repository: HistoryRepository, snapshot: string, evidence: Evidence): Promise<void> {
+    const { app, target } = this.#cast;
+    // On 2.10 a restore into memory has to publish the messages, which gives them new times.
+    const storage = this.#played.history.setting.version.startsWith("2.10") ? "file" : undefined;
+    const wishes = { ifExists: "fail", replicas: 1, storage } as const;
+    await repository
+      .restore(this.#props.stage.target.url, snapshot, wishes)
+      .catch(blame("the backup does not restore"));
+    const faults = judgeBackup(evidence, seen(await askLeader(target, app.stream)));
+    this.#played.judged++;
+    if (faults.length > 0) throw new Fault(faults.map((fault) => `in the restored backup, ${fault}`).join("\n"));
+    await jsRequest(target, `STREAM.DELETE.${app.stream}`);
+  }
+
+  async #save(by: Route): Promise<void> {
+    const { stream } = this.#cast.app;
+    const path = this.#path();
+    this.#saved = path;
+    if (by === "relight") this.#saved = (await this.#backUp({ do: "backup" })) ?? "";
+    else if (by === "nats") await this.#nats("backup", stream, path);
+    // The server may rename a file during the copy.
+    else await patiently(() => cp(this.#props.stage.directoryOf(this.#account, stream), path, { recursive: true }));
+  }
+
+  async #goBack(by: Route): Promise<void> {
+    const { app, repository } = this.#cast;
+    const { stage } = this.#props;
+    if (by === "relight") {
+      await repository.restore(stage.server().url, this.#saved, { ifExists: "replace" }).catch(blame("it failed"));
+    } else if (by === "nats") {
+      await patiently(() => app.remove().then(() => this.#nats("restore", this.#saved)));
+    } else {
+      const directory = stage.directoryOf(this.#account, app.stream);
+      await stage.outage(async () => {
+        await rm(directory, { recursive: true });
+        await cp(this.#saved, directory, { recursive: true });
+      });
+    }
+    await app.leader();
+  }
+
+  async #nats(...args: readonly string[]): Promise<void> {
+    const { natsCli = assert.fail("there is no nats CLI"), stage } = this.#props;
+    const user = ["--user", this.#account, "--password", this.#account];
+    await natsCli.run(stage.server().url, ...user, "stream", ...args, "--no-progress");
+  }
+
+  async #kill({ role, loses, meanwhile, lagging }: Kill): Promise<void> {
+    const { app } = this.#cast;
+    const { stage } = this.#props;
+    await patiently(async () => {
+      const { name, isFollowed } = await app.leader();
+      assert.ok(isFollowed, "a replica does not catch up");
+      if (role === undefined || (name === stage.victim.name) === (role === "leader")) return;
+      await app.request("LEADER.STEPDOWN");
+      assert.fail(`${stage.victim.name} does not become the ${role}`);
+    });
+    await stage.outage(async () => {
+      if (loses) this.#note(await damageStore(stage.directoryOf(this.#account, app.stream), loses, this.#dice));
+      // Without a meta leader, a backup has a reason to fail.
+      if (meanwhile) await stage.ready(this.#account);
+      await this.#steps(meanwhile, "  while it is down, ");
+    });
+    await this.#steps(lagging, "  while it lags, ");
+    await stage.caughtUp();
+    await stage.ready(this.#account);
+    await app.leader();
+  }
+}
