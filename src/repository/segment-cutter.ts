@@ -76,6 +76,11 @@ export class SegmentCutter {
     this.marks = [...this.marks, ...fresh].slice(-marked);
   }
 
+  /** The size of the segment that is not ended yet. */
+  get openBytes(): number {
+    return this.#bytes;
+  }
+
   /** Ends the last segment. */
   flush(): void {
     if (this.#messages === 0) return;

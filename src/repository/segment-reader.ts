@@ -46,3 +46,15 @@ export function onlySequences(batch: EntryBatch, wanted: SequenceRanges): EntryB
   }
   return { ...batch, count };
 }
+
+/** Returns the number of rows if there is no such row. */
+export function firstRowAfter({ rows, count }: EntryBatch, last: number): number {
+  const row = rows.sequence.subarray(0, count).findIndex((sequence) => sequence > last);
+  return row < 0 ? count : row;
+}
+
+/** Moves some rows to the front of the batch. The rows from `to` on stay as they are. */
+export function rowsOf(batch: EntryBatch, from: number, to: number): EntryBatch {
+  if (from > 0) for (let row = from; row < to; row++) moveRow(batch.rows, row, row - from);
+  return { ...batch, count: to - from };
+}

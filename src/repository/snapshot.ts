@@ -16,19 +16,32 @@ export interface StreamEntry {
   readonly vanishedAt: string | null;
   /** The `takenAt` of the last backup before each loss that nobody has released. `forget` keeps their snapshots. */
   readonly beforeLosses?: readonly string[] | undefined;
+  /** Undefined for imported backups, and for those of versions that did not compare. */
+  readonly compared?: Compared | undefined;
 }
+
+/** How far the stored messages of a stream have been compared with the server. That goes on in rounds. */
+export interface Compared {
+  /** When the last round ended, or the whole stream was read; RFC 3339. Null: never. */
+  readonly at: string | null;
+  /** When the current round began. */
+  readonly since: string;
+  /** The first sequence that the current round has not compared. */
+  readonly next: number;
+}
+
+const losses = ["vanished", "created-anew", "went-back", "messages-lost"] as const;
 
 /** Something that a run did not expect: see `relight backup`. */
 export interface Unexpected {
   readonly account: string;
   readonly stream: string;
-  readonly code: "vanished" | "created-anew" | "went-back" | "messages-lost" | "consumers-missing" | "failed";
+  readonly code: (typeof losses)[number] | "consumers-missing" | "differed" | "incomplete" | "failed";
   readonly text: string;
 }
 
 /** Whether the server has lost data that the previous backup contains. */
-export const isLoss = ({ code }: Pick<Unexpected, "code">): boolean =>
-  code !== "consumers-missing" && code !== "failed";
+export const isLoss = ({ code }: Pick<Unexpected, "code">): boolean => losses.some((loss) => loss === code);
 
 /** The result of one run. It is written last, when all its packs are durable. */
 export interface Snapshot {
@@ -51,6 +64,8 @@ interface StoredSnapshot extends Omit<Snapshot, "id" | "streams"> {
   /** Names of packs, which the streams refer to by their index. */
   readonly packs: readonly string[];
   readonly streams: readonly StoredEntry[];
+  /** One element for each stream. */
+  readonly compared?: readonly (readonly [at: string | null, since: string, next: number] | null)[];
 }
 
 type StoredEntry = readonly [
@@ -75,6 +90,7 @@ export function encodeSnapshot({ id: _id, streams, ...rest }: Snapshot): object 
     formatVersion: 1,
     ...rest,
     packs,
+    compared: streams.map(({ compared }) => (compared ? [compared.at, compared.since, compared.next] : null)),
     streams: streams.map((one) => [
       one.account,
       one.stream,
@@ -91,15 +107,23 @@ export function encodeSnapshot({ id: _id, streams, ...rest }: Snapshot): object 
 }
 
 export function decodeSnapshot(id: string, stored: unknown): Snapshot {
-  const { format: _format, formatVersion: _version, packs, streams, ...rest } = stored as StoredSnapshot;
+  const { format: _format, formatVersion: _version, packs, streams, compared, ...rest } = stored as StoredSnapshot;
   const name = (at: number): string => packs[at] as string;
+  const comparedOf = (index: number): Pick<StreamEntry, "compared"> => {
+    const one = compared?.[index];
+    return one ? { compared: { at: one[0], since: one[1], next: one[2] } } : {};
+  };
   return {
     id,
     ...rest,
     streams: streams.map(
-      ([account, stream, [pack, offset, length], own, messages, lastSequence, takenAt, vanishedAt, ...losses]) => ({
+      (
+        [account, stream, [pack, offset, length], own, messages, lastSequence, takenAt, vanishedAt, ...before],
+        index,
+      ) => ({
         ...{ account, stream, record: { pack: name(pack), offset, length }, packs: own.map(name) },
-        ...{ messages, lastSequence, takenAt, vanishedAt, beforeLosses: losses.length > 0 ? losses : undefined },
+        ...{ messages, lastSequence, takenAt, vanishedAt, beforeLosses: before.length > 0 ? before : undefined },
+        ...comparedOf(index),
       }),
     ),
   };

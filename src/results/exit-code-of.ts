@@ -26,5 +26,7 @@ export function exitCodeOfRun({ results, failedAccounts, unexpected }: BackupRun
   const failed = results.flatMap((result) => (result.status === "failed" ? [result.error] : []));
   const errors = [...failedAccounts.map(({ error }) => error), ...failed];
   const code = exitCodeOf(errors, results.length + failedAccounts.length);
-  return code === ExitCode.ok && unexpected.some((one) => one.code !== "failed") ? ExitCode.diverged : code;
+  if (code !== ExitCode.ok) return code;
+  if (unexpected.some((one) => one.code !== "failed" && one.code !== "incomplete")) return ExitCode.diverged;
+  return unexpected.some((one) => one.code === "incomplete") ? ExitCode.incomplete : code;
 }

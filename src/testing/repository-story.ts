@@ -61,6 +61,13 @@ export class RepositoryStory implements AsyncDisposable {
     return Repository.open(store, { identities: [this.#identity] });
   }
 
+  /** Opens the repository with a new key that cannot read messages. */
+  async openWriteOnly(): Promise<Repository> {
+    const { identity, recipient } = await newKeyPair();
+    await this.repository.keyRing.add({ recipients: [recipient] }, { messages: false });
+    return await Repository.open(this.store, { identities: [identity as string] });
+  }
+
   async publish(stream: string, count: number): Promise<void> {
     const { api } = this.server.session;
     const wanted = (await api.streamInfo(stream)).state.last_seq + count;

@@ -27,6 +27,8 @@ export interface CaptureRange {
   readonly anyCopy: boolean;
   readonly from: number;
   readonly through: number;
+  /** The stream's last sequence when the reading began, if `through` lies after it. */
+  readonly written?: number | undefined;
   /** Average size of a message, which decides how much is requested at a time. */
   readonly averageBytes: number;
   readonly sink: CaptureSink;

@@ -82,6 +82,7 @@ export async function captureStream(api: JetStreamApi, info: StreamInfo, options
       anyCopy: options.methods !== undefined,
       from: next,
       through,
+      written: state.last_seq,
       averageBytes: state.bytes / state.messages,
       sink: options.sink,
       dedicate: options.dedicate,

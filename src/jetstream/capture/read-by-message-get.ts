@@ -1,10 +1,10 @@
 import { isRelightError } from "../../errors.ts";
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
-import type { CaptureEnd, CaptureRange } from "./capture-sink.ts";
+import type { CaptureEnd, CaptureRange, CaptureSink } from "./capture-sink.ts";
 
 /** A message as STREAM.MSG.GET answers with it. */
-interface StoredMessage {
+export interface StoredMessage {
   readonly subject: string;
   readonly seq: number;
   /** Base64, like `data`. */
@@ -36,15 +36,15 @@ export async function readByMessageGet(range: CaptureRange): Promise<CaptureEnd>
       if (!first || first.seq > through) break;
       next = take(range, first);
       const rest: Promise<StoredMessage | undefined>[] = [];
-      for (let seq = next; seq < first.seq + window && seq <= through; seq++) {
-        rest.push(getMessage(api, stream, { seq }));
-      }
+      // A message that is not written yet would look like a gap.
+      const end = Math.max(next, Math.min(first.seq + window, (range.written ?? through) + 1));
+      for (let seq = next; seq < end; seq++) rest.push(getMessage(api, stream, { seq }));
       // Wait for all requests before another reading begins.
       for (const answer of await Promise.allSettled(rest)) {
         if (answer.status === "rejected") throw answer.reason;
         if (answer.value) next = take(range, answer.value);
       }
-      next = Math.min(first.seq + window, through + 1);
+      next = end;
     }
     return { outcome: "done", next: through + 1 };
   } catch (error) {
@@ -59,7 +59,7 @@ export async function readByMessageGet(range: CaptureRange): Promise<CaptureEnd>
   }
 }
 
-function take({ sink }: CaptureRange, message: StoredMessage): number {
+export function take({ sink }: { readonly sink: Pick<CaptureSink, "take"> }, message: StoredMessage): number {
   const headers = Buffer.from(message.hdrs ?? "", "base64");
   const payload = Buffer.from(message.data ?? "", "base64");
   const time = parseRfc3339(message.time) ?? 0n;
@@ -68,7 +68,7 @@ function take({ sink }: CaptureRange, message: StoredMessage): number {
 }
 
 /** Returns one message, or undefined if there is none. */
-async function getMessage(api: JetStreamApi, stream: string, query: object): Promise<StoredMessage | undefined> {
+export async function getMessage(api: JetStreamApi, stream: string, query: object): Promise<StoredMessage | undefined> {
   try {
     return (await api.request<{ readonly message: StoredMessage }>(`STREAM.MSG.GET.${stream}`, query)).message;
   } catch (error) {

@@ -1,12 +1,14 @@
 import { tmpdir } from "node:os";
 import { serverTime } from "../../jetstream/server-time.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { readSuspects } from "../../repository/differences.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { Run } from "../../repository/run.ts";
 import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshot.ts";
 import { damagedPacks } from "../repository-verify/verify-and-report.ts";
 import type { BackupSelection } from "./account-streams.ts";
+import { defaultCompareWithinMs } from "./due-slice.ts";
 import { type FailedAccount, inEachAccount, missingStreams, nameAccounts, vanishedSince } from "./named-accounts.ts";
 import { PackUsage } from "./pack-usage.ts";
 import { ProgressNotes, type ProgressOptions } from "./progress-notes.ts";
@@ -19,6 +21,8 @@ export interface RepositoryBackupOptions extends BackupSelection, ProgressOption
   /** Accounts that could not be connected to. The snapshot says so, and keeps the entries of their streams. */
   readonly unreachable?: readonly FailedAccount[] | undefined;
   readonly tool: string;
+  /** Every stored message is compared with the server once in this time. Default: a week. 0: in this run. */
+  readonly compareWithinMs?: number | undefined;
   /** Directory for snapshots of large streams. Default: the system's temporary directory. */
   readonly scratch?: string | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -50,7 +54,7 @@ export async function backupToRepository(
   const accounts = await nameAccounts([sessions].flat());
   await using run = await Run.begin(repository, async () => accounts[0] && (await serverTime(accounts[0].session.api)));
   const began = Date.now();
-  const damaged = await damagedPacks(repository);
+  const [damaged, isSuspect] = await Promise.all([damagedPacks(repository), readSuspects(repository)]);
   const progress = new ProgressNotes(run, options);
   const packUsage = new PackUsage(repository, run);
   const { done, failedAccounts } = await inEachAccount(accounts, options, (one) => {
@@ -58,6 +62,7 @@ export async function backupToRepository(
       ...{ ...one, repository, signal, started: run.started.toISOString() },
       now: () => new Date(run.started.getTime() + Date.now() - began).toISOString(),
       ...{ run, progress, damaged, packUsage, expectPurges: options.expectPurges ?? [] },
+      ...{ isSuspect, compareWithinMs: options.compareWithinMs ?? defaultCompareWithinMs },
       scratch: options.scratch ?? tmpdir(),
     };
     return storeAccount(context, run.known, options);

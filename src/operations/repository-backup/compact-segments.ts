@@ -2,10 +2,9 @@ import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { onlySequences } from "../../repository/segment-reader.ts";
 import type { Segment } from "../../repository/stream-record.ts";
-import { smallSegmentBytes } from "./continue-stream.ts";
 import { sparseShare } from "./pack-usage.ts";
 import { endingAt, readFromSequence } from "./read-messages.ts";
-import { SegmentStore } from "./segment-store.ts";
+import { SegmentStore, smallSegmentBytes } from "./segment-store.ts";
 import type { StoreContext } from "./store-context.ts";
 import type { StoredMessages } from "./store-messages.ts";
 

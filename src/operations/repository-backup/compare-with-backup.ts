@@ -4,29 +4,45 @@ import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { comparedStream } from "../../jetstream/compared-config.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { StoredConsumer, StreamRecord } from "../../repository/stream-record.ts";
+import { stateDisagrees } from "./disagreement.ts";
+import { listedState, type SeenStream, seeStream } from "./live-messages.ts";
+import type { StoreContext } from "./store-context.ts";
 
 /** A stream's current state, and whether it matches the last backup. */
 export interface ComparedStream {
-  readonly info: StreamInfo;
+  readonly seen: SeenStream;
   readonly consumers: readonly StoredConsumer[];
   /** Consumers that do not answer. They keep their state from the last record. */
   readonly missing: readonly string[];
   readonly isUnchanged: boolean;
+  /** The state does not confirm the backup, so all its messages have to be compared. */
+  readonly isInDoubt: boolean;
 }
 
+/** Reading a stream of this size again costs no more than a long list of its gaps. */
+const smallBytes = 4 * 1024 * 1024;
+
 /**
- * `listed` comes from the account's stream list, which is recent enough to detect an unchanged stream. Throws if a
- * request to the server fails.
+ * `listed` comes from the account's stream list, which was made when the run began. That is recent enough to detect an
+ * unchanged stream. Throws if a request to the server fails.
  */
 export async function compareWithBackup(
-  session: Session,
+  { session, started, now }: Pick<StoreContext, "session" | "started" | "now">,
   listed: StreamInfo,
   known: StreamRecord | undefined,
 ): Promise<ComparedStream> {
   const isStill = known !== undefined && isSameStream(known, listed);
-  const info = isStill ? listed : await session.api.streamInfo(listed.config.name);
-  const { consumers, missing } = await readConsumers(session, info, known);
-  return { info, consumers, missing, isUnchanged: isStill && isSame(known.consumers, consumers) };
+  const asked = isStill ? { info: listed, takenAt: started } : await seeStream(session, listed.config.name, now);
+  const { consumers, missing } = await readConsumers(session, asked.info, known);
+  if (known === undefined) return { seen: asked, consumers, missing, isUnchanged: false, isInDoubt: false };
+  const exact = await listedState(session, asked, now);
+  const seen = exact ?? asked;
+  const hasSameMessages = isSameStream(known, seen.info) && known.live.count === seen.info.state.messages;
+  return {
+    ...{ seen, consumers, missing },
+    isUnchanged: hasSameMessages && (exact?.live.equals(known.live) ?? true) && isSame(known.consumers, consumers),
+    isInDoubt: stateDisagrees(known, seen.info, exact?.live) || (!exact && seen.info.state.bytes <= smallBytes),
+  };
 }
 
 async function readConsumers(

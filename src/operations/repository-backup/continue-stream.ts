@@ -1,15 +1,13 @@
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
-import { moveRow } from "../../formats/edit/move-row.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { KeyedHash } from "../../repository/keyed-hash.ts";
-import { markOf } from "../../repository/message-mark.ts";
+import { marked, markOf } from "../../repository/message-mark.ts";
 import type { Segment, StreamRecord } from "../../repository/stream-record.ts";
 import { endingAt, readFromSequence } from "./read-messages.ts";
+import { smallSegmentBytes } from "./segment-store.ts";
 import type { StoreContext } from "./store-context.ts";
-
-/** A smaller last segment is rewritten, so that frequent backups do not leave thousands of small segments. */
-export const smallSegmentBytes = 256 * 1024;
 
 /** Where to continue a stream that was stored before. */
 export interface Continuation {
@@ -18,48 +16,82 @@ export interface Continuation {
   /** Where to start reading. The first messages were stored before, and show whether this is the same stream. */
   readonly from: number;
   /** Messages up to this sequence are only compared, not stored. */
-  readonly comparedThrough: number;
+  readonly keptThrough: number;
 }
 
-/** Decides where to continue. Pure. */
-export function continuationOf({ segments, marks, through }: StreamRecord): Continuation {
-  const last = segments.at(-1);
-  if (last === undefined) return { kept: [], from: through + 1, comparedThrough: through };
-  const firstMark = Math.min(marks[0]?.sequence ?? last.last, through + 1);
-  if (last.bytes >= smallSegmentBytes) return { kept: segments, from: firstMark, comparedThrough: through };
-  return { kept: segments.slice(0, -1), from: Math.min(last.first, firstMark), comparedThrough: last.first - 1 };
+/** Keeps nothing. */
+export const fromTheStart: Continuation = { kept: [], from: 0, keptThrough: 0 };
+
+/**
+ * Decides where to continue. `live`: the messages that the stream has now. Pure.
+ *
+ * A rollback replaces the end of a stream, so a marked message that is unchanged vouches for all before it. Nothing
+ * vouches for the messages after the last such mark. They are stored again, and so are those that the backup lacks.
+ */
+export function continuationOf(known: StreamRecord, live: SequenceRanges): Continuation {
+  const survivors = live.upTo(known.through);
+  const anchor = known.marks.findLast(({ sequence }) => live.has(sequence))?.sequence;
+  const doubtful = survivors.above(anchor ?? 0).union(survivors.difference(known.live));
+  const last = known.segments.at(-1);
+  const small = last && last.bytes < smallSegmentBytes ? last.first : Number.POSITIVE_INFINITY;
+  const end = Math.min(small, doubtful.count > 0 ? doubtful.first : known.through + 1);
+  const kept = known.segments.filter((segment) => segment.last < end);
+  const keptThrough = Math.min(end, known.segments[kept.length]?.first ?? end) - 1;
+  return { kept, keptThrough, from: Math.min(keptThrough + 1, anchor ?? end) };
 }
 
-/** Compares stored messages with the current ones of the same sequences. */
+/** Compares what arrives from the server with the end of the last backup. */
 export class ContinuityCheck {
+  readonly #known: StreamRecord;
   readonly #marks: ReadonlyMap<number, string>;
+  readonly #last: number;
   readonly #hash: KeyedHash;
-  readonly #comparedThrough: number;
-  readonly #stream: string;
-  /** Number of messages that are unchanged. */
+  /** No message of the backup was published after this time, in ns. */
+  readonly #backedUp: bigint;
+  /** The last sequence of the backup under which the stream has a message from after the backup. */
+  #tooYoung = 0;
+  /** The last marked message that is unchanged, or 0. */
   confirmed = 0;
 
-  constructor({ stream, marks }: StreamRecord, { comparedThrough }: Continuation, hash: KeyedHash) {
-    this.#marks = new Map(marks.map(({ sequence, mark }) => [sequence, mark]));
+  constructor(known: StreamRecord, hash: KeyedHash) {
+    this.#known = known;
+    this.#marks = new Map(known.marks.map(({ sequence, mark }) => [sequence, mark]));
+    this.#last = Math.max(known.through, ...this.#marks.keys());
     this.#hash = hash;
-    this.#comparedThrough = comparedThrough;
-    this.#stream = stream;
+    // The server's clock and the store's must agree, because either can be wrong.
+    const lastMs = Date.parse(known.state.last_ts);
+    const ms = lastMs > 0 ? Math.max(lastMs, Date.parse(known.takenAt)) : Number.MAX_SAFE_INTEGER;
+    this.#backedUp = BigInt(ms + 1) * 1_000_000n;
   }
 
-  /** Returns the messages that are not stored yet. Throws HISTORY_DIVERGED. */
-  pass(batch: EntryBatch): EntryBatch {
-    const { rows, count } = batch;
-    let kept = 0;
-    for (let row = 0; row < count; row++) {
-      const sequence = rows.sequence[row] as number;
-      const known = this.#marks.get(sequence);
-      if (known !== undefined && markOf(batch, row, this.#hash) !== known) throw rewritten(this.#stream, sequence);
-      if (known !== undefined) this.confirmed++;
-      if (sequence > this.#comparedThrough) moveRow(rows, row, kept++);
+  /** Throws HISTORY_DIVERGED. */
+  messages(batch: EntryBatch): void {
+    const { sequence: sequences, timestamp } = batch.rows;
+    const { live, state, stream } = this.#known;
+    for (let row = 0; row < batch.count && (sequences[row] as number) <= this.#last; row++) {
+      const sequence = sequences[row] as number;
+      const mark = this.#marks.get(sequence);
+      if (mark !== undefined && markOf(batch, row, this.#hash) !== mark) {
+        throw new RelightError("HISTORY_DIVERGED", rewritten(stream, sequence), { context: { stream, sequence } });
+      }
+      if (mark !== undefined) this.confirmed = Math.max(this.confirmed, sequence);
+      const isYoung = (timestamp[row] as bigint) > this.#backedUp && sequence <= state.last_seq;
+      if (isYoung && live.has(sequence)) this.#tooYoung = sequence;
     }
-    return { ...batch, count: kept };
+  }
+
+  /** After the reading: why the stream is not the stored one; undefined if it can be. */
+  verdict(info: StreamInfo): string | undefined {
+    const { created, stream, takenAt } = this.#known;
+    if (this.#tooYoung > this.confirmed) return rewritten(stream, this.#tooYoung);
+    // An empty stream has no messages to recognise it by, and nothing to lose.
+    if (info.created === created || this.confirmed > 0 || this.#known.live.count === 0) return undefined;
+    return `it was created again on ${info.created}, and has none of the last messages from ${takenAt}`;
   }
 }
+
+const rewritten = (stream: string, sequence: number): string =>
+  `"${stream}" has a different message ${sequence} than at the last backup`;
 
 /** Why the stream with this name cannot be the stored one; undefined if it can be. Pure. */
 export function otherStream(before: StreamRecord, { created, state }: StreamInfo): string | undefined {
@@ -68,43 +100,42 @@ export function otherStream(before: StreamRecord, { created, state }: StreamInfo
   return `it ends at sequence ${state.last_seq}${again}, but ended at ${before.state.last_seq} on ${before.takenAt}`;
 }
 
-/** Returns why a recreated stream differs from the stored one, after its last messages were checked. Pure. */
-export function createdAgain(
-  before: StreamRecord,
-  { created }: StreamInfo,
-  { confirmed }: Pick<ContinuityCheck, "confirmed">,
-): string | undefined {
-  if (created === before.created || confirmed > 0) return undefined;
-  return `it was created again on ${created}, and has none of the last messages from ${before.takenAt}`;
+export interface StreamEnd {
+  /** Why it is another stream; undefined if it can be the stored one. */
+  readonly other: string | undefined;
+  /** The messages of the backup, without those at its end that the stream no longer has. */
+  readonly live: SequenceRanges;
 }
 
-/** Compares the last messages of a backup with the stream, and stores nothing. Returns why it is another stream. */
-export async function otherHistory(
-  { session, repository }: Pick<StoreContext, "session" | "repository">,
+/** Compares the last messages of a backup with the stream, and stores nothing. Throws what reading throws. */
+export async function compareEnd(
+  { session, repository, signal }: Pick<StoreContext, "session" | "repository" | "signal">,
   record: StreamRecord,
   info: StreamInfo,
-): Promise<string | undefined> {
+): Promise<StreamEnd> {
+  const { marks, through } = record;
   const other = otherStream(record, info);
-  if (other !== undefined) return other;
-  const { marks, segments: kept, through } = record;
-  const from = marks[0]?.sequence ?? through + 1;
-  const check = new ContinuityCheck(record, { kept, from, comparedThrough: through }, repository.hash);
-  const sink = { messages: (batch: EntryBatch) => void check.pass(batch), room: () => Promise.resolve() };
-  try {
-    await readFromSequence(session, endingAt(info, through), from, { sink });
-  } catch (error) {
-    if (isRelightError(error, "HISTORY_DIVERGED")) return error.message;
-    throw error;
+  if (other !== undefined) return { other, live: record.live };
+  const check = new ContinuityCheck(record, repository.hash);
+  let live = record.live;
+  // The older marks may lie far back, so they are read only if the last ones are gone.
+  for (const from of new Set([marks.at(-marked) ?? marks[0], marks[0]].map((one) => one?.sequence ?? through + 1))) {
+    const arrived = new SequenceRanges();
+    const messages = (batch: EntryBatch): void => {
+      check.messages(batch);
+      for (const sequence of batch.rows.sequence.subarray(0, batch.count)) arrived.append(sequence);
+    };
+    try {
+      await readFromSequence(session, endingAt(info, through), from, {
+        sink: { messages, room: async () => {} },
+        signal,
+      });
+    } catch (error) {
+      if (isRelightError(error, "HISTORY_DIVERGED")) return { other: error.message, live };
+      throw error;
+    }
+    live = record.live.upTo(from - 1).union(arrived);
+    if (check.confirmed > 0) break;
   }
-  return record.live.count === 0 ? undefined : createdAgain(record, info, check);
-}
-
-function rewritten(stream: string, sequence: number): RelightError {
-  return new RelightError(
-    "HISTORY_DIVERGED",
-    `"${stream}" has a different message ${sequence} than at the last backup`,
-    {
-      context: { stream, sequence },
-    },
-  );
+  return { other: check.verdict(info), live };
 }

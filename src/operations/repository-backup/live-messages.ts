@@ -1,4 +1,6 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
@@ -7,6 +9,8 @@ import { type MessageSink, readFromSequence } from "./read-messages.ts";
 
 /** The maximum number of passes if messages vanish before they are read. Each pass is shorter than the last. */
 const mostReadings = 8;
+/** How long a stream may be without a leader. */
+const electionMs = 15_000;
 
 export interface ExactReading {
   /** The first sequence to read. */
@@ -48,7 +52,7 @@ export async function readExactly(
   let next = from;
   let earliest: ExactState | undefined;
   for (let reading = 0; reading < mostReadings; reading++) {
-    if (reading > 0) seen = { takenAt: now(), info: await session.api.streamInfo(first.info.config.name) };
+    if (reading > 0) seen = await seeStream(session, first.info.config.name, now);
     const exact = await exactState(session, seen, { known, now });
     if (exact === undefined) return undefined;
     await readFromSequence(session, exact.info, next, { sink, signal });
@@ -60,22 +64,53 @@ export async function readExactly(
 }
 
 /**
- * Finds out which messages a stream has. Limits remove the oldest ones, so the counts are often enough. Otherwise the
- * server lists the deleted ones. Returns undefined if there are too many for that.
+ * Finds out which messages a stream has. Equal counts prove nothing, because a deleted message can return, so the leader
+ * lists the gaps. Only if there are too many for that, the counts decide. Returns undefined if they cannot.
  */
 export async function exactState(
   session: Session,
   seen: SeenStream,
   { known, now }: Pick<ExactReading, "known" | "now">,
 ): Promise<ExactState | undefined> {
-  const { state } = seen.info;
-  const all = messagesThere(state);
-  if (!hasGaps(state)) return { ...seen, live: all };
+  const listed = await listedState(session, seen, now);
+  if (listed) return listed;
+  const all = messagesThere({ ...seen.info.state, deleted: [] });
   const expected = known?.live.union(all.above(known.through)).intersection(all);
-  if (expected?.count === state.messages) return { ...seen, live: expected };
-  const takenAt = now();
-  const info = await streamWithDeleted(session.api, seen.info);
-  return info && { info, takenAt, live: messagesThere(info.state) };
+  return expected?.count === seen.info.state.messages ? { ...seen, live: expected } : undefined;
+}
+
+/** The messages that the leader lists. Undefined if the list is too long, or does not fit its own count. */
+export async function listedState(
+  session: Session,
+  seen: SeenStream,
+  now: () => string,
+): Promise<ExactState | undefined> {
+  const isListed = !hasGaps(seen.info.state) || seen.info.state.deleted !== undefined;
+  const takenAt = isListed ? seen.takenAt : now();
+  const info = isListed ? seen.info : await streamWithDeleted(session.api, seen.info);
+  const live = info && messagesThere(info.state);
+  return info && live?.count === info.state.messages ? { info, takenAt, live } : undefined;
+}
+
+/** The stream as its leader has it now. Throws STREAM_OFFLINE if it gets no leader, and what the API throws. */
+export async function seeStream({ api }: Session, name: string, now: () => string): Promise<SeenStream> {
+  for (const until = Date.now() + electionMs; ; await sleep(250)) {
+    const takenAt = now();
+    const info = await api.streamInfo(name);
+    // Without a leader, any replica answers with what it has.
+    if (!info.cluster || info.cluster.leader) return { info, takenAt };
+    if (Date.now() > until) throw silentStream(name, "it has no leader");
+  }
+}
+
+/** The messages up to a sequence that the leader still has, and that did not arrive. Undefined if it cannot tell. */
+export async function undelivered(
+  { session, now }: { readonly session: Session; readonly now: () => string },
+  { config }: StreamInfo,
+  { arrived, through }: { readonly arrived: SequenceRanges; readonly through: number },
+): Promise<SequenceRanges | undefined> {
+  const state = await listedState(session, await seeStream(session, config.name, now), now);
+  return state?.live.upTo(through).difference(arrived);
 }
 
 export const hasGaps = ({ messages, first_seq: first, last_seq: last }: StreamState): boolean =>

@@ -96,14 +96,15 @@ async function planStream(
 ): Promise<StreamPlan> {
   const intact = before && (await readIntact(repository, before.record, damaged));
   const known = intact?.record;
-  const { info, isUnchanged } = await compareWithBackup(session, listed, known);
+  const now = (): string => new Date().toISOString();
+  const { seen, isUnchanged } = await compareWithBackup({ session, started: now(), now }, listed, known);
+  const { info } = seen;
   const { state } = info;
   if (intact?.isWhole && isUnchanged) return { how: "unchanged", newMessages: 0 };
   if (known === undefined) return { how: "whole", newMessages: state.messages };
   const text = otherStream(known, info);
   if (text !== undefined) return { how: "whole", newMessages: state.messages, note: newBranch(known, info, text) };
-  const now = (): string => new Date().toISOString();
-  const exact = await exactState(session, { info, takenAt: now() }, { known, now });
+  const exact = await exactState(session, seen, { known, now });
   const note = exact && findLoss(known, exact, { expectPurges, now });
   return { how: "continued", newMessages: Math.max(0, Math.min(state.messages, state.last_seq - known.through)), note };
 }

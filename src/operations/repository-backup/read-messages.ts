@@ -15,27 +15,44 @@ export interface MessageSink {
 /** Larger reads use a separate connection. */
 const largeBytes = 1024 * 1024;
 
-/** Reads a stream message by message, from a sequence to the last one in `info`. */
+export interface SequenceReading extends Pick<CaptureOptions, "signal" | "further"> {
+  readonly sink: MessageSink;
+  /** Gets the last sequence that has arrived. The reading ends early if it returns true. */
+  readonly isEnough?: (sequence: number) => boolean;
+}
+
+const enough = new Error("enough was read");
+
+/**
+ * Reads a stream message by message, from a sequence to the last one in `info`. Returns false if `isEnough` ended it.
+ * Throws what `captureStream` throws.
+ */
 export async function readFromSequence(
   { api, apiOptions, dedicate }: Session,
   info: StreamInfo,
   from: number,
-  { sink, signal, further }: { readonly sink: MessageSink } & Pick<CaptureOptions, "signal" | "further">,
-): Promise<void> {
+  { sink, signal, further, isEnough }: SequenceReading,
+): Promise<boolean> {
   const { state } = info;
   const first = Math.max(from, state.first_seq);
-  if (state.messages === 0 || first > state.last_seq) return;
+  if (state.messages === 0 || first > state.last_seq) return true;
   const batcher = new EntryBatcher(Kernels.create(), (batch) => sink.messages(batch));
   // Scale the counts to the part that is read, because the reader uses the average message size.
   const share = (state.last_seq - first + 1) / Math.max(1, state.last_seq - state.first_seq + 1);
   const messages = Math.max(1, Math.round(state.messages * share));
   const rest = { ...info, state: { ...state, first_seq: first, messages, bytes: state.bytes * share } };
+  let isAll = true;
   await captureStream(api, rest, {
     sink: {
-      take: (...message) => batcher.take(...message),
+      take: (...message) => {
+        batcher.take(...message);
+        if (isEnough?.(message[0])) throw enough;
+      },
       batch: (batch) => {
+        const last = batch.rows.sequence[batch.count - 1] as number;
         batcher.flush();
         sink.messages(batch);
+        if (isEnough?.(last)) throw enough;
       },
       room: () => sink.room(),
     },
@@ -43,8 +60,12 @@ export async function readFromSequence(
     inboxPrefix: apiOptions.inboxPrefix,
     signal,
     further,
+  }).catch((error: unknown) => {
+    if (error !== enough) throw error;
+    isAll = false;
   });
   batcher.flush();
+  return isAll;
 }
 
 /** The stream as if it ended at that sequence, with its counts scaled to match. */

@@ -7,6 +7,8 @@ import { type CutSegment, SegmentCutter } from "../../repository/segment-cutter.
 import type { MessageMark, Segment } from "../../repository/stream-record.ts";
 import type { ProgressNotes } from "./progress-notes.ts";
 
+/** A smaller last segment is rewritten, so that frequent backups do not leave thousands of small segments. */
+export const smallSegmentBytes = 256 * 1024;
 /** How many segments may wait to be compressed and written. */
 const waitingAtMost = 4;
 
@@ -22,6 +24,8 @@ export class SegmentStore {
   /** The segments in order. An element is undefined until its segment is stored. */
   readonly #placed: ({ readonly segment: Segment; readonly marks: readonly MessageMark[] } | undefined)[] = [];
   readonly #waiting = new Set<Promise<Segment>>();
+  /** The marks at the ends of the last two segments. */
+  #cutMarks: readonly (readonly MessageMark[])[] = [];
 
   /** `known`: segments from earlier runs, which are not stored again. */
   constructor(
@@ -49,8 +53,16 @@ export class SegmentStore {
     return this.#cutter.taken;
   }
 
+  /** The marks of the last messages, and of those that end the segment before. */
   get marks(): readonly MessageMark[] {
-    return this.#cutter.marks;
+    const { marks } = this.#cutter;
+    const before = this.#cutMarks.findLast((one) => (one.at(-1)?.sequence ?? 0) < (marks[0]?.sequence ?? 0));
+    return [...(before ?? []), ...marks];
+  }
+
+  /** Ends the current segment, unless it would be small. */
+  cutIfLarge(): void {
+    if (this.#cutter.openBytes >= smallSegmentBytes) this.#cutter.flush();
   }
 
   /** The stored segments up to the first gap, and the marks of their last messages. */
@@ -69,6 +81,7 @@ export class SegmentStore {
   #store(segment: CutSegment): void {
     const { content, marks, ...about } = segment;
     this.#progress?.read(segment.bytes);
+    this.#cutMarks = [...this.#cutMarks.slice(-1), marks];
     const known = this.#known.get(segment.name);
     const stored = known ? Promise.resolve(known) : this.#writer.add(content).then((place) => ({ ...about, ...place }));
     const index = this.#stored.push(stored) - 1;

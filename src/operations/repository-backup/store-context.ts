@@ -1,6 +1,7 @@
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Run } from "../../repository/run.ts";
+import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { PackUsage } from "./pack-usage.ts";
 import type { ProgressNotes } from "./progress-notes.ts";
 
@@ -13,6 +14,10 @@ export interface StoreContext {
   readonly account: string;
   /** Damaged packs, which new records must not refer to. */
   readonly damaged: ReadonlySet<string>;
+  /** Whether `verify` found a difference between a stream and this backup of it. */
+  readonly isSuspect: (entry: StreamEntry) => boolean;
+  /** Every stored message is compared with the server once in this time. */
+  readonly compareWithinMs: number;
   readonly packUsage: PackUsage;
   /** Names of streams whose messages are deleted on purpose. */
   readonly expectPurges: readonly string[];

@@ -1,19 +1,24 @@
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
+import { markDifference } from "../../repository/differences.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshot.ts";
 import { encodeRecord, packsOfRecord, type StreamRecord } from "../../repository/stream-record.ts";
+import { type CheckedBackup, checkBackup, type LastBackup } from "./check-backup.ts";
 import { compactSegments } from "./compact-segments.ts";
 import { compareWithBackup } from "./compare-with-backup.ts";
 import { readConsumerStates } from "./consumer-states.ts";
-import { otherHistory } from "./continue-stream.ts";
+import { compareEnd } from "./continue-stream.ts";
+import { sizeDisagrees } from "./disagreement.ts";
+import { comparedInFull } from "./due-slice.ts";
 import { findLoss, newBranch } from "./find-loss.ts";
 import { readIntact } from "./intact-record.ts";
-import type { SeenStream } from "./live-messages.ts";
+import { type SeenStream, seeStream } from "./live-messages.ts";
+import { overwritesMessages } from "./read-on.ts";
 import type { StoreContext } from "./store-context.ts";
-import { storeAllMessages, storeNewMessages } from "./store-messages.ts";
+import { type StoredMessages, storeAllMessages, storeNewMessages } from "./store-messages.ts";
 
 export interface StoredInRun {
   readonly entry: StreamEntry;
-  /** "unchanged": no messages were read. "continued": only new ones. "whole": all of them. */
+  /** "unchanged": no messages were stored. "continued": only new ones. "whole": all of them. */
   readonly how: "unchanged" | "continued" | "whole";
   readonly unexpected: readonly Unexpected[];
 }
@@ -33,68 +38,123 @@ export async function storeStream(
   const { name } = listed.config;
   const intact = before && (await readIntact(repository, before.record, context.damaged));
   const known = intact?.record;
-  const asked = context.now();
-  const { info: found, consumers, missing, isUnchanged } = await compareWithBackup(session, listed, known);
+  const last = before && known && { entry: before, record: known };
+  const { seen, consumers, missing, isUnchanged, isInDoubt } = await compareWithBackup(context, listed, known);
   const unexpected: Unexpected[] = [];
+  const note = (code: Unexpected["code"], text: string): void =>
+    void unexpected.push({ account, stream: name, code, text });
   if (missing.length > 0) {
-    const text = `these consumers do not answer and are stored as they were at the last backup, if at all: ${missing.join(", ")}`;
-    unexpected.push({ account, stream: name, code: "consumers-missing", text });
+    note(
+      "consumers-missing",
+      `these consumers do not answer and are stored as they were at the last backup, if at all: ${missing.join(", ")}`,
+    );
   }
-  if (before && intact?.isWhole && isUnchanged) {
-    return { entry: { ...before, takenAt: context.started, vanishedAt: null }, how: "unchanged", unexpected };
+  const doubt = { info: seen.info, isInDoubt: isInDoubt || (before !== undefined && context.isSuspect(before)) };
+  const early = last && (await checkBackup(context, last, doubt));
+  const isRight = early?.kind === "unread" || (early?.kind === "confirmed" && early.record === known);
+  if (before && intact?.isWhole && isUnchanged && isRight) {
+    const entry = { ...before, takenAt: context.started, vanishedAt: null, compared: early.compared };
+    return { entry, how: "unchanged", unexpected };
   }
-  const exactConsumers = await readConsumerStates(context, found, consumers);
-  // The list was made when the run began. Consumers may have moved on since, so the stream is asked again after them.
-  const first: SeenStream = exactConsumers
-    ? { takenAt: context.now(), info: await session.api.streamInfo(name) }
-    : { takenAt: found === listed ? context.started : asked, info: found };
-  const continued = await continueStream(context, first, known);
-  const stored = typeof continued === "object" ? continued : await storeAllMessages(context, first, known);
-  const { info, ...read } = stored;
+  const exactConsumers = await readConsumerStates(context, seen.info, consumers);
+  // Consumers may have moved on since the stream was asked, and a comparison takes time. So it is asked again.
+  const isStale = exactConsumers !== undefined || (early !== undefined && early.kind !== "unread");
+  const first = isStale ? await seeStream(session, name, context.now) : seen;
+  const { stored, how, checked } =
+    last && early
+      ? await storeAfter(context, first, { last, checked: early, wasInDoubt: doubt.isInDoubt })
+      : await storeAll(context, first);
+  const { info, takenAt, live, through, exactThrough, marks } = stored;
   const loss =
-    known && (typeof continued === "string" ? newBranch(known, info, continued) : findLoss(known, stored, context));
+    known && (checked?.kind === "diverged" ? newBranch(known, info, checked.reason) : findLoss(known, stored, context));
+  if (loss) note(loss.code, loss.text);
+  if (stored.incomplete) note("incomplete", stored.incomplete);
+  let pinned = loss && { isContinued: loss.code === "messages-lost", reason: loss.text };
+  if (checked?.kind === "differed") {
+    const { difference, hasOtherMessages } = checked;
+    await markDifference(repository, difference);
+    const text = `its earlier backups differ from the server, so it was stored again; ${difference.text}`;
+    note("differed", text);
+    // The server may be the one that is wrong.
+    if (hasOtherMessages) pinned = { isContinued: false, reason: text };
+  }
   const earlier = [...(known?.before ?? [])];
-  if (loss && before && known) {
-    const { record } = before;
+  if (pinned && before && known) {
     // The older losses name their own packs.
     const packs = intact.isWhole ? packsOfRecord({ ...known, before: [] }) : before.packs;
-    const { takenAt } = known;
-    earlier.unshift({ record, packs, takenAt, isContinued: loss.code === "messages-lost", reason: loss.text });
-    unexpected.push({ account, stream: name, ...loss });
+    earlier.unshift({ record: before.record, packs, takenAt: known.takenAt, ...pinned });
   }
   const record: StreamRecord = {
     ...{ account, stream: name, created: info.created, serverVersion: session.api.serverVersion.text },
-    ...{ config: info.config, state: withoutDeleted(info.state), consumers: exactConsumers ?? consumers, ...read },
+    ...{ config: info.config, state: withoutDeleted(info.state), consumers: exactConsumers ?? consumers },
+    ...{ takenAt, live, through, exactThrough, marks },
     segments: await compactSegments(context, stored),
     before: earlier,
   };
   const entry: StreamEntry = {
-    ...{ account, stream: name, takenAt: record.takenAt, vanishedAt: null, packs: packsOfRecord(record) },
+    ...{ account, stream: name, takenAt, vanishedAt: null, packs: packsOfRecord(record) },
     record: await context.run.records.add(encodeRecord(record)),
-    beforeLosses: loss && before ? [before.takenAt, ...(before.beforeLosses ?? [])] : before?.beforeLosses,
-    messages: record.exactThrough === undefined ? record.live.count : info.state.messages,
-    lastSequence: record.through,
+    beforeLosses: pinned && before ? [before.takenAt, ...(before.beforeLosses ?? [])] : before?.beforeLosses,
+    messages: exactThrough !== undefined && overwritesMessages(info.config) ? info.state.messages : live.count,
+    lastSequence: through,
+    compared:
+      !stored.isAllRead && checked && "compared" in checked ? checked.compared : comparedInFull(context.started),
   };
   context.progress.finish(entry);
-  return { entry, how: typeof continued === "object" ? "continued" : "whole", unexpected };
+  return { entry, how, unexpected };
 }
 
-/** Resumes from the checkpoint of a killed run, or else from the last backup. */
-async function continueStream(
+interface Stored {
+  readonly stored: StoredMessages;
+  readonly how: "continued" | "whole";
+  readonly checked?: CheckedBackup;
+}
+
+const storeAll = async (context: StoreContext, first: SeenStream, known?: StreamRecord): Promise<Stored> => {
+  // Without a backup, a killed run may still have stored a part.
+  const resumed = known === undefined ? await resume(context, first, undefined) : undefined;
+  if (typeof resumed === "object") return { stored: resumed, how: "continued" };
+  return { stored: await storeAllMessages(context, first, known), how: "whole" };
+};
+
+/** Continues the last backup if the server confirms it, and stores the whole stream otherwise. */
+async function storeAfter(
+  context: StoreContext,
+  first: SeenStream,
+  { last, checked, wasInDoubt }: { last: LastBackup; checked: CheckedBackup; wasInDoubt: boolean },
+): Promise<Stored> {
+  const { record: known } = last;
+  if (checked.kind !== "unread" && checked.kind !== "confirmed")
+    return { ...(await storeAll(context, first, known)), checked };
+  const base = checked.kind === "confirmed" ? checked.record : known;
+  const stored = (await resume(context, first, base)) ?? (await storeNewMessages(context, first, base));
+  if (typeof stored === "object" && (wasInDoubt || !sizeDisagrees(known, stored))) {
+    return { stored, how: "continued", checked };
+  }
+  const again = await seeStream(context.session, first.info.config.name, context.now);
+  if (typeof stored === "object") {
+    const inFull = await checkBackup(context, last, { info: again.info, isInDoubt: true });
+    const fresh = await seeStream(context.session, first.info.config.name, context.now);
+    return await storeAfter(context, fresh, { last, checked: inFull, wasInDoubt: true });
+  }
+  const verdict: CheckedBackup = stored === undefined ? { kind: "unconfirmed" } : { kind: "diverged", reason: stored };
+  return { ...(await storeAll(context, again, known)), checked: verdict };
+}
+
+/** Resumes from the checkpoint of a killed run, if there is one after the last backup. */
+async function resume(
   context: StoreContext,
   first: SeenStream,
   known: StreamRecord | undefined,
 ): ReturnType<typeof storeNewMessages> {
   const { config, created } = first.info;
   const part = context.run.findPart(context.account, config.name);
-  if (part?.created === created && part.through > (known?.through ?? 0)) {
-    // The killed run may have started a new branch without reporting it.
-    const other = known && (await otherHistory(context, known, first.info));
-    if (other !== undefined) return other;
-    const resumed = await storeNewMessages(context, first, part);
-    if (typeof resumed === "object") return resumed;
-  }
-  return known && (await storeNewMessages(context, first, known));
+  if (part?.created !== created || part.through <= (known?.through ?? 0)) return undefined;
+  // The killed run may have started a new branch without reporting it.
+  const other = known && (await compareEnd(context, known, first.info)).other;
+  if (other !== undefined) return other;
+  const resumed = await storeNewMessages(context, first, part);
+  return typeof resumed === "object" ? resumed : undefined;
 }
 
 /** The record's `live` field holds the same information more compactly. */

@@ -2,6 +2,7 @@ import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { limitOf } from "../../jetstream/limit-of.ts";
+import { storedBytes } from "../../jetstream/stored-bytes.ts";
 
 /** A stream at a moment between two backups. */
 export interface BetweenBackups {
@@ -87,11 +88,4 @@ function textOf({ kernels, rows }: EntryBatch, row: number, part: "subject" | "h
   const [at, subject] = [rows.offset[row] as number, rows.nameLength[row] as number];
   const [from, length] = part === "subject" ? [at, subject] : [at + subject, rows.headerLength[row] as number];
   return Buffer.from(kernels.bytes.buffer, from, length).toString("latin1");
-}
-
-/** How a server counts a message. Source: nats-server `fileStoreMsgSize` and `memStoreMsgSize`. */
-function storedBytes({ rows }: EntryBatch, row: number, { storage }: StreamConfig): number {
-  const headers = rows.headerLength[row] as number;
-  const overhead = storage === "memory" ? 16 : 30 + (headers > 0 ? 4 : 0);
-  return overhead + (rows.nameLength[row] as number) + headers + (rows.payloadLength[row] as number);
 }

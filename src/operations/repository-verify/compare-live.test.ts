@@ -59,6 +59,6 @@ describe("a comparison of the last backups with the running streams", () => {
     await session.api.deleteStream("ORDERS");
     await story.restore({ streams: ["ORDERS"] }, { cut: { subjectRules: [{ from: "orders.us", to: "orders.uk" }] } });
     assert.deepEqual(await compare(0), ["ok"]);
-    assert.deepEqual(await compare(1), ["damaged", "changed: one or more of the messages 1 to 25"]);
+    assert.deepEqual(await compare(1), ["damaged", "changed: 10 messages (sequence 2, 4, 6, 8, 10, ...)"]);
   });
 });

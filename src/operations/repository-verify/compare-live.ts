@@ -3,12 +3,14 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { inParallel } from "../../in-parallel.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { reportSuspects } from "../../repository/differences.ts";
 import { keyOf, latestEntries } from "../../repository/latest-entries.ts";
 import { readableSnapshots } from "../../repository/read-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { accountName } from "../repository-backup/account-name.ts";
 import { isNamed } from "../repository-restore/select-streams.ts";
 import { compareLiveStream, type LiveStreamOptions, type StreamFindings } from "./live-stream.ts";
+import { ifWritable } from "./verify-and-report.ts";
 
 /** A running stream, and what its last backup lacks. */
 export interface LiveStream extends Omit<StreamFindings, "verdict"> {
@@ -23,19 +25,21 @@ export interface CompareLiveOptions extends Omit<LiveStreamOptions, "onMessages"
   readonly exclude?: readonly string[] | undefined;
   readonly onMessages?: ((stream: string, done: number, total: number) => void) | undefined;
   readonly onResult?: ((result: LiveStream) => void) | undefined;
+  /** Called if the repository is read-only, so that the next backup does not learn of the differences. */
+  readonly onUnreported?: (() => void) | undefined;
 }
 
 /** Streams to compare in parallel. */
 const atOnce = 4;
 
 /**
- * Compares the streams of the accounts with their last backups, and stores nothing. Throws CANCELLED, and any error
- * from reading the snapshots or listing the streams.
+ * Compares the streams of the accounts with their last backups. A report makes the next backup repair the streams that
+ * differ. Throws CANCELLED, and any error from reading the snapshots or listing the streams.
  */
 export async function compareLive(
   repository: Repository,
   sessions: readonly Session[],
-  { exclude = [], onMessages, onResult, ...options }: CompareLiveOptions,
+  { exclude = [], onMessages, onResult, onUnreported, ...options }: CompareLiveOptions,
 ): Promise<readonly LiveStream[]> {
   const entries = await latestEntries(repository);
   const runs = await Array.fromAsync(readableSnapshots(repository, (await repository.snapshots()).slice(-2)));
@@ -86,5 +90,9 @@ export async function compareLive(
       }
     });
   }
+  const suspects = results.flatMap(({ stream, verdict }) =>
+    verdict === "damaged" ? [{ stream, comparedAt: entries.get(stream)?.compared?.at ?? null }] : [],
+  );
+  if (suspects.length > 0 && !(await ifWritable(reportSuspects(repository, suspects)))) onUnreported?.();
   return results.sort((a, b) => (a.stream < b.stream ? -1 : 1));
 }

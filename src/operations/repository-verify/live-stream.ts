@@ -1,4 +1,3 @@
-import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { groupDigits } from "../../group-digits.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
@@ -6,16 +5,14 @@ import { comparedStream, differingFields } from "../../jetstream/compared-config
 import type { Session } from "../../jetstream/session.ts";
 import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { onlySequences } from "../../repository/segment-reader.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
 import { sequenceDifference } from "../cluster-drill/sequence-difference.ts";
-import { otherHistory } from "../repository-backup/continue-stream.ts";
+import { compareSegments } from "../repository-backup/compare-segments.ts";
+import { compareEnd } from "../repository-backup/continue-stream.ts";
+import { lackingIn } from "../repository-backup/disagreement.ts";
 import { messagesThere } from "../repository-backup/live-messages.ts";
-import { endingAt, readFromSequence } from "../repository-backup/read-messages.ts";
 import { compareConsumers } from "../repository-read/compare-streams.ts";
-import { StreamReader } from "../repository-restore/stream-reader.ts";
-import { compareOutlines, type Outline, Outliner } from "../restore-drill/outline.ts";
 import { describeFields } from "../stream-update/describe-fields.ts";
 
 /** How a running stream differs from its last backup. */
@@ -54,7 +51,7 @@ export async function compareLiveStream(
   const deleted = listed.state.num_deleted ?? 0;
   const info = (await streamWithDeleted(session.api, listed)) ?? listed;
   const none = { newer: 0, removed: new SequenceRanges(), config: [], consumers: [] };
-  const other = await otherHistory({ session, repository }, record, info);
+  const { other } = await compareEnd({ session, repository, signal: options.signal }, record, info);
   if (other !== undefined) return { verdict: "diverged", problems: [other], ...none };
   if (info === listed) {
     const problems = [`it has ${groupDigits(deleted)} deleted messages, which are too many to compare`];
@@ -62,8 +59,8 @@ export async function compareLiveStream(
   }
   const live = messagesThere(info.state);
   const problems = [
-    ...sequenceDifference(live.upTo(record.through).difference(record.live), "missing in the backup, or back again"),
-    ...(await compareContent(session, repository, { entry, record, info, live }, options)),
+    ...sequenceDifference(lackingIn(record, live), "missing in the backup, or back again"),
+    ...(await compareContent(session, repository, { record, info, live }, options)),
   ];
   const { consumers } = await session.api.consumers(info.config.name);
   const fields = differingFields(comparedStream(record.config), comparedStream(info.config));
@@ -83,7 +80,6 @@ export async function compareLiveStream(
 const isDurable = ({ config }: ConsumerInfo): boolean => Boolean(config.durable_name);
 
 interface BothSides {
-  readonly entry: StreamEntry;
   readonly record: StreamRecord;
   readonly info: StreamInfo;
   readonly live: SequenceRanges;
@@ -93,7 +89,7 @@ interface BothSides {
 async function compareContent(
   session: Session,
   repository: Repository,
-  { entry, record, info, live }: BothSides,
+  { record, info, live }: BothSides,
   { share, signal, onMessages }: LiveStreamOptions,
 ): Promise<readonly string[]> {
   if (share === 0) return [];
@@ -101,27 +97,22 @@ async function compareContent(
   const segments = share === 1 ? [{ first: 0, last: record.through }] : record.segments;
   const parts = segments
     .filter(() => Math.random() < share)
-    .map(({ first, last }) => both.intersection(SequenceRanges.from([[first, last]])))
-    .filter(({ count }) => count > 0);
-  const total = parts.reduce((sum, { count }) => sum + count, 0);
-  const reader = await StreamReader.open(repository, { entry });
-  const found: string[] = [];
+    .map(({ first, last }) => ({ first, last, shared: both.above(first - 1).upTo(last) }))
+    .filter(({ shared }) => shared.count > 0);
+  const total = parts.reduce((sum, { shared }) => sum + shared.count, 0);
   let done = 0;
-  for (const part of parts) {
-    const now = new Outliner(repository.hash);
-    const take = (batch: EntryBatch): void => {
-      const wanted = onlySequences(batch, part);
-      done += wanted.count;
-      onMessages?.(done, total);
-      now.messages(wanted);
-    };
-    const sink = { messages: take, room: () => Promise.resolve() };
-    await readFromSequence(session, endingAt(info, part.last), part.first, { sink, signal });
-    const read = now.finish();
-    found.push(...(await unreadable(session, info, part.difference(read.sequences))));
-    found.push(...compareOutlines(await storedOutline(repository, reader, read.sequences, signal), read));
+  const count = (messages: number): void => {
+    done += messages;
+    onMessages?.(Math.min(done, total), total);
+  };
+  let [changed, missed] = [new SequenceRanges(), new SequenceRanges()];
+  for (const { shared, ...range } of parts) {
+    const context = { session, repository, signal };
+    const found = await compareSegments(context, { record, info }, { ...range, onMessages: count });
+    changed = changed.union(found.changed);
+    missed = missed.union(shared.difference(found.arrived));
   }
-  return found;
+  return [...(await unreadable(session, info, missed)), ...sequenceDifference(changed, "changed")];
 }
 
 /** Reports the messages that did not arrive although the server still counts them. */
@@ -129,16 +120,4 @@ async function unreadable(session: Session, info: StreamInfo, missed: SequenceRa
   if (missed.count === 0) return [];
   const { state } = (await streamWithDeleted(session.api, info)) ?? info;
   return sequenceDifference(messagesThere(state).intersection(missed), "counted by the server, and not delivered");
-}
-
-async function storedOutline(
-  { hash }: Repository,
-  reader: StreamReader,
-  sequences: SequenceRanges,
-  signal: AbortSignal | undefined,
-): Promise<Outline> {
-  const outliner = new Outliner(hash);
-  const range = { firstSequence: sequences.first, lastSequence: sequences.last };
-  for await (const _ of reader.read((batch) => outliner.messages(batch), range, sequences)) signal?.throwIfAborted();
-  return outliner.finish();
 }

@@ -20,11 +20,19 @@ export async function verifyAndReport(
   const suspects = new Set(known.map(({ object }) => object));
   const verified = await verifyRepository(repository, { ...options, suspects });
   const report = { ...verified, damages: verified.damages.slice(0, reportedDamages) };
-  await writeReport(repository, kind, report).catch((error: unknown) => {
-    // Verification must also work with read-only access.
-    if (!isRelightError(error, "STORE_DENIED") && !isRelightError(error, "FILE_SYSTEM")) throw error;
-  });
+  await ifWritable(writeReport(repository, kind, report));
   return verified;
+}
+
+/** Verification must also work with read-only access. Returns whether the report was written. */
+export async function ifWritable(writing: Promise<unknown>): Promise<boolean> {
+  try {
+    await writing;
+    return true;
+  } catch (error) {
+    if (isRelightError(error, "STORE_DENIED") || isRelightError(error, "FILE_SYSTEM")) return false;
+    throw error;
+  }
 }
 
 /** Packs that the last verification found damaged. */

@@ -22,6 +22,8 @@ const kinds: Readonly<Record<Unexpected["code"], StreamEvent["kind"]>> = {
   ...{ vanished: "vanished", "created-anew": "created-anew", "went-back": "went-back", failed: "failed" },
   "messages-lost": "purge",
   "consumers-missing": "failed",
+  differed: "failed",
+  incomplete: "failed",
 };
 
 /** Pure. */

@@ -1,0 +1,60 @@
+import { inParallel } from "../../in-parallel.ts";
+import type { StreamInfo } from "../api-types.ts";
+import type { JetStreamApi } from "../jetstream-api.ts";
+import { linkLimit } from "../link-limit.ts";
+import type { CaptureSink } from "./capture-sink.ts";
+import { getMessage, type StoredMessage, take } from "./read-by-message-get.ts";
+
+export interface SubjectReading {
+  /** Subjects that are not needed. */
+  readonly except: ReadonlySet<string>;
+  /** Messages up to this sequence are not needed. */
+  readonly after: number;
+  readonly sink: Pick<CaptureSink, "take">;
+  readonly signal?: AbortSignal | undefined;
+}
+
+const atOnce = 64;
+/** The messages wait in memory until they can be sorted. */
+const mostBytes = 64 * 1024 * 1024;
+
+/**
+ * Asks the leader for the last message of each subject, which works however fast the subject is overwritten. Returns
+ * false, and passes nothing on, if the answers are too large for the link or for memory. Throws what the API throws.
+ */
+export async function readBySubject(
+  api: JetStreamApi,
+  info: StreamInfo,
+  { except, after, sink, signal }: SubjectReading,
+): Promise<boolean> {
+  // No answer can be twice as large as the whole stream.
+  if (2 * info.state.bytes + JSON.stringify(info).length > linkLimit(api, info)) return false;
+  const stream = info.config.name;
+  const found: StoredMessage[] = [];
+  let bytes = 0;
+  for await (const subjects of subjectPages(api, stream)) {
+    await inParallel(Object.keys(subjects), atOnce, async (subject) => {
+      signal?.throwIfAborted();
+      if (except.has(subject) || bytes > mostBytes) return;
+      const message = await getMessage(api, stream, { last_by_subj: subject });
+      if (message === undefined || message.seq <= after) return;
+      found.push(message);
+      bytes += subject.length + (message.hdrs?.length ?? 0) + (message.data?.length ?? 0);
+    });
+    if (bytes > mostBytes) return false;
+  }
+  for (const message of found.sort((a, b) => a.seq - b.seq)) take({ sink }, message);
+  return true;
+}
+
+async function* subjectPages(api: JetStreamApi, stream: string): AsyncGenerator<object> {
+  for (let offset = 0, total = 1; offset < total; ) {
+    const query = { subjects_filter: ">", offset };
+    const page = await api.request<StreamInfo & { readonly total?: number }>(`STREAM.INFO.${stream}`, query);
+    const subjects = page.state.subjects ?? {};
+    if (Object.keys(subjects).length === 0) return;
+    yield subjects;
+    offset += Object.keys(subjects).length;
+    total = page.total ?? 0;
+  }
+}

@@ -1,0 +1,163 @@
+import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { reuse } from "../../repository/build-area.ts";
+import { markOf } from "../../repository/message-mark.ts";
+import { isDamage } from "../../repository/read-snapshots.ts";
+import { type CutSegment, SegmentCutter } from "../../repository/segment-cutter.ts";
+import { firstRowAfter, onlySequences, rowsOf, SegmentReader } from "../../repository/segment-reader.ts";
+import type { Segment, StreamRecord } from "../../repository/stream-record.ts";
+import { endingAt, readFromSequence } from "./read-messages.ts";
+import type { StoreContext } from "./store-context.ts";
+
+/** What the leader has under some sequences of a backup. */
+export interface SegmentComparison {
+  readonly arrived: SequenceRanges;
+  /** Messages whose time, subject, headers or payload differ. Without the key, all that arrived of such a segment. */
+  readonly changed: SequenceRanges;
+  /** The time of the oldest message on the server that the backup lacks or has otherwise; ms since 1970. */
+  readonly sinceMs: number;
+}
+
+export interface ComparedRange {
+  /** The range must not split a segment. */
+  readonly first: number;
+  readonly last: number;
+  /**
+   * Gets the server's messages of a segment that cannot be compared: it has lost messages since, and the key cannot
+   * read it or it is damaged. Without this function, such a segment throws.
+   */
+  readonly onUnreadable?: ((stored: Segment, current: readonly CutSegment[]) => Promise<void>) | undefined;
+  readonly onMessages?: ((count: number) => void) | undefined;
+}
+
+type Context = Pick<StoreContext, "session" | "repository" | "signal">;
+
+/**
+ * Reads stored messages again from the leader, and compares them. A segment's name is a hash of its messages, so only
+ * segments that have lost messages, or that differ, are read from the repository. Throws what reading throws.
+ */
+export async function compareSegments(
+  context: Context,
+  { record, info }: { readonly record: StreamRecord; readonly info: StreamInfo },
+  range: ComparedRange,
+): Promise<SegmentComparison> {
+  const comparer = new SegmentComparer(context, record, range);
+  const { session, signal } = context;
+  try {
+    await readFromSequence(session, endingAt(info, range.last), range.first, { sink: comparer, signal });
+  } finally {
+    await comparer.finish();
+  }
+  return comparer;
+}
+
+class SegmentComparer implements SegmentComparison {
+  readonly arrived = new SequenceRanges();
+  readonly changed = new SequenceRanges();
+  sinceMs = Number.POSITIVE_INFINITY;
+  readonly #repository: Context["repository"];
+  readonly #live: SequenceRanges;
+  readonly #range: ComparedRange;
+  /** The segments that have not ended yet, last one first. */
+  readonly #left: Segment[];
+  readonly #cutter: SegmentCutter;
+  #current: CutSegment[] = [];
+  #reader: SegmentReader | undefined;
+  /** Segments are compared one after another, while the next ones arrive. */
+  #comparing = Promise.resolve();
+
+  constructor({ repository }: Context, { segments, live }: StreamRecord, range: ComparedRange) {
+    this.#repository = repository;
+    this.#live = live;
+    this.#range = range;
+    this.#left = segments.filter(({ first, last }) => last >= range.first && first <= range.last).reverse();
+    this.#cutter = new SegmentCutter(repository.hash, (segment) => this.#current.push(segment));
+  }
+
+  messages(batch: EntryBatch): void {
+    const { sequence, timestamp } = batch.rows;
+    const stored = this.#live.cursor(sequence[0]);
+    let more = stored.next();
+    for (let row = 0; row < batch.count; row++) {
+      const one = sequence[row] as number;
+      this.arrived.append(one);
+      while (more && stored.last < one) more = stored.next();
+      if (!more || stored.first > one) this.#differsSince(timestamp[row] as bigint);
+    }
+    this.#range.onMessages?.(batch.count);
+    for (let rest = onlySequences(batch, this.#live); rest.count > 0 && this.#left.length > 0; ) {
+      const end = firstRowAfter(rest, (this.#left.at(-1) as Segment).last);
+      this.#cutter.messages({ ...rest, count: end });
+      rest = rowsOf(rest, end, rest.count);
+      if (rest.count > 0) this.#endSegment();
+    }
+  }
+
+  room(): Promise<void> {
+    return this.#comparing;
+  }
+
+  async finish(): Promise<void> {
+    if (this.#left.length > 0) this.#endSegment();
+    await this.#comparing;
+  }
+
+  #endSegment(): void {
+    const stored = this.#left.pop() as Segment;
+    this.#cutter.flush();
+    const current = this.#current;
+    this.#current = [];
+    if (current.length === 0) return;
+    this.#comparing = this.#comparing.then(async () => {
+      await this.#compare(stored, current);
+      for (const { content } of current) reuse(content);
+    });
+    // The next call of `room` or `finish` throws the error.
+    this.#comparing.catch(() => {});
+  }
+
+  async #compare(stored: Segment, current: readonly CutSegment[]): Promise<void> {
+    if (current.length === 1 && current[0]?.name === stored.name) return;
+    const { onUnreadable } = this.#range;
+    const content = await this.#read(stored);
+    const hasAll =
+      !this.#repository.readsMessages && current.reduce((sum, { messages }) => sum + messages, 0) === stored.messages;
+    // Another name for the same number of messages is a difference, also without the key.
+    if (content === undefined && !hasAll) return await onUnreadable?.(stored, current);
+    const { hash } = this.#repository;
+    const marks = new Map<number, string>();
+    this.#reader ??= new SegmentReader();
+    if (content) {
+      this.#reader.read(content, (batch) => {
+        for (let row = 0; row < batch.count; row++) marks.set(batch.rows.sequence[row] ?? 0, markOf(batch, row, hash));
+      });
+    }
+    for (const piece of current) {
+      this.#reader.read(piece.content, (batch) => {
+        for (let row = 0; row < batch.count; row++) {
+          const sequence = batch.rows.sequence[row] as number;
+          if (marks.get(sequence) === markOf(batch, row, hash)) continue;
+          this.changed.append(sequence);
+          this.#differsSince(batch.rows.timestamp[row] as bigint);
+        }
+      });
+    }
+  }
+
+  /** Returns undefined if the segment cannot be read, and the caller has a way to go on. */
+  async #read(stored: Segment): Promise<Uint8Array | undefined> {
+    const { onUnreadable } = this.#range;
+    if (onUnreadable && !this.#repository.readsMessages) return undefined;
+    try {
+      return await this.#repository.readPiece(stored);
+    } catch (error) {
+      if (onUnreadable && isDamage(error)) return undefined;
+      throw error;
+    }
+  }
+
+  #differsSince(time: bigint): void {
+    this.sinceMs = Math.min(this.sinceMs, Number(time / 1_000_000n));
+  }
+}
