@@ -1,4 +1,5 @@
 import { type ErrorCode, RelightError, type RelightErrorOptions } from "../errors.ts";
+import { goUnquoted } from "./go-quoted.ts";
 
 /** An operation that a server denies to a user. */
 export interface RefusedSubject {
@@ -11,16 +12,8 @@ export function refusedSubject(text: string): RefusedSubject | undefined {
   const [, verb = "", quoted] =
     /permissions violation for (publish|subscription) to "((?:[^" \\]|\\.)+)"/i.exec(text) ?? [];
   if (quoted === undefined) return undefined;
-  return { operation: verb.toLowerCase() === "publish" ? "publish" : "subscribe", subject: unquoted(quoted) };
+  return { operation: verb.toLowerCase() === "publish" ? "publish" : "subscribe", subject: goUnquoted(quoted) };
 }
-
-const letters: Readonly<Record<string, string>> = { a: "\x07", b: "\b", v: "\v" };
-
-/** The server quotes a subject as Go's `%q` does. */
-const unquoted = (text: string): string =>
-  text.replace(/\\(x[0-9a-f]{2}|u[0-9a-f]{4}|U00(?:0[0-9a-f]|10)[0-9a-f]{4}|.)/g, (_, code: string) =>
-    code.length === 1 ? (letters[code] ?? code) : String.fromCodePoint(Number.parseInt(code.slice(1), 16)),
-  );
 
 /** Subjects that are different for each transfer or message: the user needs the permission for all of them. */
 const families = /^\$JS\.(?:SNAPSHOT\.ACK|SNAPSHOT\.RESTORE|ACK|FC)\./;

@@ -7,11 +7,17 @@ import type { StreamConfig } from "./api-types.ts";
  */
 export const interimNames = {
   /** The temporary stream in files that the restored one copies. */
-  origin: (stream: string, id: string): string => `${stream}_relight_${id}`,
+  origin: (stream: string, id: string): string => `${stemOf(stream)}_relight_${id}`,
   originSubject: (id: string): string => `_RELIGHT.ORIGIN.${id}`,
   /** The stream's description until the restore is complete. */
   description: (id: string): string => `half-made by relight stream restore (${id})`,
 } as const;
+
+/** The part of a stream's name that fits into that of a temporary stream: it names a directory, of up to 255 bytes. */
+function stemOf(stream: string): string {
+  const { read } = new TextEncoder().encodeInto(stream, new Uint8Array(224));
+  return stream.slice(0, read).replaceAll("\0", "_");
+}
 
 /** Matches the subjects of all temporary streams. */
 export const anyOriginSubject = interimNames.originSubject("*");
@@ -40,7 +46,7 @@ export function restoreLeftover({
 
 /** Recognises a temporary stream by its name alone. Pure. */
 export function originOf(name: string): { readonly stream: string; readonly id: string } | undefined {
-  const [, stream, id] = /^(.+)_relight_([0-9A-Za-z]{22})$/.exec(name) ?? [];
+  const [, stream, id] = /^(.+)_relight_([0-9A-Za-z]{22})$/s.exec(name) ?? [];
   return stream === undefined || id === undefined ? undefined : { stream, id };
 }
 
@@ -53,7 +59,7 @@ const leftovers = new WeakMap<Configured, readonly RestoreLeftover[]>();
 export function leftoversOf(streams: Configured, stream: string): readonly RestoreLeftover[] {
   const all = leftovers.get(streams) ?? streams.flatMap(({ config }) => restoreLeftover(config) ?? []);
   leftovers.set(streams, all);
-  return all.filter(({ of }) => of === stream);
+  return all.filter(({ of, kind }) => of === (kind === "origin" ? stemOf(stream) : stream));
 }
 
 /** Describes a leftover and gives the command that removes it. */

@@ -26,11 +26,27 @@ const usual = (): string => (process.env.RELIGHT_IS_BUILT === "1" ? builtRelight
 /** Commands that start servers find those of the tests, although they have another home directory. */
 const cache = dirname(await serverCache(process.env));
 
+const quiet = "--disable-warning=ExperimentalWarning";
+
 /** Starts `relight` with arguments. `home` is a temporary directory, so that only contexts in there are found. */
 export function startRelight(home: string, args: readonly string[], entry = usual()): RelightProcess {
+  return start(home, process.execPath, [quiet, entry, ...args]);
+}
+
+/** Runs a command line in `/bin/sh`, as somebody does who pastes it. `home` is also its working directory. */
+export function pasteIntoShell(
+  home: string,
+  line: string,
+  variables: Readonly<Record<string, string>>,
+): Promise<RelightRun> {
+  const script = `node=$0 entry=$1; relight() { "$node" ${quiet} "$entry" "$@"; }; cd "$HOME"\n${line}`;
+  return start(home, "/bin/sh", ["-c", script, process.execPath, usual()], variables).ended;
+}
+
+function start(home: string, program: string, args: readonly string[], variables = {}): RelightProcess {
   const kept = Object.entries(process.env).filter(([name]) => !/^(NATS_|NODE_TEST|XDG_)/.test(name));
-  const child = spawn(process.execPath, ["--disable-warning=ExperimentalWarning", entry, ...args], {
-    env: { ...Object.fromEntries(kept), HOME: home, XDG_CONFIG_HOME: home, RELIGHT_CACHE: cache },
+  const child = spawn(program, args, {
+    env: { ...Object.fromEntries(kept), ...variables, HOME: home, XDG_CONFIG_HOME: home, RELIGHT_CACHE: cache },
     stdio: ["ignore", "pipe", "pipe"],
   });
   const output = { stdout: "", stderr: "" };

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { createInbox, type MsgHdrs, type NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
+import { parseAck } from "../../jetstream/go-quoted.ts";
 import { permissionDenied, refusedSubject } from "../../jetstream/permission-denied.ts";
 import { Silence } from "../../jetstream/silence.ts";
 import { fieldOf } from "./acted-upon-headers.ts";
@@ -181,7 +182,7 @@ export class MessagePublisher {
       this.#refuse(`no stream accepts the message for sequence ${sequence}`);
     } else {
       try {
-        const ack = JSON.parse(Buffer.from(data).toString("utf8")) as Ack;
+        const ack = parseAck(Buffer.from(data).toString("utf8")) as Ack;
         if (ack.error) this.#refuse(`message ${sequence} was refused: ${ack.error.description}`);
         else if (ack.duplicate) this.#refuse(`message ${sequence} was rejected as a duplicate of ${ack.seq}`);
         else if (ack.stream !== stream || ack.seq !== sequence) {

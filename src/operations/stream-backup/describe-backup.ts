@@ -3,7 +3,13 @@ import { formatBackupJson } from "../../formats/directory/backup-json.ts";
 import type { Manifest } from "../../formats/directory/manifest.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { anyOriginSubject, leftoverText, originOf, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
+import {
+  anyOriginSubject,
+  interimNames,
+  leftoverText,
+  originOf,
+  restoreLeftover,
+} from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { buildManifest } from "./build-manifest.ts";
@@ -75,8 +81,8 @@ export function restoreOrigins(api: JetStreamApi): Promise<readonly string[]> {
 function restoreNotes(config: StreamConfig, names: readonly string[]): readonly string[] {
   const itself = restoreLeftover(config);
   const origins = names.flatMap((name) => {
-    const stream = originOf(name)?.stream;
-    return stream === config.name ? [{ name, of: stream, kind: "origin" } as const] : [];
+    const isOwn = name === interimNames.origin(config.name, originOf(name)?.id ?? "");
+    return isOwn ? [{ name, of: config.name, kind: "origin" } as const] : [];
   });
   return [...(itself ? [itself] : []), ...origins].map(leftoverText);
 }
