@@ -15,7 +15,7 @@ import { chooseStreams } from "./choose-streams.ts";
 export interface BackupRound {
   readonly repository: Repository;
   readonly facts: RepositoryFacts;
-  readonly targets: Pick<Targets, "streams" | "exclude" | "expectPurges">;
+  readonly targets: Pick<Targets, "streams" | "exclude" | "expectPurges" | "compareWithinMs">;
   readonly tool: string;
   readonly signal: AbortSignal;
   /** Whether an account may still wait for its cluster to be well. */
@@ -74,8 +74,9 @@ export async function backUpRound(lines: readonly AccountLine[], round: BackupRo
   const stored = new Set(facts.streams.map(keyOf));
   const { large, count, ...chosen } = chooseStreams(looks, targets, stored);
   const sessions = looks.map(({ session }) => session);
+  const { expectPurges, compareWithinMs } = targets;
   const run = (also: Partial<Parameters<typeof backupToRepository>[2]>): Promise<RepositoryBackup> =>
-    backupToRepository(repository, sessions, { tool, signal, expectPurges: targets.expectPurges, ...also });
+    backupToRepository(repository, sessions, { tool, signal, expectPurges, compareWithinMs, ...also });
   const fresh = large.filter((name) => !round.underWay.has(name));
   const result = { obstacles, waiting, large: fresh, beginLarge: () => run({ streams: fresh }) };
   if (count === 0 && large.length > 0 && unreachable.length === 0) return { ...result, backup: undefined };

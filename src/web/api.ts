@@ -85,6 +85,7 @@ export interface StreamEvent {
     | "created-anew"
     | "went-back"
     | "vanished"
+    | "differed"
     | "failed"
     | "alarm"
     | "drill"

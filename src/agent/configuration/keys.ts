@@ -70,6 +70,11 @@ export const keys = {
   ),
 
   backup: usual(section(whenKeys), "", "When to back up, if not by `lose at most`."),
+  "compare within": optional(
+    of.duration,
+    "7d",
+    "Each backup compares some older messages with the server, so that all are compared in this time.",
+  ),
   verify: usual(
     section({
       ...whenKeys,

@@ -139,6 +139,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): AgentSetting
     targets: {
       ...{ streams: given.streams ?? null, exclude: given.exclude ?? [], expectPurges: given["expect purges"] ?? [] },
       ...{ loseAtMostMs, backWithinMs: given["back within"] ?? null, exceptions },
+      compareWithinMs: given["compare within"],
       verifiedWithinMs: twice(verified),
       provenWithinMs: twice(drilled),
       retainedWithinMs: twice(retained.when),

@@ -56,6 +56,13 @@ export class Metrics {
     streamGauge("stream_proven_timestamp_seconds", "When a drill last restored the stream", ({ provenAt }) => {
       return provenAt === null ? null : Date.parse(provenAt) / 1_000;
     });
+    streamGauge(
+      "stream_compared_timestamp_seconds",
+      "When the backup was last compared in full with the server",
+      (row) => {
+        return row.comparedAt === null ? null : Date.parse(row.comparedAt) / 1_000;
+      },
+    );
     gauge("streams_without_backup", "Streams that wait for their first backup", [], (one) => {
       one.set(streamsWithoutBackup(view.facts).length);
     });

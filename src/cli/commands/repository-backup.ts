@@ -8,6 +8,7 @@ import { shellCommand } from "../../shell-command.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { addAccountOptions } from "../options/account-options.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
+import { durationOption } from "../options/duration.ts";
 import { streamInRepository } from "../options/repository-names.ts";
 import { addRepositoryOptions, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { streamNames } from "../options/stream-name.ts";
@@ -21,6 +22,7 @@ import { tool } from "../version.ts";
 interface Flags extends RepositoryFlags {
   readonly exclude?: readonly string[];
   readonly expectPurges?: readonly string[];
+  readonly compareWithin: number;
   readonly allowEmpty?: boolean;
   readonly dryRun?: boolean;
   readonly progress: boolean;
@@ -40,6 +42,13 @@ export function registerRepositoryBackup(parent: Command): void {
   )
     .option("--exclude <stream>", "leave out this stream; may be repeated", streamNames)
     .option("--expect-purges <stream>", "do not report purges of this stream as losses; may be repeated", streamNames)
+    .addOption(
+      durationOption(
+        "--compare-within <time>",
+        "compare every stored message with the server once in this time; 0: in this run",
+        "7d",
+      ),
+    )
     .option("--allow-empty", "succeed when the account has no streams, which is an error otherwise")
     .option("--dry-run", "list the changed streams and estimate the new data; store nothing")
     .option("--no-progress", "log lines instead of a progress bar")
@@ -80,7 +89,7 @@ export function registerRepositoryBackup(parent: Command): void {
       }
       using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
       const { snapshot, results, failedAccounts, clockWarning } = await backupToRepository(repository, sessions, {
-        ...{ ...selection, tool },
+        ...{ ...selection, tool, compareWithinMs: flags.compareWithin },
         onRead: (done, total) => progress.update({ label: "streams", phase: "reading", done, total }),
         onResult: (result) => {
           progress.clear();

@@ -6,6 +6,7 @@ import type { VerifiedRepository } from "../../operations/repository-verify/veri
 import type { Repository } from "../../repository/repository.ts";
 import { liveStreamJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { addAccountOptions } from "../options/account-options.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
@@ -31,7 +32,7 @@ export function registerRepositoryVerify(parent: Command): void {
       .summary("check a repository for missing or damaged data")
       .description(
         "Checks the snapshots and that no pack is missing or truncated. With --read-data it also reads every message. With --against-live it\n" +
-          "also compares the last backups with the running streams, and stores nothing.",
+          "also compares the last backups with the running streams, and the next backup repairs what differs.",
       ),
   )
     .option("--read-data", "read all messages, and compare them with what was stored")
@@ -108,7 +109,12 @@ async function compare(
   using progress = new ProgressLine(process.stderr, { progress: flags.progress && !flags.json, concurrent: true });
   const [unreachable] = accounts.unreachable;
   if (unreachable) throw unreachable.error;
+  let repair = "The next backup stores the damaged streams again.";
   const streams = await compareLive(repository, accounts.sessions, {
+    onUnreported: () => {
+      const command = shellCommand`relight backup --compare-within 0 -r ${flags.repository}`;
+      repair = `The next backup does not learn of this, because the repository is read-only here.\nRepair it with: ${command}`;
+    },
     ...{ exclude: flags.exclude, share, signal },
     onMessages: (label, done, total) => progress.update({ label, phase: "comparing", done, total, counted: true }),
     onResult: (stream) => {
@@ -122,6 +128,7 @@ async function compare(
     printText(
       `${plural(streams.length, "stream")} compared with the last backup, ${formatCount(same)} without a change\n`,
     );
+    if (streams.some(({ verdict }) => verdict === "damaged")) printText(`${repair}\n`);
   }
   return streams;
 }

@@ -37,6 +37,8 @@ export interface BackupOptions {
   readonly exclude?: readonly string[] | undefined;
   /** Streams that are purged on purpose: that is not reported as a loss. */
   readonly expectPurges?: readonly string[] | undefined;
+  /** Every stored message is compared with the server once in this time. Default: a week. 0: in this backup. */
+  readonly compareWithinMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 

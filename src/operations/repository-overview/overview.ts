@@ -18,6 +18,8 @@ export interface StreamOverview {
   readonly restoreMs: number | null;
   /** When a drill last restored it and found it right; null: never. */
   readonly provenAt: string | null;
+  /** When all its stored messages were last compared with the server; null: never. */
+  readonly comparedAt: string | null;
   /** The last drill found differences. */
   readonly hasFailedDrill: boolean;
   /** Since when the account no longer has it; null: it has. */
@@ -88,6 +90,7 @@ function streamOverview(entry: StreamEntry, { target, drills, now }: StreamConte
     lossMs: vanishedAt === null ? lossMs : 0,
     restoreMs: proven ? proven.restoreMs * growth : null,
     provenAt: proven?.at ?? null,
+    comparedAt: entry.compared?.at ?? null,
     hasFailedDrill: drills?.hasFailed ?? false,
   };
 }

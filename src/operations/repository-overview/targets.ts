@@ -10,6 +10,8 @@ export interface Targets {
   readonly exclude: readonly string[];
   /** Streams whose messages are deleted on purpose. */
   readonly expectPurges?: readonly string[] | undefined;
+  /** Every stored message is compared with the server once in this time. Default: a week. */
+  readonly compareWithinMs?: number | undefined;
   readonly loseAtMostMs: number;
   /** null: nothing is promised. */
   readonly backWithinMs: number | null;

@@ -20,6 +20,7 @@ export const eventKinds = {
   "created-anew": { name: "Created anew", state: "wrong" },
   "went-back": { name: "Went back", state: "wrong" },
   vanished: { name: "Vanished", state: "wrong" },
+  differed: { name: "Backups repaired", state: "wrong" },
   failed: { name: "Not backed up", state: "wrong" },
   alarm: { name: "Alarm", state: "wrong" },
   "failed-drill": { name: "Failed drill", state: "wrong" },

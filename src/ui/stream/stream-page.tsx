@@ -69,7 +69,7 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
 }
 
 function Facts({ row }: { readonly row: StreamRow }) {
-  const { safeUntil, target, restoreMs, provenAt, messages, bytes } = row;
+  const { safeUntil, target, restoreMs, provenAt, comparedAt, messages, bytes } = row;
   return (
     <dl class="facts">
       <div>
@@ -93,6 +93,10 @@ function Facts({ row }: { readonly row: StreamRow }) {
       <div>
         <dt>Last proven</dt>
         <dd>{provenAt ? dayWords(new Date(provenAt), new Date()) : "never"}</dd>
+      </div>
+      <div>
+        <dt>Last compared</dt>
+        <dd>{comparedAt ? dayWords(new Date(comparedAt), new Date()) : "never"}</dd>
       </div>
       <div>
         <dt>Messages</dt>

@@ -22,7 +22,7 @@ const kinds: Readonly<Record<Unexpected["code"], StreamEvent["kind"]>> = {
   ...{ vanished: "vanished", "created-anew": "created-anew", "went-back": "went-back", failed: "failed" },
   "messages-lost": "purge",
   "consumers-missing": "failed",
-  differed: "failed",
+  differed: "differed",
   incomplete: "failed",
 };
 
