@@ -24,8 +24,12 @@ export function streamRow(stream: string, own: Partial<StreamRow> = {}): StreamR
   const messages = own.messages ?? 48_211;
   return {
     ...{ account: "APP", stream, messages, lossMs, safeUntil: ago(lossMs), restoreMs: 9_000, state: "safe", note: "" },
-    ...{ target: { loseAtMostMs: 15 * minute, backWithinMs: 10 * minute }, provenAt: ago(day),
-    comparedAt: ago(day), hasFailedDrill: false },
+    ...{
+      target: { loseAtMostMs: 15 * minute, backWithinMs: 10 * minute },
+      provenAt: ago(day),
+      comparedAt: ago(day),
+      hasFailedDrill: false,
+    },
     ...{ vanishedAt: null, bytes: messages * 340 },
     trend: Array.from({ length: 16 }, (_, step) => {
       const kind = messages % 4;
