@@ -1,13 +1,14 @@
 import type { ArchivedMessage } from "../operations/archive-read/archived-message.ts";
 import type { BucketObject } from "../operations/archive-read/bucket-content.ts";
 import type { BucketKey } from "../operations/archive-read/key-list.ts";
-import type { MessageSource } from "../operations/archive-read/message-source.ts";
+import type { MessageSource, ReadOptions } from "../operations/archive-read/message-source.ts";
 import type { WantedValue } from "../operations/archive-read/stored-value.ts";
 import { bucketEntryJson, messageJson } from "../results/message-json.ts";
 import { visibleJson } from "../visible-text.ts";
 import { type SelectFlags, selectionOf } from "./options/edit-options.ts";
 import { keyTable, objectTable } from "./output/message-lines.ts";
 import { printMessage } from "./output/print-text.ts";
+import { printWarnings, warningsOf } from "./output/stream-warnings.ts";
 import { terminalWidth } from "./output/terminal-width.ts";
 import { writeEach, writeStdout } from "./output/write-stdout.ts";
 
@@ -37,10 +38,13 @@ export async function printMessages(
 ): Promise<number> {
   const { json = false, base64 = false, limit = Number.POSITIVE_INFINITY } = flags;
   const { text, heading = "", fields = {}, signal } = options;
-  const printed = options.bucket ? await printBucket(source, flags, options) : undefined;
+  const { withWholeBatches } = await import("../operations/archive-read/whole-batches.ts");
+  const { select, note } = await withWholeBatches(source, selectionOf(flags), signal);
+  if (note) printWarnings(warningsOf(source.name, [note]));
+  const printed = options.bucket ? await printBucket(source, flags, { ...options, select }) : undefined;
   if (printed !== undefined) return printed;
   let count = 0;
-  await eachMessage(source, flags, signal, async (message) => {
+  await eachMessage(source, { select, signal }, async (message) => {
     if (json) await writeStdout(`${visibleJson({ ...fields, ...messageJson(message, base64) })}\n`);
     else await writeStdout((count === 0 ? heading : "") + text(message), terminalWidth());
     count++;
@@ -78,7 +82,7 @@ export const wantedValue = (text: string, { key = false }: { readonly key?: bool
 async function printBucket(
   source: MessageSource,
   flags: MessageFlags,
-  { heading, fields = {}, signal }: PrintOptions,
+  { heading, fields = {}, signal, select }: PrintOptions & ReadOptions,
 ): Promise<number | undefined> {
   const { bucketKind, mirrorNote } = await import("../operations/archive-read/bucket-content.ts");
   const { config } = source;
@@ -95,7 +99,7 @@ async function printBucket(
     }
   }
   const { readKeys, readObjects } = await import("../operations/archive-read/read-bucket.ts");
-  const selected = { select: selectionOf(flags), signal };
+  const selected = { select, signal };
   if (kind === "key-value") {
     const keys = counted((await readKeys(source, config, selected)).keys(flags.limit));
     await writeEach(flags.json ? entryLines(keys, fields) : keyTable(keys));
@@ -110,15 +114,28 @@ function* entryLines(entries: Iterable<BucketKey | BucketObject>, fields: object
   for (const entry of entries) yield `${visibleJson({ ...fields, ...bucketEntryJson(entry) })}\n`;
 }
 
-/** Calls `visit` with each message that the flags select, until it returns false. */
+/** Calls `visit` with each selected message, until it returns false. */
 async function eachMessage(
-  { read }: MessageSource,
-  flags: SelectFlags,
-  signal: AbortSignal,
+  { name, config, read, isPart }: MessageSource,
+  options: ReadOptions,
   visit: (message: ArchivedMessage) => boolean | Promise<boolean>,
 ): Promise<void> {
   const { copiedMessages } = await import("../operations/archive-read/message-source.ts");
-  for await (const messages of copiedMessages(read, { select: selectionOf(flags), signal })) {
-    for (const message of messages) if (!(await visit(message))) return;
+  const { brokenObjectWarnings, objectListFor } = await import("../operations/archive-read/broken-objects.ts");
+  // Whoever filters by subject or content does not expect whole objects.
+  const {
+    firstSequence: _first,
+    lastSequence: _last,
+    after: _after,
+    before: _before,
+    ...filters
+  } = options.select ?? {};
+  const objects = isPart || Object.values(filters).some(Boolean) ? undefined : objectListFor(config);
+  for await (const messages of copiedMessages(read, options)) {
+    for (const message of messages) {
+      objects?.add(message);
+      if (!(await visit(message))) return;
+    }
   }
+  printWarnings(warningsOf(name, brokenObjectWarnings(objects?.objects())));
 }

@@ -107,6 +107,8 @@ export interface MessagesDocument {
   readonly at: string;
   /** Newest first. Of a bucket: the keys or objects that it had, each with its value. */
   readonly messages: readonly MessageDocument[];
+  /** How they may differ from what the stream had at that time. */
+  readonly warnings: readonly string[];
   /** Pass it as `before` for older ones; null: there are none. */
   readonly next: number | null;
 }

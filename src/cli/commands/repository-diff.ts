@@ -11,6 +11,7 @@ import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } 
 import { plural } from "../output/format-values.ts";
 import { entryLine, messageLine } from "../output/message-lines.ts";
 import { printText } from "../output/print-text.ts";
+import { printWarnings, type StreamWarning } from "../output/stream-warnings.ts";
 import { writeEach } from "../output/write-stdout.ts";
 import { printMessages } from "../print-messages.ts";
 import { printJson, runCommand } from "../run-command.ts";
@@ -49,15 +50,21 @@ export function registerRepositoryDiff(parent: Command): void {
       const { compareStreams } = await import("../../operations/repository-read/compare-streams.ts");
       const repository = await openRepository(flags);
       const streams: object[] = [];
-      for await (const difference of compareStreams(repository, [a, b], names)) {
+      const warnings: StreamWarning[] = [];
+      const warn = (stream: string, text: string): void => void warnings.push({ stream, text });
+      for await (const difference of compareStreams(repository, [a, b], names, warn)) {
         signal.throwIfAborted();
         const { stream, change, added, removed, config, consumers } = difference;
         streams.push({ stream, change, added: added.count, removed: removed.count, config, consumers });
         if (!flags.json) printText(differenceLines(difference));
         if (names.length > 0) await printContent(difference, flags, signal);
       }
-      if (flags.json) printJson(summaryJson("diff", ExitCode.ok, { streams }));
-      else if (streams.length === 0) printText("Nothing differs.\n");
+      if (flags.json) printJson(summaryJson("diff", ExitCode.ok, { streams, warnings }));
+      else {
+        if (streams.length === 0)
+          printText(`Nothing differs${warnings.length > 0 ? " as far as the backups show" : ""}.\n`);
+        printWarnings(warnings);
+      }
       return ExitCode.ok;
     });
   });

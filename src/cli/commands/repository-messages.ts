@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
-import type { MessageSource } from "../../operations/archive-read/message-source.ts";
+import type { StreamSource } from "../../operations/repository-read/stream-source.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { addSelectOptions, refuseEmptyRange, selectionOf } from "../options/edit-options.ts";
 import { parseMoment, snapshotName, streamInRepository } from "../options/repository-names.ts";
@@ -9,6 +9,7 @@ import { parsePositive } from "../options/size.ts";
 import { messageLine } from "../output/message-lines.ts";
 import { printMessage } from "../output/print-text.ts";
 import { printEntries } from "../output/stream-entries.ts";
+import { printWarnings, warningsOf } from "../output/stream-warnings.ts";
 import {
   keyHelp,
   type MessageFlags,
@@ -104,7 +105,8 @@ export function registerRepositoryCat(parent: Command): void {
       const repository = await openRepository(flags);
       for (const state of await selectStreams(repository, { snapshot, at: flags.at, streams: [stream] })) {
         const source = await streamSource(repository, state);
-        const fields = { stream: source.name };
+        printWarnings(warningsOf(source.name, source.warnings));
+        const fields = { ...fieldsOf(source), ...(source.warnings.length > 0 ? { warnings: source.warnings } : {}) };
         await printValue(source, wantedValue(text, flags), { json: flags.json, fields, signal });
       }
       return ExitCode.ok;
@@ -132,17 +134,22 @@ export async function printStreams(
     let count = 0;
     for await (const source of sourcesOf(repository, { snapshot, at: flags.at, streams })) {
       const heading = streams.length === 1 ? undefined : `${count > 0 ? "\n" : ""}${source.name}\n`;
-      count += await printMessages(source, flags, { ...options, heading, fields: { stream: source.name }, signal });
+      printWarnings(warningsOf(source.name, source.warnings));
+      count += await printMessages(source, flags, { ...options, heading, fields: fieldsOf(source), signal });
     }
     if (count === 0 && !json) printMessage("no message was found\n");
     return ExitCode.ok;
   });
 }
 
+/** What each JSON document says of its stream. */
+const fieldsOf = ({ name, warnings }: StreamSource): object =>
+  warnings.length > 0 ? { stream: name, exact: false } : { stream: name };
+
 async function* sourcesOf(
   repository: Repository,
   selection: { readonly snapshot: string; readonly at: Date | undefined; readonly streams: readonly string[] },
-): AsyncGenerator<MessageSource> {
+): AsyncGenerator<StreamSource> {
   const { findStreams } = await import("../../operations/repository-restore/select-streams.ts");
   const { streamSource } = await import("../../operations/repository-read/stream-source.ts");
   for (const state of await findStreams(repository, selection)) yield await streamSource(repository, state);

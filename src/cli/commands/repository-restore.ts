@@ -20,6 +20,7 @@ import { printMessage, printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { restoreCommand } from "../output/restore-command.ts";
 import { printRestoreResult, restoreReporter } from "../output/restore-report.ts";
+import { printWarnings, type StreamWarning, warningsOf } from "../output/stream-warnings.ts";
 import { printJson, runCommand } from "../run-command.ts";
 import { runWithSession } from "../run-with-session.ts";
 import { tool } from "../version.ts";
@@ -41,8 +42,8 @@ export function registerRepositoryRestore(parent: Command): void {
           .summary("restore streams from a repository, as of any moment")
           .description(
             "Restores the streams of a snapshot, or the named ones, as `relight stream restore` does. `latest` selects the\n" +
-              "last backup of each stream. With --at, new messages are exact to that time. Deletions between two\n" +
-              "backups are not applied, except for those by limits and rollups.",
+              "last backup of each stream. With --at, new messages are exact to that time. Deletions and\n" +
+              "consumers are those of the backup before it, and a warning names what may differ.",
           )
           .option("--at <time>", "use this time instead of the snapshot's, e.g. 2026-12-18T03:10:00Z", parseMoment),
       ),
@@ -132,19 +133,28 @@ export function registerExportDirectory(parent: Command): void {
       const { dryRun = false, force } = flags;
       const names = states.map(({ entry }) => entry.stream);
       const lost: LostMessages[] = [];
+      const warnings: StreamWarning[] = [];
       if (dryRun) {
         const { refuseExport } = await import("../../operations/repository-restore/export-stream.ts");
         for (const name of names) await refuseExport(join(directory, fileNameOf(name)), { force });
+        const { restoreWarnings } = await import("../../operations/repository-restore/moment-warnings.ts");
+        const { StreamReader } = await import("../../operations/repository-restore/stream-reader.ts");
+        for (const state of states) {
+          const reader = await StreamReader.open(repository, state);
+          warnings.push(...warningsOf(state.entry.stream, restoreWarnings(state, reader)));
+        }
       } else {
         const { exportStreams } = await import("../../operations/repository-restore/export-streams.ts");
         using progress = new ProgressLine(process.stderr, { progress: flags.progress && !flags.json });
         await exportStreams(repository, states, directory, {
           ...{ force, signal, onBytes: showExport(progress) },
+          onExported: (one) => warnings.push(...warningsOf(one.record.stream, one.warnings)),
           onLost: flags.salvage ? (one) => lost.push(one) : undefined,
         });
       }
       const exitCode = exitCodeOfSalvage(lost);
-      const summary = { dry_run: dryRun, directory, streams: names, lost: lost.map(lostJson) };
+      const summary = { dry_run: dryRun, directory, streams: names, lost: lost.map(lostJson), warnings };
+      if (!flags.json) printWarnings(warnings);
       if (flags.json) printJson(summaryJson("export-dir", exitCode, summary));
       else if (dryRun) printText(`Would write into ${directory}: ${names.join(", ")}\n`);
       else {

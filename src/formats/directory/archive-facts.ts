@@ -13,6 +13,8 @@ export interface ConsumerFacts {
         readonly pending: number;
       }
     | undefined;
+  /** Only during a restore: its position in the backup, if that was beyond the end of the restored stream. */
+  readonly setBackFrom?: number | undefined;
 }
 
 /**

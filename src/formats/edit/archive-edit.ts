@@ -91,4 +91,6 @@ export interface EditReport {
   readonly droppedConsumers: readonly { readonly name: string; readonly reason: string }[];
   /** Pending acknowledgements whose messages are gone. */
   readonly droppedPending: number;
+  /** Consumers that were beyond the end of the result, with the last sequence that was delivered to them. */
+  readonly setBack: readonly { readonly name: string; readonly from: number }[];
 }

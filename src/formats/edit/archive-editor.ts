@@ -180,6 +180,7 @@ export class ArchiveEditor {
       consumers: consumers.kept.map(({ name }) => name),
       droppedConsumers: consumers.dropped,
       droppedPending: consumers.droppedPending,
+      setBack: consumers.setBack,
     };
     return { report, head };
   }

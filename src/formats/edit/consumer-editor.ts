@@ -14,6 +14,8 @@ export interface EditedConsumers {
   readonly dropped: readonly { readonly name: string; readonly reason: string }[];
   /** Pending acknowledgements whose messages are gone. */
   readonly droppedPending: number;
+  /** Consumers that were beyond the end of the result, with the last sequence that was delivered to them. */
+  readonly setBack: readonly { readonly name: string; readonly from: number }[];
 }
 
 /** Edits an archive's consumers. */
@@ -36,11 +38,13 @@ export class ConsumerEditor {
         kept: [],
         dropped: consumers.map(({ name }) => ({ name, reason: "consumers were not requested" })),
         droppedPending: 0,
+        setBack: [],
       };
     }
     const kept: ArchivedConsumer[] = [];
     const dropped: { name: string; reason: string }[] = [];
     let droppedPending = 0;
+    const setBack: { name: string; from: number }[] = [];
     for (const consumer of consumers) {
       const { name } = consumer;
       // Consumer names follow the same rules as stream names.
@@ -64,9 +68,11 @@ export class ConsumerEditor {
       }
       const edited = editConsumerState(state, content);
       droppedPending += state.pending.length - edited.pending.length;
+      const from = state.delivered.stream;
+      if (!content.renumbered && edited.delivered.stream < from) setBack.push({ name, from });
       kept.push({ ...renamed, config, state: edited });
     }
-    return { kept, dropped, droppedPending };
+    return { kept, dropped, droppedPending, setBack };
   }
 
   #renamed(given: ArchivedConsumer): ArchivedConsumer | undefined {

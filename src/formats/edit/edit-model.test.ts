@@ -34,7 +34,7 @@ function consumerOf({ name, config: its, state }: ArchivedConsumer): unknown {
 }
 
 /** The expected report, with sizes as a file store counts them. */
-function reportOf(source: Sample, spec: EditSpec): Omit<EditReport, "droppedConsumers"> {
+function reportOf(source: Sample, spec: EditSpec): Omit<EditReport, "droppedConsumers" | "setBack"> {
   const { stream, ...said } = oracleEdit(source, spec);
   const { messages, lastSequence, consumers } = stream;
   const size = (headers: string): number => (headers.length > 0 ? headers.length + 4 : 0);
@@ -101,7 +101,7 @@ function check(source: Sample, archive: Uint8Array, spec: EditSpec, format: "v1"
   assert.deepEqual([after.format, after.problems], [format, []]);
   assert.equal(after.lastSequence, expected.stream.lastSequence);
   assert.deepEqual(after.consumers.map(consumerOf), expected.stream.consumers);
-  const { droppedConsumers, ...report } = result.report;
+  const { droppedConsumers, setBack: _setBack, ...report } = result.report;
   assert.deepEqual(report, reportOf(source, spec));
   assert.deepEqual(
     droppedConsumers.map(({ name }) => name),

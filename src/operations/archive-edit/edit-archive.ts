@@ -18,6 +18,8 @@ import { savedText } from "../../formats/json/read-edited-json.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { shellCommand } from "../../shell-command.ts";
+import { readBatches } from "../archive-read/read-messages.ts";
+import { withWholeBatches } from "../archive-read/whole-batches.ts";
 import { unarchivedConsumers } from "../stream-backup/unarchived-consumers.ts";
 import { editAndCheck, trustingIndex } from "./edit-and-check.ts";
 import { editInWorker } from "./edit-in-worker.ts";
@@ -72,7 +74,14 @@ export async function editArchive(source: StoredStream, options: EditOptions): P
   const keys = options.obfuscate ? await keysOf(options.obfuscate.keyFile) : undefined;
   const obfuscator = keys ? Obfuscator.fromKeyFile(JSON.stringify(keys), options.obfuscate?.keyFile ?? "") : undefined;
   const from = stored.manifest?.archive.format ?? formatOf(stored.archive);
-  const plan = planEdit({ config, format: from }, options, obfuscator);
+  const whole = await withWholeBatches(
+    { config, read: (take, wanted) => readBatches(stored, take, wanted) },
+    options.spec.select,
+    options.signal,
+  );
+  const spec = whole.note ? { ...options.spec, select: whole.select } : options.spec;
+  const planned = planEdit({ config, format: from }, { ...options, spec }, obfuscator);
+  const plan = whole.note ? { ...planned, notes: [whole.note, ...planned.notes] } : planned;
   const order = {
     path: stored.archive,
     from,

@@ -12,7 +12,9 @@ export interface ReadOptions {
 export interface MessageSource {
   /** For people: a path, or "APP/ORDERS". */
   readonly name: string;
-  readonly config: BucketConfig | undefined;
+  readonly config: (BucketConfig & { readonly allow_atomic?: unknown }) | undefined;
+  /** It has only some messages of its stream. */
+  readonly isPart?: boolean;
   /** Passes the selected messages to `take`, in ascending order, and yields after each part. */
   readonly read: (take: (batch: EntryBatch) => void, options: ReadOptions) => AsyncGenerator<void>;
 }

@@ -15,7 +15,7 @@ export async function readKeys(
 
 /** Reads the objects of an object store, and checks their digests. Throws what reading its messages throws. */
 export async function readObjects(
-  { read }: MessageSource,
+  { read }: Pick<MessageSource, "read">,
   config: BucketConfig,
   options: ReadOptions = {},
 ): Promise<readonly BucketObject[]> {

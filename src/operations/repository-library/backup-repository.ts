@@ -12,6 +12,7 @@ import { Repository } from "../../repository/repository.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshot.ts";
 import { openStore } from "../../repository/store/open-store.ts";
 import type { ArchivedMessage } from "../archive-read/archived-message.ts";
+import { brokenObjectWarnings, objectListFor } from "../archive-read/broken-objects.ts";
 import { copiedMessages } from "../archive-read/message-source.ts";
 import { accountName } from "../repository-backup/account-name.ts";
 import { backupToRepository } from "../repository-backup/backup-to-repository.ts";
@@ -60,6 +61,8 @@ export type StreamBackup = Pick<
 export interface ReadOptions {
   /** Default: "latest". */
   readonly at?: Moment | undefined;
+  /** Called for each way in which the result may differ from the stream at that moment. */
+  readonly onWarning?: ((warning: { readonly stream: string; readonly text: string }) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -107,10 +110,20 @@ export class BackupRepository {
    * Yields the messages of a stream in ascending order.
    * Throws STREAM_NOT_FOUND, SNAPSHOT_NOT_FOUND, WRONG_KEY, REPOSITORY_DAMAGED, CANCELLED.
    */
-  async *readMessages(stream: string, { at = "latest", signal }: ReadOptions = {}): AsyncGenerator<ArchivedMessage> {
+  async *readMessages(
+    stream: string,
+    { at = "latest", signal, onWarning }: ReadOptions = {},
+  ): AsyncGenerator<ArchivedMessage> {
     for (const state of await selectStreams(this.#repository, { ...momentOf(at), streams: [stream] })) {
-      const { read } = await streamSource(this.#repository, state);
-      for await (const messages of copiedMessages(read, { signal })) yield* messages;
+      const { read, config, warnings } = await streamSource(this.#repository, state);
+      const warn = (text: string): void => onWarning?.({ stream: state.entry.stream, text });
+      warnings.forEach(warn);
+      const objects = onWarning && objectListFor(config);
+      for await (const messages of copiedMessages(read, { signal })) {
+        for (const message of messages) objects?.add(message);
+        yield* messages;
+      }
+      brokenObjectWarnings(objects?.objects()).forEach(warn);
     }
   }
 
@@ -121,7 +134,7 @@ export class BackupRepository {
    * CANCELLED and the errors of `readMessages`.
    */
   async restore(server: ConnectionFlags, options: RestoreOptions = {}): Promise<void> {
-    const { at = "latest", streams = [], as, signal } = options;
+    const { at = "latest", streams = [], as, signal, onWarning } = options;
     await using session = await connectTo(server, signal);
     const states = await selectStreams(this.#repository, {
       ...momentOf(at),
@@ -134,9 +147,9 @@ export class BackupRepository {
       });
     }
     const wishes = { ifExists: "fail", as } as const;
-    for (const result of await restoreStates(this.#repository, session, states, { wishes, tool, signal })) {
-      if ("error" in result) throw result.error;
-    }
+    const results = await restoreStates(this.#repository, session, states, { wishes, tool, signal });
+    for (const { stream, plan } of results) for (const text of plan?.warnings ?? []) onWarning?.({ stream, text });
+    for (const result of results) if ("error" in result) throw result.error;
   }
 
   /** Checks the catalogue for damage. With `readData`, it also checks every message. */

@@ -5,6 +5,7 @@ import { comparedConsumer, comparedStream, differingFields } from "../../jetstre
 import type { Repository } from "../../repository/repository.ts";
 import { isOtherBranch, type StreamRecord } from "../../repository/stream-record.ts";
 import { type StreamState, statesOf } from "../repository-restore/choose-state.ts";
+import { restoreWarnings } from "../repository-restore/moment-warnings.ts";
 import { isNamed } from "../repository-restore/select-streams.ts";
 import { StreamReader } from "../repository-restore/stream-reader.ts";
 import { describeFields } from "../stream-update/describe-fields.ts";
@@ -28,12 +29,14 @@ export interface StreamDifference {
 
 /**
  * Yields the streams that differ, by name. `moments`: snapshots or times, as {@link statesOf} takes them. `names`: only
- * these streams, unless it is empty. Throws STREAM_NOT_FOUND, and what reading the repository throws.
+ * these streams, unless it is empty. `onWarning` learns what is not exact at a time, also of streams that do not
+ * differ. Throws STREAM_NOT_FOUND, and what reading the repository throws.
  */
 export async function* compareStreams(
   repository: Repository,
   moments: readonly [before: string, after: string],
   names: readonly string[],
+  onWarning?: (stream: string, text: string) => void,
 ): AsyncGenerator<StreamDifference> {
   const before = await statesOf(repository, { snapshot: moments[0] });
   const after = await statesOf(repository, { snapshot: moments[1] });
@@ -46,7 +49,16 @@ export async function* compareStreams(
     if (names.length > 0 && !names.some((name) => isNamed(entry, name))) continue;
     const [a, b] = [before.get(stream), after.get(stream)];
     if (a && b && isSameState(a, b)) continue;
-    const difference = await compare(stream, await open(repository, a), await open(repository, b));
+    const [one, other] = [await open(repository, a), await open(repository, b)];
+    for (const [state, reader] of [
+      [a, one],
+      [b, other],
+    ] as const) {
+      if (!state?.until || !reader) continue;
+      for (const text of restoreWarnings(state, reader))
+        onWarning?.(stream, `at ${state.until.toISOString()}, ${text}`);
+    }
+    const difference = await compare(stream, one, other);
     if (difference) yield difference;
   }
 }

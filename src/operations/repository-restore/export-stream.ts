@@ -9,8 +9,13 @@ import { archiveName, backupJsonName, formatBackupJson } from "../../formats/dir
 import { describeConsumer } from "../../formats/natsarc/encode-natsarc.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
+import { archivedMessages } from "../archive-read/archived-message.ts";
+import { brokenObjectWarnings, objectListFor } from "../archive-read/broken-objects.ts";
 import { capturedState, longestState } from "../stream-backup/captured-state.ts";
+import type { ConsumerOutcome } from "../stream-restore/verify-restored.ts";
 import type { StreamState } from "./choose-state.ts";
+import { consumersOfMoment } from "./consumers-of-moment.ts";
+import { restoreWarnings } from "./moment-warnings.ts";
 import { storedConsumers } from "./stored-consumers.ts";
 import { type LostMessages, StreamReader } from "./stream-reader.ts";
 
@@ -26,6 +31,15 @@ export interface ExportOptions {
   readonly onBytes?: ((done: number, total: number) => void) | undefined;
 }
 
+/** A stream that was written. */
+export interface ExportedStream {
+  readonly record: StreamRecord;
+  /** How it may differ from the stream at that moment. */
+  readonly warnings: readonly string[];
+  /** Consumers that may not be where they were. */
+  readonly inexact: readonly ConsumerOutcome[];
+}
+
 /**
  * Writes a stream as an ordinary backup directory, which appears only when it is complete. Throws CANCELLED,
  * BACKUP_EXISTS, FILE_SYSTEM and the repository's read errors.
@@ -35,7 +49,7 @@ export async function exportStream(
   state: StreamState,
   directory: string,
   { onMessages, force = false, signal, onBytes, onLost = refuseLoss }: ExportOptions = {},
-): Promise<StreamRecord> {
+): Promise<ExportedStream> {
   const reader = await StreamReader.open(repository, state);
   const { record } = reader;
   await using staged = await StagedDirectory.create(directory, replacing(force));
@@ -48,7 +62,9 @@ export async function exportStream(
     reader.kernels,
   );
   const content = new Content();
+  const objects = objectListFor(config);
   const take = (batch: EntryBatch): void => {
+    if (objects) for (const message of archivedMessages(batch)) objects.add(message);
     content.add(batch);
     onMessages?.(batch);
     writer.messages(batch);
@@ -71,7 +87,8 @@ export async function exportStream(
   const counted = { ...description, messages: content.messages, first_seq: content.first || last + 1 };
   await writeDurably(join(staged.path, backupJsonName), formatBackupJson({ config, state: counted }));
   await staged.commit();
-  return record;
+  const warnings = [...restoreWarnings(state, reader), ...brokenObjectWarnings(objects?.objects())];
+  return { record, warnings, inexact: consumersOfMoment(state, reader) };
 }
 
 function refuseLoss({ stream, first, last, error }: LostMessages): never {

@@ -8,10 +8,10 @@ import { isDamage } from "../../repository/read-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
 import type { StreamState } from "./choose-state.ts";
-import { type ExportOptions, exportStream } from "./export-stream.ts";
+import { type ExportedStream, type ExportOptions, exportStream } from "./export-stream.ts";
 
 export interface ExportStreamsOptions extends Pick<ExportOptions, "force" | "signal" | "onLost"> {
-  readonly onExported?: ((record: StreamRecord) => void) | undefined;
+  readonly onExported?: ((exported: ExportedStream) => void) | undefined;
   /** If set, damaged streams are skipped and reported here. Otherwise the export fails. */
   readonly onDamaged?: ((stream: string, error: RelightError) => void) | undefined;
   /** Bytes of the repository that were read for a stream. */
@@ -31,12 +31,12 @@ export async function exportStreams(
   for (const state of states) {
     const { stream } = state.entry;
     try {
-      const record = await exportStream(repository, state, join(directory, fileNameOf(stream)), {
+      const exported = await exportStream(repository, state, join(directory, fileNameOf(stream)), {
         ...{ force, signal, onLost },
         onBytes: (done, total) => onBytes?.(stream, done, total),
       });
-      written.push({ stream, created: record.created });
-      onExported?.(record);
+      written.push({ stream, created: exported.record.created });
+      onExported?.(exported);
     } catch (error) {
       if (!onDamaged || !isDamage(error)) throw error;
       onDamaged(stream, error);

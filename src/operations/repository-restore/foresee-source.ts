@@ -7,6 +7,7 @@ import { expiredBefore } from "../stream-restore/prepare-restore.ts";
 import type { RestoreSource, RestoreWishes } from "../stream-restore/restore-plan.ts";
 import type { StreamState } from "./choose-state.ts";
 import { lastSequenceOf } from "./export-stream.ts";
+import { restoreWarnings } from "./moment-warnings.ts";
 import { storedConsumers } from "./stored-consumers.ts";
 import { StreamReader } from "./stream-reader.ts";
 
@@ -14,6 +15,8 @@ export interface ForeseenSource {
   readonly source: RestoreSource;
   /** Describes the changes that renaming makes to a bucket. */
   readonly changes: readonly string[];
+  /** How the stream may differ from what it was at that moment. */
+  readonly warnings: readonly string[];
 }
 
 /**
@@ -54,5 +57,5 @@ export async function foreseeSource(
     : { config: record.config, notes: [] };
   const cutOff = expiredBefore(config, wishes);
   const expired = cutOff === undefined ? 0 : live.countUpTo(await reader.lastBefore(cutOff));
-  return { source: { config, facts, expired, now: Date.now() }, changes };
+  return { source: { config, facts, expired, now: Date.now() }, changes, warnings: restoreWarnings(state, reader) };
 }

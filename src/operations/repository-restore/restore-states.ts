@@ -2,17 +2,21 @@ import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
 import { rolledBackNotes } from "../stream-backup/captured-state.ts";
+import { observeTarget } from "../stream-restore/observe-target.ts";
+import { restoreName } from "../stream-restore/plan-config.ts";
 import {
   type RestoreStreamsOptions,
   restoreStreams,
   type StreamRestoreResult,
 } from "../stream-restore/restore-streams.ts";
 import type { StreamState } from "./choose-state.ts";
+import type { ExportedStream } from "./export-stream.ts";
 import { type ExportStreamsOptions, exportTemporarily } from "./export-streams.ts";
-import { momentWarnings } from "./moment-warnings.ts";
 
 export type RestoreStatesOptions = Omit<RestoreStreamsOptions, "stored"> &
   Pick<ExportStreamsOptions, "onBytes" | "onLost">;
+
+type Doubts = Omit<ExportedStream, "record"> & Pick<StreamRecord, "consumers">;
 
 /** Restores streams of a repository. Each has its own result: a damaged one does not stop the others. */
 export async function restoreStates(
@@ -22,34 +26,35 @@ export async function restoreStates(
   options: RestoreStatesOptions,
 ): Promise<readonly StreamRestoreResult[]> {
   const results: StreamRestoreResult[] = [];
-  const { as, config } = options.wishes;
-  const targetOf = (stream: string): string => as ?? config?.name ?? stream;
-  const consumers = new Map<string, StreamRecord["consumers"]>();
-  const warnings = new Map<string, readonly string[]>();
+  const { wishes } = options;
+  // The names of a restore side by side depend on the streams that exist.
+  const target = options.target ?? (wishes.ifExists === "side-by-side" ? await observeTarget(session) : undefined);
+  const targetOf = (stream: string): string =>
+    restoreName(wishes.config?.name ?? stream, target ?? { streams: [], missing: [] }, wishes);
+  const written = new Map<string, Doubts>();
   const onResult = (result: StreamRestoreResult): void => {
     const { stream, plan } = result;
-    const warned = plan
-      ? { ...result, plan: { ...plan, warnings: [...(warnings.get(stream) ?? []), ...plan.warnings] } }
-      : result;
-    const reported = withRolledBack(warned, consumers.get(stream) ?? []);
+    const { warnings = [], inexact = [], consumers = [] } = written.get(stream) ?? {};
+    const warned = plan ? { ...result, plan: { ...plan, warnings: [...warnings, ...plan.warnings] } } : result;
+    const reported = withSetBack(warned, { inexact, consumers });
     results.push(reported);
     options.onResult?.(reported);
   };
   await using exported = await exportTemporarily(repository, states, {
     ...options,
-    onExported: (record) => consumers.set(targetOf(record.stream), record.consumers),
+    onExported: ({ record: { stream, consumers }, ...doubts }) =>
+      written.set(targetOf(stream), { ...doubts, consumers }),
     onDamaged: (stream, error) => onResult({ stream, status: "failed", error }),
   });
-  for (const state of states) {
-    const target = targetOf(state.entry.stream);
-    if (consumers.has(target)) warnings.set(target, await momentWarnings(repository, state));
-  }
-  await restoreStreams(session, { ...options, stored: exported.stored, onResult });
+  await restoreStreams(session, { ...options, target, stored: exported.stored, onResult });
   return results;
 }
 
-/** Adds rolled-back consumers to the result. The restore cannot detect them: its archive is already rolled back. */
-function withRolledBack(result: StreamRestoreResult, backedUp: StreamRecord["consumers"]): StreamRestoreResult {
+/** Adds consumers that were set back to the result. The restore cannot detect them: they are so in its archive. */
+function withSetBack(
+  result: StreamRestoreResult,
+  { inexact, consumers: backedUp }: Omit<Doubts, "warnings">,
+): StreamRestoreResult {
   if (result.status !== "restored") return result;
   const { outcome } = result.done;
   const notes = [...outcome.notes];
@@ -57,9 +62,10 @@ function withRolledBack(result: StreamRestoreResult, backedUp: StreamRecord["con
     backedUp.filter(({ exactState }) => exactState === undefined),
     ({ name }) => name,
   );
+  const ofMoment = new Map(inexact.map((one) => [one.name, one]));
   const consumers = outcome.consumers.map((one) => {
     const [text] = one.outcome === "exact" ? rolledBackNotes(byName.get(one.name) ?? []) : [];
-    if (text === undefined) return one;
+    if (text === undefined) return (one.outcome === "exact" && ofMoment.get(one.name)) || one;
     notes.push(text);
     return { name: one.name, outcome: "behind" as const, text };
   });

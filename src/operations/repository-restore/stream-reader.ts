@@ -9,8 +9,11 @@ import { isDamage } from "../../repository/read-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { onlySequences, SegmentReader } from "../../repository/segment-reader.ts";
 import { isOtherBranch, type Segment, type StreamRecord } from "../../repository/stream-record.ts";
+import { batchCutAfter } from "../archive-read/whole-batches.ts";
 import { applyLimits, type BetweenBackups } from "./apply-limits.ts";
+import { type BetweenRecords, betweenRecords } from "./between-records.ts";
 import type { StreamState } from "./choose-state.ts";
+import { selectedFrom } from "./selected-from.ts";
 
 export type MessageRange = Pick<MessageSelection, "firstSequence" | "lastSequence">;
 
@@ -31,6 +34,8 @@ export interface LostMessages {
 /** Reads the messages that a stream had at one moment. */
 export class StreamReader {
   readonly record: StreamRecord;
+  /** Set if the moment has a later backup that continues this one. */
+  between: BetweenRecords | undefined;
   readonly #repository: Repository;
   readonly #parts: readonly Part[];
   readonly #until: bigint | undefined;
@@ -48,11 +53,23 @@ export class StreamReader {
     const record = await StreamReader.#readRecord(repository, state.entry);
     const { next, until } = state;
     const later = next && until && (await StreamReader.#readRecord(repository, next));
-    if (!later || isOtherBranch(record, later)) return new StreamReader(repository, record, [record], until);
+    if (!later || isOtherBranch(record, later)) {
+      const alone = new StreamReader(repository, record, [record], until);
+      if (until === undefined || record.config.allow_atomic !== true) return alone;
+      try {
+        const { live } = await alone.#inWholeBatches();
+        return new StreamReader(repository, record, [{ segments: record.segments, live }], undefined);
+      } catch (error) {
+        // Reading the messages reports the damage, and can go on after it.
+        if (isDamage(error)) return alone;
+        throw error;
+      }
+    }
     const segments = later.segments.filter(({ last }) => last > record.through);
     const newer = { segments, live: later.live.above(record.through) };
     const both = new StreamReader(repository, record, [record, newer], until);
-    const all = await both.sequences();
+    const hasBatches = [record, later].some(({ config }) => config.allow_atomic === true);
+    const { live: all, cut } = hasBatches ? await both.#inWholeBatches() : { live: await both.sequences() };
     const added = all.above(record.through);
     const config = added.count > 0 ? withHigherLimits(record.config, later.config) : record.config;
     const live = await both.#withinLimits({ config, added, live: all, gone: record.live.difference(later.live) });
@@ -60,7 +77,17 @@ export class StreamReader {
       { segments: record.segments, live: live.upTo(record.through) },
       { segments: segments.filter(({ first }) => first <= added.last), live: added },
     ];
-    return new StreamReader(repository, { ...record, config }, parts, undefined);
+    const reader = new StreamReader(repository, { ...record, config }, parts, undefined);
+    reader.between = betweenRecords(record, later, { live, last: all.last, cut });
+    return reader;
+  }
+
+  /** The sequences of the moment, without an atomic batch that was being stored just then. `cut`: where that begins. */
+  async #inWholeBatches(): Promise<{ readonly live: SequenceRanges; readonly cut?: number | undefined }> {
+    const live = await this.sequences();
+    const timeless = new StreamReader(this.#repository, this.record, this.#parts, undefined);
+    const cut = await batchCutAfter(selectedFrom(timeless), live.last);
+    return { live: cut === undefined ? live : live.upTo(cut - 1), cut };
   }
 
   /** Reads a record, without the values that were replaced while its backup ran. */

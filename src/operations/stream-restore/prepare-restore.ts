@@ -1,10 +1,11 @@
 import { noConfiguration, type ProvenArchive, proveArchive } from "../../backups/prove-archive.ts";
 import type { StoredStream } from "../../backups/read-backup.ts";
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
+import type { EditReport } from "../../formats/edit/archive-edit.ts";
 import { withFields } from "../../jetstream/adapt-consumer.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { unarchivedConsumers, withUnarchived } from "../stream-backup/unarchived-consumers.ts";
-import { withoutConsumersAhead } from "./consumers-ahead.ts";
+import { consumersAhead, withoutConsumersAhead } from "./consumers-ahead.ts";
 import { countAcknowledged } from "./count-acknowledged.ts";
 import type { EarlyTransfer } from "./early-transfer.ts";
 import type { RunningProof } from "./end-gate.ts";
@@ -27,6 +28,8 @@ export interface PrepareOptions {
   readonly wishes: RestoreWishes;
   /** How the archive already differs from the backup, as sentences. */
   readonly changes?: readonly string[];
+  /** Consumers that are already set back in the archive. */
+  readonly setBack?: EditReport["setBack"] | undefined;
   readonly signal?: AbortSignal | undefined;
   readonly onEvent?: ((event: StreamRestoreEvent) => void) | undefined;
 }
@@ -41,10 +44,13 @@ export function expiredBefore(config: StreamConfig | undefined, wishes: RestoreW
 }
 
 /** The facts of the archive as it is sent, with the changed consumers. */
-function asSent(facts: ArchiveFacts, { consumerEdit }: RestorePlan): ArchiveFacts {
+function asSent(facts: ArchiveFacts, { consumerEdit }: RestorePlan, setBack: EditReport["setBack"] = []): ArchiveFacts {
   const within = withoutConsumersAhead(facts);
+  const from = new Map(setBack.map((one) => [one.name, one.from]));
+  for (const { name, state } of consumersAhead(facts)) if (state) from.set(name, state.delivered.stream_seq);
   const consumers = within.consumers.map((consumer) => ({
     ...consumer,
+    ...(from.has(consumer.name) ? { setBackFrom: from.get(consumer.name) } : {}),
     config: withFields(consumer.config, consumerEdit.change.find(({ name }) => name === consumer.name)?.fields ?? {}),
   }));
   return { ...within, consumers };
@@ -97,5 +103,11 @@ export async function prepareRestore(
       });
   const plan = { ...planned, changes: [...(options.changes ?? []), ...planned.changes] };
   options.onEvent?.({ kind: "planned", plan });
-  return { stored, config, facts: asSent(withUnarchived(proven.facts, stored.manifest), plan), plan, early };
+  return {
+    stored,
+    config,
+    facts: asSent(withUnarchived(proven.facts, stored.manifest), plan, options.setBack),
+    plan,
+    early,
+  };
 }

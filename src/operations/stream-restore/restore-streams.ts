@@ -104,10 +104,10 @@ export async function restoreStreams(session: Session, options: RestoreStreamsOp
         opened.defer(() => early.close());
         return early;
       };
-      const { changes } = staged;
+      const { changes, setBack } = staged;
       const halfMade = options.wishes.ifExists === "skip" && isBackupOfHalfMade(stored, debts);
       const wishes = halfMade ? { ...options.wishes, ifExists: "replace" as const } : options.wishes;
-      const preparing = { ...options, wishes, changes, begin: alone ? begin : undefined };
+      const preparing = { ...options, wishes, changes, setBack, begin: alone ? begin : undefined };
       const one = await prepareRestore(staged.stored, { ...target, account }, preparing);
       prepared.push(one);
       // All streams must fit together: one must not take the room of another that is deleted already.

@@ -5,8 +5,13 @@ import type { OpenedArchive } from "../../backups/open-archive.ts";
 import { readBackup, type StoredStream } from "../../backups/read-backup.ts";
 import { RelightError } from "../../errors.ts";
 import { scratchDirectory } from "../../files/scratch-directory.ts";
+import type { EditReport } from "../../formats/edit/archive-edit.ts";
 import { editArchive } from "../archive-edit/edit-archive.ts";
 import { bucketRules } from "../archive-edit/edit-plan.ts";
+import { brokenObjectWarnings } from "../archive-read/broken-objects.ts";
+import { bucketKind } from "../archive-read/bucket-content.ts";
+import { readObjects } from "../archive-read/read-bucket.ts";
+import { readBatches } from "../archive-read/read-messages.ts";
 import { v2HasConsumersAhead } from "./consumers-ahead.ts";
 import { restoreName } from "./plan-config.ts";
 import type { RestoreTarget, RestoreWishes } from "./restore-plan.ts";
@@ -20,6 +25,7 @@ export interface StageOptions {
 export interface StagedArchive extends OpenedArchive {
   /** The differences from the backup, as sentences. */
   readonly changes: readonly string[];
+  readonly setBack?: EditReport["setBack"];
 }
 
 /**
@@ -67,8 +73,15 @@ export async function stageEdit(
       ...(renamesBucket ? [`renamed from ${original} to ${name}`] : []),
       ...(left > 0 ? [`${left} of ${report.sourceMessages} messages are left out, as requested`] : []),
       ...notes,
+      ...(left > 0 && made.config && bucketKind(made.config) === "objects"
+        ? brokenObjectWarnings(
+            await readObjects({ read: (take, wanted) => readBatches(made, take, wanted) }, made.config, {
+              signal: options.signal,
+            }),
+          )
+        : []),
     ];
-    return { stored: { ...made, path: stored.path }, changes, [Symbol.asyncDispose]: dispose };
+    return { stored: { ...made, path: stored.path }, changes, setBack: report.setBack, [Symbol.asyncDispose]: dispose };
   } catch (error) {
     await dispose();
     throw error;

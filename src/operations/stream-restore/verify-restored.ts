@@ -95,6 +95,10 @@ function consumerOutcome(archived: ArchiveFacts["consumers"][number], live: read
   const [floor, delivered] = [info.ack_floor.stream_seq, info.delivered.stream_seq];
   const [wantFloor, wantDelivered] = [state.ack_floor.stream_seq, state.delivered.stream_seq];
   if (floor === wantFloor && delivered === wantDelivered) {
+    if (archived.setBackFrom !== undefined) {
+      const text = `consumer "${name}" is set back from ${archived.setBackFrom} to ${delivered}, the end of the restored stream`;
+      return { name, outcome: "behind", text };
+    }
     return { name, outcome: "exact", text: `consumer "${name}" is where it was` };
   }
   const was = `(delivered ${wantDelivered} → ${delivered}, ack floor ${wantFloor} → ${floor})`;

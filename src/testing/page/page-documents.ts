@@ -159,6 +159,7 @@ export function streamDocument(row: StreamRow): StreamDocument {
 }
 
 export const messagesDocument = (): MessagesDocument => ({
+  warnings: [],
   ...{ at: ago(2 * minute), next: 48_191 },
   messages: Array.from({ length: 20 }, (_, index) => ({
     ...{

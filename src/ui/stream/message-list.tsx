@@ -20,7 +20,7 @@ const things = { stream: "Messages", bucket: "Keys", objects: "Objects" } as con
 export function MessageList({ path, kind, at, isNewest }: Props) {
   const [typed, setTyped] = useState("");
   const [wanted, setWanted] = useState("");
-  const [shown, setShown] = useState<MessagesDocument>({ at, messages: [], next: null });
+  const [shown, setShown] = useState<MessagesDocument>({ at, messages: [], warnings: [], next: null });
   const { run, isRunning, trouble } = useAction();
   const load = (before: number | null): Promise<void> =>
     run(async () => {
@@ -33,7 +33,7 @@ export function MessageList({ path, kind, at, isNewest }: Props) {
       setShown({ ...found, at, messages: [...earlier, ...found.messages] });
     });
   useEffect(() => void load(null), [wanted]);
-  const { messages, next } = shown;
+  const { messages, warnings, next } = shown;
   return (
     <section aria-labelledby="messages">
       <h2 id="messages">
@@ -56,6 +56,11 @@ export function MessageList({ path, kind, at, isNewest }: Props) {
         <button type="submit">Find</button>
       </form>
       <TroubleNote trouble={trouble} />
+      {warnings.map((warning) => (
+        <p key={warning} class="note late">
+          Not exact: {warning}.
+        </p>
+      ))}
       <ul class="contents" aria-busy={isRunning}>
         {messages.map((message) => (
           <Message key={message.sequence} message={message} />

@@ -7,7 +7,6 @@ import { DebtNotes } from "../../operations/debts/debt-notes.ts";
 import type { StreamState } from "../../operations/repository-restore/choose-state.ts";
 import { exportTemporarily } from "../../operations/repository-restore/export-streams.ts";
 import { foreseeSource } from "../../operations/repository-restore/foresee-source.ts";
-import { momentWarnings } from "../../operations/repository-restore/moment-warnings.ts";
 import { restoreStates } from "../../operations/repository-restore/restore-states.ts";
 import { findStreams } from "../../operations/repository-restore/select-streams.ts";
 import type { StreamRestoreEvent } from "../../operations/stream-restore/restore-events.ts";
@@ -101,7 +100,13 @@ export class RestoreDesk implements AsyncDisposable {
     const about = { command: this.#commandOf(wish), plan: randomBytes(8).toString("hex"), confirm: wish.as ?? stream };
     const wishes = wishesOf(wish);
     const foreseen = await foreseeSource(this.#repository, states[0] as StreamState, wishes);
-    await using exported = foreseen ? undefined : await exportTemporarily(this.#repository, states, { signal });
+    const doubts = [...(foreseen?.warnings ?? [])];
+    await using exported = foreseen
+      ? undefined
+      : await exportTemporarily(this.#repository, states, {
+          signal,
+          onExported: (one) => doubts.push(...one.warnings),
+        });
     let result: StreamRestoreResult | undefined;
     let plan: RestorePlan | undefined;
     try {
@@ -129,11 +134,7 @@ export class RestoreDesk implements AsyncDisposable {
     const changes = [...(foreseen?.changes ?? []), ...plan.changes]
       .filter((change) => !change.startsWith("renamed "))
       .map((text) => `Not as in the backup: ${text}.`);
-    const warnings = [
-      ...(await momentWarnings(this.#repository, states[0] as StreamState)),
-      ...plan.warnings,
-      ...changes,
-    ];
+    const warnings = [...doubts, ...plan.warnings, ...changes];
     const document = { ...about, refusals, warnings, steps: stepsOf(plan, account) };
     if (refusals.length === 0) {
       this.#open = { wish, document, states, until: performance.now() + planMs };

@@ -1,10 +1,13 @@
 import { isoTime } from "../../formats/directory/archive-facts.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ArchivedMessage } from "../../operations/archive-read/archived-message.ts";
+import { brokenObjectWarnings } from "../../operations/archive-read/broken-objects.ts";
 import { type BucketKind, bucketKind, objectDescription } from "../../operations/archive-read/bucket-content.ts";
 import { copiedMessages } from "../../operations/archive-read/message-source.ts";
-import { readKeys } from "../../operations/archive-read/read-bucket.ts";
+import { readKeys, readObjects } from "../../operations/archive-read/read-bucket.ts";
 import { sourceOf } from "../../operations/repository-read/stream-source.ts";
+import type { StreamState } from "../../operations/repository-restore/choose-state.ts";
+import { momentWarnings } from "../../operations/repository-restore/moment-warnings.ts";
 import { findStreams } from "../../operations/repository-restore/select-streams.ts";
 import { StreamReader } from "../../operations/repository-restore/stream-reader.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -30,10 +33,11 @@ const firstSearched = 10_000;
  */
 export async function messagesDocument(repository: Repository, wanted: WantedMessages): Promise<MessagesDocument> {
   const { stream, at, before, subject, limit, signal } = wanted;
-  const [state] = await findStreams(repository, { snapshot: "latest", at, streams: [stream] });
-  const reader = await StreamReader.open(repository, state as NonNullable<typeof state>);
+  const state = (await findStreams(repository, { snapshot: "latest", at, streams: [stream] }))[0] as StreamState;
+  const reader = await StreamReader.open(repository, state);
+  const warnings = [...momentWarnings(state, reader)];
   const kind = bucketKind(reader.record.config);
-  const all = kind ? await presentValues(reader, kind, signal) : await reader.sequences();
+  const all = kind ? await presentValues(reader, kind, { signal, warnings }) : await reader.sequences();
   const select = subject === undefined ? {} : { subjects: [subject] };
   let left = all.upTo(before - 1);
   let found: ArchivedMessage[] = [];
@@ -50,6 +54,7 @@ export async function messagesDocument(repository: Repository, wanted: WantedMes
   return {
     at: (at ?? new Date(reader.record.takenAt)).toISOString(),
     messages: shown.reverse().map((message) => messageDocument(message, kind)),
+    warnings,
     next: isMore ? (shown.at(-1)?.sequence ?? null) : null,
   };
 }
@@ -65,8 +70,12 @@ function newestOf(sequences: SequenceRanges, count: number): SequenceRanges {
   return sequences.above(low);
 }
 
-/** The messages with the values that a bucket had. */
-async function presentValues(reader: StreamReader, kind: BucketKind, signal: AbortSignal): Promise<SequenceRanges> {
+/** The messages with the values that a bucket had. Adds objects that are not whole to `warnings`. */
+async function presentValues(
+  reader: StreamReader,
+  kind: BucketKind,
+  { signal, warnings }: { readonly signal: AbortSignal; readonly warnings: string[] },
+): Promise<SequenceRanges> {
   const source = sourceOf(reader);
   const { config } = reader.record;
   const present: number[] = [];
@@ -74,15 +83,9 @@ async function presentValues(reader: StreamReader, kind: BucketKind, signal: Abo
     const keys = await readKeys(source, config, { signal });
     for (const { operation, revision } of keys.keys()) if (operation === "PUT") present.push(revision);
   } else {
-    const newest = new Map<string, number>();
-    const select = { subjects: ["$O.*.M.>"] };
-    for await (const messages of copiedMessages(source.read, { select, signal })) {
-      for (const message of messages) {
-        if (objectDescription(message)?.deleted) newest.delete(message.subject);
-        else newest.set(message.subject, message.sequence);
-      }
-    }
-    for (const sequence of newest.values()) present.push(sequence);
+    const objects = await readObjects(source, config, { signal });
+    for (const { deleted, sequence } of objects) if (!deleted && sequence > 0) present.push(sequence);
+    warnings.push(...brokenObjectWarnings(objects));
   }
   return SequenceRanges.from(present.sort((a, b) => a - b).map((sequence) => [sequence, sequence]));
 }
