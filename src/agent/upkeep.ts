@@ -87,9 +87,16 @@ export async function inPartsIfNeeded(
   }
 }
 
-async function drillTogether({ repository, tool, signal }: UpkeepContext, streams: readonly string[]): Promise<string> {
+async function drillTogether(
+  { repository, settings, tool, signal }: UpkeepContext,
+  streams: readonly string[],
+): Promise<string> {
   const { drillRestore } = await import("../operations/restore-drill/drill-restore.ts");
-  const drilled = await drillRestore(repository, { snapshot: "latest", streams, tool, signal, onEvent: () => {} });
+  const drilled = await drillRestore(repository, {
+    ...{ snapshot: "latest", streams, tool, signal },
+    liftMaxAge: settings.drillLiftsMaxAge,
+    onEvent: () => {},
+  });
   const failed = drilled.streams.filter(({ differences }) => differences.length > 0).map(({ stream }) => stream);
   const came = failed.length === 0 ? "everything came back" : `these differ: ${shortNameList(failed)}`;
   return `restored ${countText(streams.length, "stream")} in a drill in ${Math.ceil(drilled.seconds.restore)} s: ${came}`;

@@ -85,7 +85,15 @@ export const keys = {
     "Checks that everything is there that a restore needs.",
   ),
   drill: usual(
-    section({ ...whenKeys, every: optional(of.interval, "7d", "How often for each stream; or: never.") }),
+    section({
+      ...whenKeys,
+      every: optional(of.interval, "7d", "How often for each stream; or: never."),
+      "lift max age": optional(
+        of.truth,
+        "true",
+        "Drill a restore with --lift-max-age. Otherwise a stream fails if messages have expired since its backup.",
+      ),
+    }),
     "",
     "Restores streams into a nats-server of its own on this host, and compares every message.",
   ),

@@ -35,6 +35,10 @@ export const count = scalar("a whole number above 0", { type: "integer", minimum
   /^[1-9]\d{0,8}$/.test(typed) ? Number(typed) : undefined,
 );
 
+export const truth = scalar("true or false", { type: "boolean" }, (typed) =>
+  typed === "true" || typed === "false" ? typed === "true" : undefined,
+);
+
 /** As a share: 5% is 0.05. */
 export const percentage = scalar(
   "a percentage such as 5%",

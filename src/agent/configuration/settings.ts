@@ -24,6 +24,7 @@ export interface AgentSettings {
   readonly backup: Schedule;
   readonly verify: { readonly when: Schedule; readonly share: number };
   readonly drill: Schedule;
+  readonly drillLiftsMaxAge: boolean;
   readonly retention: { readonly when: Schedule; readonly policy: ForgetPolicy };
   readonly copies: readonly CopySettings[];
   readonly alarms: Configuration["alarms"];
@@ -150,6 +151,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): AgentSetting
     backup: stated ?? { everyMs: strictest / backupsInTarget },
     verify: { when: verified, share: verify.read },
     drill: drilled,
+    drillLiftsMaxAge: drill["lift max age"] ?? false,
     retention: retained,
     ...{ copies, alarms, heartbeat, listen },
     page: {

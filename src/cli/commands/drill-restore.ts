@@ -12,6 +12,7 @@ import { tool } from "../version.ts";
 
 interface Flags extends RepositoryFlags {
   readonly serverVersion?: string;
+  readonly liftMaxAge?: boolean;
   readonly json?: boolean;
 }
 
@@ -29,6 +30,7 @@ export function registerDrillRestore(parent: Command): void {
       ),
   )
     .option("--server-version <version>", "version of nats-server, fetched if it is missing (default: the backup's)")
+    .option("--lift-max-age", "drill a restore with --lift-max-age, which keeps messages that are older than max_age")
     .option("--no-progress", "has no effect: this command always prints lines")
     .option("--json", "one JSON document on stdout, at the end")
     .addHelpText(
@@ -45,7 +47,7 @@ export function registerDrillRestore(parent: Command): void {
       const { RestoreDrillPrinter } = await import("../output/restore-drill-printer.ts");
       const printer = new RestoreDrillPrinter(printText, useColor());
       const report = await drillRestore(await openRepository(flags), {
-        ...{ snapshot, streams, serverVersion, tool, signal },
+        ...{ snapshot, streams, serverVersion, tool, signal, liftMaxAge: flags.liftMaxAge },
         onEvent: (event) => {
           if (!json) printer.take(event);
         },

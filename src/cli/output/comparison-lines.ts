@@ -7,9 +7,10 @@ export function comparisonLines(
   bold: (text: string) => string,
 ): readonly string[] {
   const name = stream.padEnd(8);
+  const same = notes.length === 0 ? "the same" : "the same, except as noted";
   const found =
     differences.length === 0
-      ? [`  ✓ ${name}  ${formatCount(messages)} messages, ${plural(consumers, "consumer")}: the same`]
+      ? [`  ✓ ${name}  ${formatCount(messages)} messages, ${plural(consumers, "consumer")}: ${same}`]
       : [`  ✗ ${name}  ${bold("differs")}`, ...differences.map((text) => `      ${text}`)];
   return [...found, ...notes.map((text) => `      ${text}`)];
 }

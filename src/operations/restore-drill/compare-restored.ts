@@ -6,7 +6,9 @@ import { compareConsumers } from "../cluster-drill/compare-consumers.ts";
 import type { StreamComparison } from "../cluster-drill/compare-content.ts";
 import { countMessages } from "../cluster-drill/sequence-difference.ts";
 import { readFromSequence } from "../repository-backup/read-messages.ts";
-import { compareOutlines, type Outline, Outliner } from "./outline.ts";
+import { rolledBackNotes } from "../stream-backup/captured-state.ts";
+import { outlinerFor } from "./drill-route.ts";
+import { compareOutlines, type Outline } from "./outline.ts";
 import type { RestoredStream } from "./restore-batch.ts";
 
 /** Compares a restored stream with the repository. Throws CANCELLED. */
@@ -21,24 +23,31 @@ export async function compareRestored(
     return { stream, messages: 0, consumers: 0, differences: [text], notes: [] };
   };
   if (restored.error) return failed(`it was not restored: ${restored.error.message}`);
-  const notes: string[] = [];
+  const notes = [...restored.notes];
   try {
     const info = await session.api.streamInfo(stream);
     const { consumers, missing } = await session.api.consumers(stream);
-    const outliner = new Outliner(hash);
+    const outliner = outlinerFor(restored.route, hash);
     await readFromSequence(session, info, 0, { sink: outliner, signal });
     const after = outliner.finish();
     const lasting = record.consumers.filter(outlivesRestart);
     const passing = record.consumers.length - lasting.length;
     if (passing > 0) notes.push(`consumers that end with their client or with the server, not compared: ${passing}`);
     const differences = [
+      ...restored.differences,
       ...(isAcknowledged(restored, after, notes) ? [] : compareOutlines(restored.outline, after)),
-      ...compareConsumers(
-        lasting,
-        { consumers: consumers.filter(outlivesRestart), silentConsumers: missing },
-        { restored: true, notes },
-      ),
+      // Consumers that are created again count from 1. The restore has compared their positions.
+      ...(restored.route
+        ? lasting
+            .filter((one) => !consumers.some(({ name }) => name === one.name))
+            .map(({ name }) => `consumer ${name} is missing`)
+        : compareConsumers(
+            lasting,
+            { consumers: consumers.filter(outlivesRestart), silentConsumers: missing },
+            { restored: true, notes },
+          )),
     ];
+    if (restored.route) notes.push(...rolledBackNotes(lasting));
     return { stream, messages: after.sequences.count, consumers: lasting.length, differences, notes };
   } catch (error) {
     if (!isRelightError(error) || error.code === "CANCELLED") throw error;

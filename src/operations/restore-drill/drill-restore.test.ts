@@ -3,6 +3,7 @@ import { readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { isRelightError } from "../../errors.ts";
+import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { eventually } from "../../testing/eventually.ts";
 import { RepositoryStory } from "../../testing/repository-story.ts";
@@ -10,12 +11,20 @@ import { createConsumer, createStream } from "../../testing/stream-setup.ts";
 import { testedVersions } from "../../testing/tested-versions.ts";
 import { drillRestore } from "./drill-restore.ts";
 import { lastDrills } from "./last-drills.ts";
+import { MessageAges } from "./message-ages.ts";
 import { checkSpace } from "./plan-drill.ts";
-import type { RestoreDrillReport } from "./restore-drill-report.ts";
+import type { DrilledStream, RestoreDrillReport } from "./restore-drill-report.ts";
 
 const { signal } = new AbortController();
-const drill = (repository: Repository, streams: readonly string[] = []): Promise<RestoreDrillReport> =>
-  drillRestore(repository, { snapshot: "latest", streams, tool: "relight test", signal, onEvent: () => {} });
+const drill = (repository: Repository, liftMaxAge = false): Promise<RestoreDrillReport> =>
+  drillRestore(repository, {
+    snapshot: "latest",
+    streams: [],
+    liftMaxAge,
+    tool: "relight test",
+    signal,
+    onEvent: () => {},
+  });
 
 describe("a restore drill", () => {
   for (const version of testedVersions(["2.15", "2.10"], "2.9", "2.12", "2.14")) {
@@ -34,7 +43,7 @@ describe("a restore drill", () => {
       const { snapshot } = await story.backUp();
       // Longer ago than they may live on a server.
       await eventually(async () => assert.equal((await session.api.streamInfo("KV_SHORT")).state.messages, 0));
-      const { passed, streams, serverVersion } = await drill(story.repository);
+      const { passed, streams, serverVersion } = await drill(story.repository, true);
       const found = streams.map(({ stream, messages, consumers, differences }) => {
         return [stream, messages, consumers, differences];
       });
@@ -48,6 +57,32 @@ describe("a restore drill", () => {
       assert.equal(serverVersion, session.api.serverVersion.text);
     });
   }
+
+  it("fails streams that a restore refuses or shortens, and says what it changes in memory", async () => {
+    await using story = await RepositoryStory.start("2.10");
+    const { nc, session } = story.server;
+    await createStream(nc, { name: "CACHE", subjects: ["CACHE.>"], storage: "memory" });
+    await createStream(nc, { name: "MIRROR", mirror: { name: "CACHE" }, storage: "memory" });
+    await createStream(nc, { name: "BRIEF", subjects: ["BRIEF.>"], max_age: 55e9 });
+    await createStream(nc, { name: "LONG", subjects: ["LONG.>"], max_age: 3_600e9 });
+    for (const stream of ["CACHE", "BRIEF", "LONG"]) await story.publish(stream, 10);
+    await eventually(async () => assert.equal((await session.api.streamInfo("MIRROR")).state.messages, 10));
+    await story.backUp();
+    const { passed, streams } = await drill(story.repository);
+    const of = (name: string): DrilledStream => streams.find(({ stream }) => stream === name) ?? assert.fail(name);
+    assert.ok(!passed);
+    assert.match(String(of("MIRROR").differences), /cannot restore the messages of a mirror in memory/);
+    assert.match(String(of("BRIEF").differences), /a restore refuses it, because max_age would remove 10 of 10/);
+    assert.deepEqual([of("LONG").differences, of("CACHE").differences, of("CACHE").messages], [[], [], 10]);
+    assert.match(String(of("CACHE").notes), /get the time of the restore/);
+  });
+
+  it("counts the messages that have expired since the backup", () => {
+    const minutesAgo = (minutes: number): bigint => BigInt(Date.now() - minutes * 60_000) * 1_000_000n;
+    const ages = new MessageAges({ name: "S", max_age: 3_600e9 });
+    ages.messages({ count: 3, rows: { timestamp: [70, 59.5, 1].map(minutesAgo) } } as unknown as EntryBatch);
+    assert.match(String(ages.differences()), /a restore loses 1 of its 3 messages/);
+  });
 
   it("fails for a stream that cannot be read, and proves the others; the repository tells both later", async () => {
     await using story = await RepositoryStory.start("2.15");

@@ -4,8 +4,10 @@ import { RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { writeReport } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
+import type { StreamComparison } from "../cluster-drill/compare-content.ts";
 import { secondsSince } from "../cluster-drill/prepare-drill.ts";
 import { findStreams, type StreamSelection } from "../repository-restore/select-streams.ts";
+import { originNames } from "../stream-restore/restore-order.ts";
 import { compareRestored } from "./compare-restored.ts";
 import { findDrillServer, openDrillSession, startDrillServer } from "./drill-server.ts";
 import { checkSpace, planDrill } from "./plan-drill.ts";
@@ -15,6 +17,8 @@ import type { DrilledStream, RestoreDrillEvent, RestoreDrillReport } from "./res
 export interface RestoreDrillOptions extends StreamSelection {
   /** Default: that of the server that was backed up last. */
   readonly serverVersion?: string | undefined;
+  /** Drill a restore with --lift-max-age: messages that are older than `max_age` are no failure. */
+  readonly liftMaxAge?: boolean | undefined;
   readonly tool: string;
   readonly signal: AbortSignal;
   readonly onEvent: (event: RestoreDrillEvent) => void;
@@ -48,7 +52,7 @@ export async function drillRestore(repository: Repository, options: RestoreDrill
 }
 
 async function runDrill(repository: Repository, options: RestoreDrillOptions): Promise<RestoreDrillReport> {
-  const { tool, signal, onEvent } = options;
+  const { tool, signal, onEvent, liftMaxAge = false } = options;
   const begin = performance.now();
   const states = await findStreams(repository, options);
   const plan = await planDrill(repository, states);
@@ -74,14 +78,20 @@ async function runDrill(repository: Repository, options: RestoreDrillOptions): P
     await using session = await openDrillSession(server, accounts.indexOf(account), signal);
     await work(session);
   };
+  const copied = new Set(plan.batches.flat().flatMap(({ record }) => originNames(record.config)));
+  const compare = (session: Session, one: RestoredStream): Promise<StreamComparison> =>
+    compareRestored(session, one, { hash: repository.hash, signal });
+  const inMemory = new Map<RestoredStream, StreamComparison>();
+  let comparedEarly = 0;
   for (const batch of plan.batches) {
     const account = batch[0]?.record.account ?? "";
     await inAccount(account, async (session) => {
+      const before = restored.length;
       await restoreBatch(repository, session, batch, {
         // Where the server's guard removes it, even if this process is killed.
         directory: join(server.directory, "copies"),
         restored: origins.get(account) ?? new Map(),
-        ...{ tool, signal },
+        ...{ tool, signal, liftMaxAge },
         onRestored: (one) => {
           restored.push(one);
           const { stream } = one.planned.record;
@@ -90,9 +100,18 @@ async function runDrill(repository: Repository, options: RestoreDrillOptions): P
           }
         },
       });
+      // Streams in memory do not outlive the kill. Deleting them keeps the server's memory small.
+      const begun = performance.now();
+      for (const one of restored.slice(before)) {
+        const { stream, config } = one.planned.record;
+        if (config.storage !== "memory") continue;
+        inMemory.set(one, await compare(session, one));
+        if (!copied.has(stream)) await session.api.deleteStream(stream);
+      }
+      comparedEarly += performance.now() - begun;
     });
   }
-  const restore = secondsSince(restoring);
+  const restore = secondsSince(restoring + comparedEarly);
 
   signal.throwIfAborted();
   const killed = performance.now();
@@ -101,13 +120,13 @@ async function runDrill(repository: Repository, options: RestoreDrillOptions): P
   const restart = secondsSince(killed);
   onEvent({ kind: "restarted", seconds: restart });
 
-  const comparing = performance.now();
+  const comparing = performance.now() - comparedEarly;
   const streams: DrilledStream[] = [];
   for (const account of accounts) {
     await inAccount(account, async (session) => {
       for (const one of restored.filter(({ planned }) => planned.record.account === account)) {
         signal.throwIfAborted();
-        const comparison = await compareRestored(session, one, { hash: repository.hash, signal });
+        const comparison = inMemory.get(one) ?? (await compare(session, one));
         onEvent({ kind: "compared", comparison });
         streams.push({ ...comparison, account, takenAt: one.planned.record.takenAt, restoreSeconds: one.seconds });
       }

@@ -17,6 +17,7 @@ export async function startDrillServer(binary: string, accounts: number): Promis
     }),
     // Large enough for every reservation and message.
     maxFileStore: Number.MAX_SAFE_INTEGER,
+    maxMemoryStore: Number.MAX_SAFE_INTEGER,
     maxPayload: 64 * 1024 * 1024,
   });
 }

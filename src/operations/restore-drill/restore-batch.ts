@@ -6,8 +6,10 @@ import { fileNameOf } from "../../files/file-name-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { exportStream } from "../repository-restore/export-stream.ts";
-import { restoreStreams } from "../stream-restore/restore-streams.ts";
-import { type Outline, Outliner } from "./outline.ts";
+import { restoreStreams, type StreamRestoreResult } from "../stream-restore/restore-streams.ts";
+import { drillRoute, type MessageRoute, outlinerFor } from "./drill-route.ts";
+import { MessageAges } from "./message-ages.ts";
+import type { Outline } from "./outline.ts";
 import type { PlannedStream } from "./plan-drill.ts";
 
 /** What became of a stream. */
@@ -20,6 +22,11 @@ export interface RestoredStream {
   readonly error?: RelightError | undefined;
   /** Messages that the server may have dropped, as every consumer has acknowledged them. */
   readonly mayDrop: number;
+  readonly route: MessageRoute;
+  /** What a real restore would refuse or lose, although the drill's copy has it. */
+  readonly differences: readonly string[];
+  /** What the restore says it changes. */
+  readonly notes: readonly string[];
 }
 
 export interface RestoreBatchOptions {
@@ -27,20 +34,21 @@ export interface RestoreBatchOptions {
   readonly directory: string;
   /** Shared by all batches of an account: see `restoreStreams`. */
   readonly restored: Map<string, number>;
+  readonly liftMaxAge: boolean;
   readonly tool: string;
   readonly signal: AbortSignal;
   readonly onRestored: (stream: RestoredStream) => void;
 }
 
 /**
- * Restores streams into an empty account. Nothing in them expires, and all of them are kept in files, so that they can
- * be compared after a restart. Throws CANCELLED.
+ * Restores streams into an empty account, by the route of a real restore. Nothing in them expires, so that they can be
+ * compared later. Throws CANCELLED.
  */
 export async function restoreBatch(
   repository: Repository,
   session: Session,
   batch: readonly PlannedStream[],
-  { directory, restored, tool, signal, onRestored }: RestoreBatchOptions,
+  { directory, restored, liftMaxAge, tool, signal, onRestored }: RestoreBatchOptions,
 ): Promise<void> {
   const exported = new Map<string, Omit<RestoredStream, "error">>();
   const stored: StoredStream[] = [];
@@ -51,15 +59,24 @@ export async function restoreBatch(
       signal.throwIfAborted();
       const { stream } = planned.record;
       const path = join(directory, fileNameOf(stream));
-      const outliner = new Outliner(repository.hash);
+      const route = drillRoute(planned.record, session.api.serverVersion);
+      const outliner = outlinerFor(route, repository.hash);
+      // Messages that are published again get a new time.
+      const ages = liftMaxAge || route === "by-message" ? undefined : new MessageAges(planned.record.config);
       const start = performance.now();
-      const about = (): Omit<RestoredStream, "error"> => {
-        return { planned, outline: outliner.finish(), seconds: (performance.now() - start) / 1_000, mayDrop: 0 };
-      };
+      const about = (notes: readonly string[] = []): Omit<RestoredStream, "error"> => ({
+        ...{ planned, route, notes, outline: outliner.finish(), differences: ages?.differences() ?? [] },
+        ...{ seconds: (performance.now() - start) / 1_000, mayDrop: 0 },
+      });
       try {
-        await exportStream(repository, planned.state, path, { onMessages: (messages) => outliner.messages(messages) });
+        const { warnings } = await exportStream(repository, planned.state, path, {
+          onMessages: (messages) => {
+            ages?.messages(messages);
+            outliner.messages(messages);
+          },
+        });
         stored.push(...(await readBackup(path)).map(forDrill));
-        exported.set(stream, about());
+        exported.set(stream, about(warnings));
       } catch (error) {
         if (!isRelightError(error)) throw error;
         onRestored({ ...about(), error });
@@ -70,7 +87,7 @@ export async function restoreBatch(
     let verifying: number | undefined;
     await restoreStreams(session, {
       ...{ stored, restored, tool, signal },
-      wishes: { ifExists: "fail", replicas: 1, storage: "file", liftMaxAge: true, liftInactiveThreshold: true },
+      wishes: { ifExists: "fail", liftInactiveThreshold: true },
       onResult: (result) => {
         const about = exported.get(result.stream);
         if (about === undefined) return;
@@ -83,7 +100,13 @@ export async function restoreBatch(
         const sending = result.done.seconds;
         verifying ??= Math.max(0, (performance.now() - begun) / 1_000 - sending);
         const share = about.planned.record.state.bytes / Math.max(1, bytes);
-        onRestored({ ...about, seconds: about.seconds + verifying * share + sending, mayDrop: messages - atLeast });
+        const notes = [...about.notes, ...notesOf(result, about.route)];
+        onRestored({
+          ...about,
+          notes,
+          seconds: about.seconds + verifying * share + sending,
+          mayDrop: messages - atLeast,
+        });
       },
     });
   } finally {
@@ -91,10 +114,12 @@ export async function restoreBatch(
   }
 }
 
-/**
- * Removes the lifetimes of single messages, and the placement. `restoreStreams` lifts the lifetimes of the stream and
- * its consumers.
- */
+function notesOf({ plan, done }: StreamRestoreResult & { readonly status: "restored" }, route: MessageRoute): string[] {
+  const told = route ? [...plan.warnings, ...done.outcome.notes] : [];
+  return [...plan.changes.map((change) => `restored with a change: ${change}`), ...told];
+}
+
+/** Removes the lifetimes of messages, and what needs a cluster. `restoreStreams` lifts the lifetimes of consumers. */
 function forDrill(stored: StoredStream): StoredStream {
   const {
     allow_msg_ttl: _ttl,
@@ -104,5 +129,5 @@ function forDrill(stored: StoredStream): StoredStream {
   } = stored.config ?? {
     name: stored.stream,
   };
-  return { ...stored, config };
+  return { ...stored, config: { ...config, max_age: 0, num_replicas: 1 } };
 }
