@@ -143,7 +143,8 @@ export const catalogue = {
   },
   SNAPSHOT_UNSUPPORTED: {
     exit: ExitCode.failed,
-    meaning: "This server cannot make a snapshot of this stream.",
+    meaning:
+      "The server cannot make a snapshot of this stream, or its messages may be too large for a leaf connection.",
     hint: "Upgrade to nats-server 2.15 or newer, which can back up streams in memory.",
   },
   SOURCE_CHANGED: {

@@ -4,7 +4,9 @@ import { serverJson } from "../formats/json/server-json.ts";
 import { apiError, requestError } from "./api-error.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { AccountInfo, ApiErrorBody, ConsumerInfo, StreamConfig, StreamInfo } from "./api-types.ts";
-import { type ListPage, readList } from "./read-list.ts";
+import { linkLimit, listLimit } from "./link-limit.ts";
+import { readLimitedList } from "./read-limited-list.ts";
+import type { List, ListPage, ListSource } from "./read-list.ts";
 import { parseServerVersion, type ServerVersion } from "./server-version.ts";
 import { tryFor } from "./try-for.ts";
 import type { Wire } from "./wire/wire.ts";
@@ -162,7 +164,7 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
    * or a leader.
    */
   async streams(): Promise<StreamList> {
-    const { answering, ...silent } = await readList<StreamInfo>({
+    const { answering, ...silent } = await this.#list<StreamInfo>({
       page: async (offset) => {
         const page = await this.#page<StreamInfo>("STREAM.LIST", "streams", offset);
         const unled = page.entries.filter((info) => !isLed(info)).map(({ config }) => config.name);
@@ -181,13 +183,18 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
 
   /** Returns all consumers of a stream that answer, and the names of the others. */
   async consumers(stream: string): Promise<ConsumerList> {
-    const { answering, ...silent } = await readList<ConsumerInfo>({
+    const { answering, ...silent } = await this.#list<ConsumerInfo>({
       page: (offset) => this.#page(`CONSUMER.LIST.${stream}`, "consumers", offset),
       names: () => this.consumerNames(stream),
       one: (name) => this.request<ConsumerInfo>(`CONSUMER.INFO.${stream}.${name}`),
       nameOf: (info) => info.name,
     });
     return { consumers: answering, ...silent };
+  }
+
+  #list<Info extends Pick<StreamInfo, "cluster">>(source: ListSource<Info>): Promise<List<Info>> {
+    const isNear = (info: Info): boolean => linkLimit(this, info) === Number.POSITIVE_INFINITY;
+    return readLimitedList(source, { limit: listLimit(this), isNear });
   }
 
   async #names(subject: string, key: string, filter: object, options = {}): Promise<string[]> {

@@ -77,17 +77,26 @@ export async function readList<Info>(source: ListSource<Info>): Promise<List<Inf
     source,
     [...open].filter((name) => !answering.has(name)),
   );
+  return listOf(new Map<string, Info | RelightError>([...answering, ...answers]), offline);
+}
+
+/** Sorts the answers by name into a list. `offline`: the reasons that a server gave. */
+export function listOf<Info>(
+  answers: ReadonlyMap<string, Info | RelightError>,
+  offline: Readonly<Record<string, string>> = {},
+): List<Info> {
+  const answering: Info[] = [];
   const silent = new Map<string, RelightError>();
   for (const [name, answer] of answers) {
     if (isRelightError(answer)) silent.set(name, answer);
-    else answering.set(name, answer);
+    else answering.push(answer);
   }
   const reasons = [...silent].flatMap(([name, error]) => {
     const reason = offline[name] ?? (error.code === "TIMEOUT" ? undefined : error.message);
     return reason === undefined ? [] : [[name, reason]];
   });
   return {
-    answering: [...answering.values()],
+    answering,
     missing: [...silent.keys()].sort(),
     offline: Object.fromEntries(reasons),
   };
@@ -112,15 +121,18 @@ export async function askEach<Info>(
   const until = Date.now() + notYetMs;
   for (let open = wanted; open.length > 0; ) {
     const unknown: string[] = [];
+    // The names keep their order, whichever answer comes first.
+    const got = new Map<string, Info | RelightError>();
     await inParallel(open, askedAtOnce, async (name) => {
       try {
-        answers.set(name, await inventory.one(name));
+        got.set(name, await inventory.one(name));
       } catch (error) {
         if (!isRelightError(error)) throw error;
-        answers.set(name, error);
+        got.set(name, error);
         if (isNotFound(error)) unknown.push(name);
       }
     });
+    for (const name of open) answers.set(name, got.get(name) as Info | RelightError);
     if (unknown.length === 0) break;
     const existing = new Set((await allowedNames(inventory)) ?? unknown);
     for (const name of unknown) if (!existing.has(name)) answers.delete(name);

@@ -12,8 +12,7 @@ const growthReserve = 8;
  * answer could be too large, or if the stream has no leader. Throws what the API throws.
  */
 export async function streamWithDeleted(api: JetStreamApi, { config }: StreamInfo): Promise<StreamInfo | undefined> {
-  const now = await api.streamInfo(config.name);
-  if (deletedCount(now) > mostDeleted || !(await fitsTheLink(api, now))) return undefined;
+  if (!(await mayListDeleted(api, await api.streamInfo(config.name)))) return undefined;
   const info = await api.request<StreamInfo>(`STREAM.INFO.${config.name}`, { deleted_details: true });
   return info.cluster && !info.cluster.leader ? undefined : info;
 }
@@ -21,7 +20,9 @@ export async function streamWithDeleted(api: JetStreamApi, { config }: StreamInf
 const deletedCount = ({ state }: StreamInfo): number =>
   state.messages === 0 ? 0 : state.last_seq - state.first_seq + 1 - state.messages;
 
-async function fitsTheLink(api: JetStreamApi, before: StreamInfo): Promise<boolean> {
+/** Whether the list of deleted sequences is small enough to request. `before`: the stream a moment ago. */
+export async function mayListDeleted(api: JetStreamApi, before: StreamInfo): Promise<boolean> {
+  if (deletedCount(before) > mostDeleted) return false;
   const limit = linkLimit(api, before);
   if (limit === Number.POSITIVE_INFINITY) return true;
   const now = await api.streamInfo(before.config.name);

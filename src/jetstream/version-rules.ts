@@ -1,3 +1,4 @@
+import type { StreamConfig } from "./api-types.ts";
 import { isAtLeast, type ServerVersion } from "./server-version.ts";
 
 /**
@@ -73,3 +74,7 @@ export function versionRules(version: ServerVersion): VersionRules {
       (version.minor === 12 && version.patch < 3),
   };
 }
+
+/** Whether a server of this version can make a snapshot of the stream. */
+export const hasSnapshots = (version: ServerVersion, { storage }: StreamConfig): boolean =>
+  storage !== "memory" || versionRules(version).memorySnapshots;

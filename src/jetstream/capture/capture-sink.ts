@@ -1,6 +1,6 @@
 import type { RelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
-import type { StreamConfig } from "../api-types.ts";
+import type { ConsumerConfig, StreamConfig } from "../api-types.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
 import type { Wire } from "../wire/wire.ts";
 
@@ -25,6 +25,8 @@ export interface CaptureRange {
   readonly config: StreamConfig;
   /** Take the word of any replica or mirror, as for a stream without a leader. */
   readonly anyCopy: boolean;
+  /** Further settings of a consumer. */
+  readonly consumer?: ConsumerConfig | undefined;
   readonly from: number;
   readonly through: number;
   /** The stream's last sequence when the reading began, if `through` lies after it. */

@@ -3,8 +3,9 @@ import { isRelightError, RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../api-types.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
 import type { Wire } from "../wire/wire.ts";
-import type { CaptureEnd, CaptureReader, CaptureSink } from "./capture-sink.ts";
+import type { CaptureEnd, CaptureRange, CaptureReader, CaptureSink } from "./capture-sink.ts";
 import { type CaptureMethod, chooseMethods, isImported } from "./choose-method.ts";
+import { type Fitting, fittingMethods } from "./fitting-methods.ts";
 import { readByConsumer } from "./read-by-consumer.ts";
 import { readByDirectGet } from "./read-by-direct-get.ts";
 import { readByMessageGet } from "./read-by-message-get.ts";
@@ -49,18 +50,51 @@ const readers: Readonly<Record<CaptureMethod, CaptureReader>> = {
  * delivery is lost, the server is silent or the connection breaks, the reading continues after the last message that
  * arrived.
  *
- * Throws SNAPSHOT_UNSUPPORTED (no method works), SNAPSHOT_STALLED (no more messages arrive), SOURCE_CHANGED (it is no
- * longer the same stream), STREAM_NOT_FOUND, CONNECTION_LOST, CANCELLED, and the errors of the sink.
+ * Throws SNAPSHOT_UNSUPPORTED (no method works, or its answers would be too large for a leaf connection: take a snapshot
+ * instead), SNAPSHOT_STALLED (no more messages arrive), SOURCE_CHANGED (it is no longer the same stream),
+ * STREAM_NOT_FOUND, CONNECTION_LOST, CANCELLED, and the errors of the sink.
  */
 export async function captureStream(api: JetStreamApi, info: StreamInfo, options: CaptureOptions): Promise<Captured> {
-  const { signal, comingBackMs = 30_000 } = options;
+  const plan = await planCapture(api, info, options);
+  return read(api, info, { ...options, ...plan, anyCopy: options.methods !== undefined });
+}
+
+/**
+ * Reads messages with a consumer that leaves out each payload, and adds its size as the header `Nats-Msg-Size`. Throws
+ * what {@link captureStream} throws.
+ */
+export function captureHeaders(
+  api: JetStreamApi,
+  info: StreamInfo,
+  { filter, ...options }: CaptureOptions & { readonly through: number; readonly filter?: string | undefined },
+): Promise<Captured> {
+  const consumer = { headers_only: true, filter_subject: filter === ">" ? undefined : filter };
+  return read(api, info, { ...options, methods: ["consumer"], anyCopy: false, consumer });
+}
+
+/** Returns the methods that {@link captureStream} tries, and how far it reads. Throws the same errors. */
+export async function planCapture(
+  api: JetStreamApi,
+  info: StreamInfo,
+  options: Omit<CaptureOptions, "sink">,
+): Promise<Fitting> {
+  const { exact = false, further = 0 } = options;
+  const methods =
+    options.methods ?? chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact });
+  const through = info.state.last_seq + further;
+  if (info.state.messages === 0) return { methods, through };
+  const readHeaders = (sink: CaptureSink, last: number): Promise<Captured> =>
+    captureHeaders(api, info, { ...options, sink, through: last });
+  return fittingMethods(api, info, { methods, through, readHeaders });
+}
+
+type Reading = Omit<CaptureOptions, "methods"> & Fitting & Pick<CaptureRange, "anyCopy" | "consumer">;
+
+async function read(api: JetStreamApi, info: StreamInfo, options: Reading): Promise<Captured> {
+  const { signal, through, comingBackMs = 30_000 } = options;
   const { name } = info.config;
   const { state } = info;
-  const through = state.last_seq + (options.further ?? 0);
-  const { exact = false } = options;
-  const waiting = [
-    ...(options.methods ?? chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact })),
-  ];
+  const waiting = [...options.methods];
   const methods: CaptureMethod[] = [];
   const interruptions: string[] = [];
   let next = Math.max(1, state.first_seq);
@@ -79,7 +113,8 @@ export async function captureStream(api: JetStreamApi, info: StreamInfo, options
       api,
       stream: name,
       config: info.config,
-      anyCopy: options.methods !== undefined,
+      anyCopy: options.anyCopy,
+      consumer: options.consumer,
       from: next,
       through,
       written: state.last_seq,

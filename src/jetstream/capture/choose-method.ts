@@ -21,7 +21,8 @@ export function chooseMethods(info: StreamInfo, version: ServerVersion, options:
   const { config, state } = info;
   const methods: CaptureMethod[] = [];
   const maxConsumers = Number(config.max_consumers ?? -1);
-  const roomForOne = maxConsumers <= 0 || state.consumer_count < maxConsumers;
+  // Our consumer takes no slot, but servers before 2.15 refuse it if none is free.
+  const roomForOne = maxConsumers <= 0 || state.consumer_count < maxConsumers || isAtLeast(version, 2, 15);
   const limits = config.retention === undefined || config.retention === "limits";
   if (limits && roomForOne && !options.imported) methods.push("consumer");
   const isOnlyCopy = (config.num_replicas ?? 1) === 1 && !info.cluster?.replicas?.length;

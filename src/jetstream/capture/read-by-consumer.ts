@@ -65,16 +65,17 @@ function unsuitable(next: number, why: RelightError): CaptureEnd {
 
 /** Returns the consumer, or why the server refused to create it. */
 async function createConsumer(
-  { api, stream, config, from }: CaptureRange,
+  { api, stream, config, from, consumer }: CaptureRange,
   inbox: string,
 ): Promise<ConsumerInfo | RelightError> {
   try {
     return await api.request<ConsumerInfo>(`CONSUMER.CREATE.${stream}`, {
       stream_name: stream,
       config: {
-        ...readerConfig(config, { from, inactiveNs }),
+        ...readerConfig(config.consumer_limits, { from, inactiveNs }),
         description: captureConsumerDescription,
         direct: true,
+        ...consumer,
         deliver_subject: inbox,
         max_deliver: 1,
         flow_control: true,

@@ -8,14 +8,17 @@ export interface ReaderOptions {
 }
 
 /** The settings that all of Relight's short-lived consumers share. They suit every limit of a stream. Pure. */
-export function readerConfig(stream: StreamConfig, { from, inactiveNs }: ReaderOptions): ConsumerConfig {
+export function readerConfig(
+  limits: StreamConfig["consumer_limits"],
+  { from, inactiveNs }: ReaderOptions,
+): ConsumerConfig {
   return {
     ...(from > 1 ? { deliver_policy: "by_start_sequence", opt_start_seq: from } : { deliver_policy: "all" }),
     ack_policy: "none",
     // Otherwise the server fills in the limit of the stream or the account, and refuses that without acknowledgements.
     max_ack_pending: -1,
     replay_policy: "instant",
-    inactive_threshold: Math.min(inactiveNs, stream.consumer_limits?.inactive_threshold || inactiveNs),
+    inactive_threshold: Math.min(inactiveNs, limits?.inactive_threshold || inactiveNs),
     mem_storage: true,
     num_replicas: 1,
   };

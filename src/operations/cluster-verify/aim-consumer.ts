@@ -1,7 +1,8 @@
 import { nuid } from "@nats-io/nats-core";
 import { isRelightError, RelightError } from "../../errors.ts";
-import type { ConsumerInfo } from "../../jetstream/api-types.ts";
+import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import { verifyConsumerDescription } from "../../jetstream/capture/own-consumers.ts";
+import { readerConfig } from "../../jetstream/capture/reader-config.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 
 /** The server removes a consumer that was unused for this long. So none is left behind if this process dies. */
@@ -17,6 +18,8 @@ const timeoutsBorne = 3;
 export interface AimOptions {
   readonly api: JetStreamApi;
   readonly stream: string;
+  /** The stream's limits for its consumers. */
+  readonly limits?: StreamConfig["consumer_limits"];
   /** The server whose replica is to be read. */
   readonly server: string;
   /** The number of the stream's replicas. A single one is always reached. */
@@ -67,19 +70,10 @@ export async function aimConsumer(options: AimOptions): Promise<AimedConsumer | 
   return { kind: "missed", reason: `no consumer was placed on it, only on ${[...others].sort().join(", ")}` };
 }
 
-function create({ api, stream, from }: AimOptions, name: string): Promise<ConsumerInfo> {
+function create({ api, stream, limits, from }: AimOptions, name: string): Promise<ConsumerInfo> {
   return api.request<ConsumerInfo>(`CONSUMER.CREATE.${stream}.${name}`, {
     stream_name: stream,
-    config: {
-      name,
-      description: verifyConsumerDescription,
-      ...(from > 1 ? { deliver_policy: "by_start_sequence", opt_start_seq: from } : { deliver_policy: "all" }),
-      ack_policy: "none",
-      replay_policy: "instant",
-      inactive_threshold: inactiveNs,
-      mem_storage: true,
-      num_replicas: 1,
-    },
+    config: { ...readerConfig(limits, { from, inactiveNs }), name, description: verifyConsumerDescription },
   });
 }
 

@@ -6,6 +6,8 @@ import type { Fetched } from "./fetched.ts";
 import { batchBytes, type ReplicaAccess, UnreadableReplica } from "./replica-access.ts";
 
 export interface ConsumerAccessOptions extends Omit<AimOptions, "from"> {
+  /** The size of the largest message that the link to the server carries. */
+  readonly maxPayload: number;
   /** A request ends after this much silence, in ms. Default: 5000. */
   readonly silenceMs?: number | undefined;
 }
@@ -44,10 +46,15 @@ export class ConsumerAccess implements ReplicaAccess {
 
   /** Requests messages. Retries, because a new consumer may not be known to all servers yet. */
   async #ask(consumer: AimedConsumer, batch: number): Promise<Fetched> {
-    const { silenceMs = 5_000, signal, stream } = this.#options;
+    const { silenceMs = 5_000, signal, stream, maxPayload } = this.#options;
+    // Without a limit, a single message may be larger than a batch.
+    const maxBytes = Math.min(batch > 1 ? batchBytes : Number.POSITIVE_INFINITY, maxPayload);
     for (let attempt = 1; ; attempt++) {
-      const fetched = await fetchBatch(consumer, { batch, maxBytes: batchBytes, silenceMs, signal });
+      const fetched = await fetchBatch(consumer, { batch, maxBytes, silenceMs, signal });
       if (signal?.aborted) throw new RelightError("CANCELLED", `reading "${stream}" was cancelled`);
+      if (fetched.end === "large" && batch === 1) {
+        throw new UnreadableReplica("refused", "it has a message that is too large for a leaf connection");
+      }
       if (fetched.end !== "gone" || fetched.sequences.length > 0 || attempt === asks) return fetched;
       await sleep(50);
     }

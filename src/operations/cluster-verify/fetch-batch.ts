@@ -39,7 +39,7 @@ export async function fetchBatch(consumer: AimedConsumer, options: FetchOptions)
     if (sequences.length === batch) listening.end("full");
   }
 
-  const request = JSON.stringify({ batch, no_wait: true, max_bytes: batch > 1 ? maxBytes : undefined });
+  const request = JSON.stringify({ batch, no_wait: true, max_bytes: Number.isFinite(maxBytes) ? maxBytes : undefined });
   connection.publish(subject, request, { reply: inbox });
   const end = await listening.ended;
   return { sequences, digests, end, bytes };

@@ -95,6 +95,19 @@ for (const version of clusterVersions("2.10", "2.15")) {
       await onlyItsOwnConsumers();
     });
 
+    it("CV-11: leaves a slot of max_consumers free, and respects the stream's limits for consumers", async () => {
+      const limits = { num_replicas: 3, consumer_limits: { inactive_threshold: 5e9, max_ack_pending: 5 } };
+      for (const [name, slots] of Object.entries({ TIGHT: 3, ROOMY: 4 })) {
+        await createStream(nc, { ...limits, name, subjects: [name], max_consumers: slots });
+        await fillStream(nc, name, { messages: 5, size: 10, kind: "random", subjects: [name] });
+      }
+      const result = await verify({ streams: ["TIGHT", "ROOMY"] });
+      assert.equal(streamOf(result, "ROOMY").content?.messages, 5);
+      assert.equal(streamOf(result, "TIGHT").verdict, "unproven");
+      assert.match(streamOf(result, "TIGHT").reason, /no slot of max_consumers free/);
+      for (const name of ["TIGHT", "ROOMY"]) await session.api.deleteStream(name);
+    });
+
     it("reads a stream's only copy only if it is named, because reading a damaged block loses the messages after it", async () => {
       const one = streamOf(await verify(), "ONE");
       assert.equal(one.verdict, "unproven");

@@ -50,7 +50,7 @@ export async function verifyStream(options: VerifyStreamOptions): Promise<Verifi
   if (messages === 0)
     return withContent(counted, { firstSeq: first, lastSeq: last, messages: 0, sampled: false }, started);
   const size = Math.max(servers.length, before.config.num_replicas ?? 1);
-  const open = replicasOf({ api, config: before.config, replicas: size, signal: options.signal });
+  const open = await replicasOf({ api, info: before, replicas: size, signal: options.signal });
   if ("reason" in open) return withoutContent(counted, open.reason);
 
   const whole: SequenceRun = [Math.max(1, first), last];

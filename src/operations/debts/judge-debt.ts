@@ -1,6 +1,7 @@
 import { isAmong } from "../../cluster/stream-identity.ts";
 import { isRelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { findMessage } from "../../jetstream/capture/find-message.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Debt, LastMessage, StoodBefore } from "./debt.ts";
@@ -31,20 +32,19 @@ export async function isAsBefore(api: JetStreamApi, info: StreamInfo, before: St
  * is compared too, because a new message may have that sequence in a half-made stream. Undefined if there is no message
  * to compare.
  */
-async function hasLast(
-  api: JetStreamApi,
-  { config, state }: StreamInfo,
-  last: LastMessage,
-): Promise<boolean | undefined> {
+async function hasLast(api: JetStreamApi, info: StreamInfo, last: LastMessage): Promise<boolean | undefined> {
+  const { state } = info;
   if (state.last_seq < last.streamLastSequence) return false;
   if (last.lastTime === null || state.first_seq > last.lastSequence) return undefined;
   try {
-    const request = { seq: last.lastSequence };
-    const { message } = await api.request<{ message: { time: string } }>(`STREAM.MSG.GET.${config.name}`, request);
-    return Date.parse(message.time) === Date.parse(last.lastTime);
+    const message = await findMessage(api, info, { seq: last.lastSequence });
+    // It may no longer exist: acknowledged, removed by a limit, or deleted.
+    return message && message.timeMs === Date.parse(last.lastTime);
   } catch (error) {
-    // The message no longer exists: acknowledged, removed by a limit, or deleted.
-    if (isRelightError(error, "API_ERROR") || isRelightError(error, "STREAM_NOT_FOUND")) return undefined;
+    if (isRelightError(error, "STREAM_NOT_FOUND")) return undefined;
+    // The message cannot be read from here, but the state has the time of the last one.
+    const isLast = isRelightError(error, "SNAPSHOT_UNSUPPORTED") && state.last_seq === last.lastSequence;
+    if (isLast && Date.parse(state.last_ts) === Date.parse(last.lastTime)) return true;
     throw error;
   }
 }

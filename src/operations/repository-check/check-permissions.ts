@@ -2,24 +2,24 @@ import { isRelightError, RelightError } from "../../errors.ts";
 import { inParallel } from "../../in-parallel.ts";
 import { requestError } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { chooseMethods, isImported } from "../../jetstream/capture/choose-method.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { readingRoutes } from "./reading-routes.ts";
 
 /** How many requests go to the server in parallel. */
 const atOnce = 8;
 
 /**
  * Checks that the user may publish to every subject that a backup of these streams needs. It sends empty requests,
- * which the API rejects without effect. Throws PERMISSION_DENIED, TIMEOUT, CONNECTION_LOST.
+ * which the API rejects without effect. Throws PERMISSION_DENIED, and what {@link readingRoutes} throws.
  */
 export async function checkPermissions(api: JetStreamApi, streams: readonly StreamInfo[]): Promise<void> {
   const denied = new Map<string, string[]>();
-  const requests = streams.flatMap((info) =>
-    neededSubjects(info, api).map((needed) => [info.config.name, needed] as const),
-  );
-  await inParallel(requests, atOnce, async ([stream, needed]) => {
-    if (await mayPublish(api, needed.replace("*", stream).replace(">", "check"))) return;
-    denied.set(needed, [...(denied.get(needed) ?? []), stream]);
+  await inParallel(streams, atOnce, async (info) => {
+    const { name: stream } = info.config;
+    for (const needed of await neededSubjects(api, info)) {
+      if (await mayPublish(api, needed.replace("*", stream).replace(">", "check"))) continue;
+      denied.set(needed, [...(denied.get(needed) ?? []), stream]);
+    }
   });
   const missing = [...denied].map(([needed, [first = "*", ...others]]) =>
     others.length > 0 ? needed : needed.replace("*", first),
@@ -36,12 +36,14 @@ export async function checkPermissions(api: JetStreamApi, streams: readonly Stre
 }
 
 /** "*" stands for the stream. */
-function neededSubjects(info: StreamInfo, { prefix, serverVersion }: JetStreamApi): readonly string[] {
-  const [method] = chooseMethods(info, serverVersion, { imported: isImported(prefix), exact: false });
-  const reading =
-    method === "consumer"
-      ? [`${prefix}.CONSUMER.CREATE.*`, "$JS.FC.*.>"]
-      : [`${prefix}.STREAM.MSG.GET.*`, `${prefix}.STREAM.SNAPSHOT.*`, "$JS.SNAPSHOT.ACK.*.>"];
+async function neededSubjects(api: JetStreamApi, info: StreamInfo): Promise<readonly string[]> {
+  const { prefix } = api;
+  const subjects = {
+    consumer: [`${prefix}.CONSUMER.CREATE.*`, "$JS.FC.*.>"],
+    "message-get": [`${prefix}.STREAM.MSG.GET.*`],
+    snapshot: [`${prefix}.STREAM.SNAPSHOT.*`, "$JS.SNAPSHOT.ACK.*.>"],
+  };
+  const reading = (await readingRoutes(api, info)).flatMap((route) => subjects[route]);
   return [`${prefix}.STREAM.INFO.*`, `${prefix}.CONSUMER.LIST.*`, ...reading];
 }
 

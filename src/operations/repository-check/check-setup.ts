@@ -2,8 +2,10 @@ import { ExitCode, isRelightError, type RelightError } from "../../errors.ts";
 import { groupDigits } from "../../group-digits.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { planCapture } from "../../jetstream/capture/capture-stream.ts";
 import { connectedAs, connectedAsText } from "../../jetstream/connected-as.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { hasSnapshots } from "../../jetstream/version-rules.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { probeStore } from "../../repository/store/probe-store.ts";
 import { noStreams } from "../account-backup/no-streams.ts";
@@ -94,6 +96,11 @@ export async function* checkSetup(setup: Setup): AsyncGenerator<SetupCheck> {
     if (streams.length === 0) continue;
     yield await attempt("permissions", async () => {
       if (as.restricted !== false) await checkPermissions(api, streams);
+      // With all permissions, only a stream without snapshots can be out of reach.
+      for (const info of as.restricted === false ? streams : []) {
+        if (!hasSnapshots(api.serverVersion, info.config))
+          await planCapture(api, info, { inboxPrefix: api.inboxPrefix });
+      }
       return `enough to back up ${streams.length === 1 ? "the only stream" : `all ${groupDigits(streams.length)} streams`}`;
     });
   }

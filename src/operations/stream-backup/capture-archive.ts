@@ -8,7 +8,7 @@ import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { type Captured, captureStream } from "../../jetstream/capture/capture-stream.ts";
 import type { CaptureMethod } from "../../jetstream/capture/choose-method.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { versionRules } from "../../jetstream/version-rules.ts";
+import { hasSnapshots } from "../../jetstream/version-rules.ts";
 import { CaptureWriter } from "./capture-writer.ts";
 import {
   type CapturedContent,
@@ -23,7 +23,7 @@ import type { ReceivedArchive, ReceiveOptions } from "./receive-archive.ts";
 export interface CaptureArchiveOptions extends ReceiveOptions {
   /** The consumers, as their leaders reported them before the stream was read. */
   readonly consumerInfos: readonly ConsumerInfo[];
-  /** Read only from the stream's leader, even if that is slower. */
+  /** Use no direct gets, even if that is slower. */
   readonly exact: boolean;
   /** Methods of reading to try. Default: those for a stream with a leader. */
   readonly methods?: readonly CaptureMethod[] | undefined;
@@ -33,7 +33,7 @@ export interface CaptureArchiveOptions extends ReceiveOptions {
 
 /** True if the server cannot make a snapshot of the stream, so that its messages must be read one by one. */
 export function needsCapture(session: Session, { config }: StreamInfo): boolean {
-  return config.storage === "memory" && !versionRules(session.api.serverVersion).memorySnapshots;
+  return !hasSnapshots(session.api.serverVersion, config);
 }
 
 const progressEveryMs = 100;

@@ -169,7 +169,7 @@ async function receive(
   return { consumers, received };
 }
 
-/** Reads message by message, on the session's own connection. Later attempts only read from the stream's leader. */
+/** Reads message by message, on the session's own connection. Later attempts use no direct gets. */
 async function capture(
   session: Session,
   options: TakeOptions,
@@ -216,7 +216,7 @@ async function waitForStream(
  * During an upgrade, the connected server may support snapshots of streams in memory, but the stream's leader may not.
  */
 function leaderLacksSnapshots({ config }: StreamInfo, error: unknown): boolean {
-  return config.storage === "memory" && isRelightError(error, "SNAPSHOT_UNSUPPORTED");
+  return config.storage === "memory" && isRelightError(error, "SNAPSHOT_UNSUPPORTED") && !error.context.maxPayload;
 }
 
 function isInProgress(error: unknown): boolean {

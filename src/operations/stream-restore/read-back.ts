@@ -1,5 +1,6 @@
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { onceKnown } from "./once-known.ts";
@@ -47,16 +48,13 @@ async function readBack(session: Session, { plan, facts }: PreparedRestore): Pro
   const { first_seq: first } = info.state;
   const unreadable: number[] = [];
   const read = async (seq: number): Promise<void> => {
-    await api.request(`STREAM.MSG.GET.${plan.stream}`, { seq }).catch((error: unknown) => {
-      if (!isRelightError(error, "API_ERROR")) throw error;
-      unreadable.push(seq);
-    });
+    if (!(await findMessage(api, info, { seq }))) unreadable.push(seq);
   };
   try {
     // In parallel, because each request to a distant server takes time.
     await Promise.all(facts.samples.filter((seq) => seq >= first).map(read));
   } catch (error) {
-    if (!isRelightError(error, "PERMISSION_DENIED")) throw error;
+    if (!isRelightError(error, "PERMISSION_DENIED") && !isRelightError(error, "SNAPSHOT_UNSUPPORTED")) throw error;
     const note = `the message counts match, but no message could be read back: ${error.message}`;
     return { info, outcome: { ...outcome, notes: [...outcome.notes, note] } };
   }

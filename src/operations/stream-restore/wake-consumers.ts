@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError } from "../../errors.ts";
-import type { ConsumerInfo } from "../../jetstream/api-types.ts";
+import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
+import { findMessage } from "../../jetstream/capture/find-message.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { consumerNames } from "./consumer-names.ts";
@@ -44,28 +45,27 @@ interface StuckConsumer {
  * Consumers that report no pending messages although the stream has some for them, and those that do not answer yet.
  */
 async function stuckConsumers(api: JetStreamApi, stream: string): Promise<readonly StuckConsumer[]> {
-  const { cluster, state } = await api.streamInfo(stream);
+  const info = await api.streamInfo(stream);
+  const { cluster, state } = info;
   if ((cluster?.replicas ?? []).length === 0) return [];
   const { consumers, missing } = await api.consumers(stream);
   const stuck: StuckConsumer[] = missing.map((name) => ({ name, led: false }));
   for (const consumer of consumers) {
     const idle = consumer.num_pending === 0 && consumer.delivered.stream_seq < state.last_seq;
-    if (idle && (await hasNext(api, stream, consumer))) stuck.push({ name: consumer.name, led: true });
+    if (idle && (await hasNext(api, info, consumer))) stuck.push({ name: consumer.name, led: true });
   }
   return stuck;
 }
 
-async function hasNext(api: JetStreamApi, stream: string, { config, delivered }: ConsumerInfo): Promise<boolean> {
+async function hasNext(api: JetStreamApi, info: StreamInfo, { config, delivered }: ConsumerInfo): Promise<boolean> {
   const { filter_subject: one, filter_subjects: several } = config;
   const filters = Array.isArray(several) && several.length > 0 ? several : [one || ">"];
   for (const filter of filters) {
     try {
       const next = { seq: delivered.stream_seq + 1, next_by_subj: filter };
-      await api.request(`STREAM.MSG.GET.${stream}`, next);
-      return true;
+      if (await findMessage(api, info, next)) return true;
     } catch (error) {
-      // No such message.
-      if (!isRelightError(error, "API_ERROR")) throw error;
+      if (!isRelightError(error, "SNAPSHOT_UNSUPPORTED")) throw error;
     }
   }
   return false;

@@ -1,5 +1,6 @@
 import { isRelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { findMessage } from "../../jetstream/capture/find-message.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 
 /** How many of the newest messages to read. */
@@ -14,16 +15,16 @@ const writers = [
 ] as const;
 
 /** Says who wrote the messages after a sequence: a stream can grow even if nobody publishes to it. */
-export async function whoWrites(api: JetStreamApi, { config, state }: StreamInfo, after: number): Promise<string> {
+export async function whoWrites(api: JetStreamApi, info: StreamInfo, after: number): Promise<string> {
+  const { config, state } = info;
   if (config.mirror) return "the stream that it mirrors";
   const found = new Set<string>();
   for (let seq = state.last_seq; seq > after && seq > state.last_seq - mostRead; seq--) {
     try {
-      const { message } = await api.request<{ message: { hdrs?: string } }>(`STREAM.MSG.GET.${config.name}`, { seq });
-      const headers = Buffer.from(message.hdrs ?? "", "base64").toString("latin1");
-      found.add(writers.find(([header]) => header.test(headers))?.[1] ?? "publishers");
+      const message = await findMessage(api, info, { seq });
+      if (message) found.add(writers.find(([header]) => header.test(message.headers))?.[1] ?? "publishers");
     } catch (error) {
-      // The message may be deleted, or this user may not read it.
+      // This user may not read the message, or it may be too large.
       if (!isRelightError(error)) throw error;
     }
   }

@@ -2,13 +2,16 @@ import { isRelightError } from "../../errors.ts";
 import { messageTtl } from "../../formats/message-ttl.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { captureStream } from "../../jetstream/capture/capture-stream.ts";
+import { findMessage } from "../../jetstream/capture/find-message.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { linkLimit } from "../../jetstream/link-limit.ts";
+import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
 
 /** Losses that must be counted with requests, because the state of the stream does not show them. */
 export interface MeasuredLosses {
-  /** Messages beyond `max_msgs_per_subject`. */
-  readonly overEach?: number;
-  /** Messages older than `max_age`; null: the user may not read messages. */
+  /** Messages beyond `max_msgs_per_subject`; null: the list of subjects may be too large to request. */
+  readonly overEach?: number | null;
+  /** Messages older than `max_age`; null: the messages cannot be read. */
   readonly tooOld?: number | null;
   /** Messages whose `Nats-TTL` has expired; `whole`: all messages were checked. */
   readonly outlived?: { readonly messages: number; readonly whole: boolean };
@@ -18,6 +21,9 @@ export interface MeasuredLosses {
 const readAtMost = 64 * 2 ** 20;
 /** Do not request more deleted sequences than this: the server lists each of them. */
 const mostDeleted = 100_000;
+
+/** We assume that an entry in the list of subjects has at most this many bytes. */
+const subjectBytes = 256;
 
 /** Counts what a live stream would lose by this configuration. Reads only. Throws what the API throws. */
 export async function measureLosses(
@@ -31,11 +37,11 @@ export async function measureLosses(
   const each = config.max_msgs_per_subject ?? -1;
   const tighter = (after: number, now: number): boolean => after > 0 && (now <= 0 || after < now);
   const measured: { -readonly [Field in keyof MeasuredLosses]: MeasuredLosses[Field] } = {};
-  if (tighter(each, before.max_msgs_per_subject ?? -1)) measured.overEach = await countOverEach(api, config.name, each);
+  if (tighter(each, before.max_msgs_per_subject ?? -1)) measured.overEach = await countOverEach(api, info, each);
   if (tighter(config.max_age ?? 0, before.max_age ?? 0)) {
     const now = info.ts ? Date.parse(info.ts) : Date.now();
     measured.tooOld = await countBefore(api, info, now - (config.max_age ?? 0) / 1e6).catch((error: unknown) => {
-      if (isRelightError(error, "PERMISSION_DENIED")) return null;
+      if (isRelightError(error, "PERMISSION_DENIED") || isRelightError(error, "SNAPSHOT_UNSUPPORTED")) return null;
       throw error;
     });
   }
@@ -44,7 +50,10 @@ export async function measureLosses(
   return measured;
 }
 
-async function countOverEach(api: JetStreamApi, stream: string, each: number): Promise<number> {
+async function countOverEach(api: JetStreamApi, info: StreamInfo, each: number): Promise<number | null> {
+  const { name: stream } = info.config;
+  const listBytes = Math.min(info.state.bytes, (info.state.num_subjects ?? 0) * subjectBytes);
+  if (listBytes > linkLimit(api, info) / 2) return null;
   let over = 0;
   for (let offset = 0; ; ) {
     const { state } = await api.request<StreamInfo>(`STREAM.INFO.${stream}`, { subjects_filter: ">", offset });
@@ -56,38 +65,20 @@ async function countOverEach(api: JetStreamApi, stream: string, each: number): P
 }
 
 /** Counts messages older than a time, with a binary search: later sequences have later times. */
-async function countBefore(api: JetStreamApi, { config, state }: StreamInfo, momentMs: number): Promise<number> {
+async function countBefore(api: JetStreamApi, info: StreamInfo, momentMs: number): Promise<number> {
+  const { state } = info;
   if (Date.parse(state.last_ts) < momentMs) return state.messages;
   let [low, high] = [state.first_seq, state.last_seq];
   while (low < high) {
     const middle = Math.floor((low + high) / 2);
-    const found = await nextMessage(api, config.name, middle);
+    const found = await findMessage(api, info, { seq: middle, next_by_subj: ">" });
     if (found === undefined || found.timeMs >= momentMs) high = middle;
     else low = found.seq + 1;
   }
   const deleted = Number(state.num_deleted ?? 0);
-  if (deleted === 0 || deleted > mostDeleted) return Math.min(state.messages, low - state.first_seq);
-  const answer = await api.request<StreamInfo>(`STREAM.INFO.${config.name}`, { deleted_details: true });
-  const before = ((answer.state.deleted ?? []) as readonly number[]).filter((seq) => seq < low).length;
+  const answer = deleted === 0 || deleted > mostDeleted ? undefined : await streamWithDeleted(api, info);
+  const before = ((answer?.state.deleted ?? []) as readonly number[]).filter((seq) => seq < low).length;
   return Math.min(state.messages, Math.max(0, low - state.first_seq - before));
-}
-
-async function nextMessage(
-  api: JetStreamApi,
-  stream: string,
-  from: number,
-): Promise<{ readonly seq: number; readonly timeMs: number } | undefined> {
-  try {
-    const request = { seq: from, next_by_subj: ">" };
-    const { message } = await api.request<{ message: { seq: number; time: string } }>(
-      `STREAM.MSG.GET.${stream}`,
-      request,
-    );
-    return { seq: message.seq, timeMs: Date.parse(message.time) };
-  } catch (error) {
-    if (isRelightError(error, "API_ERROR")) return undefined;
-    throw error;
-  }
 }
 
 async function countOutlived(
@@ -119,6 +110,7 @@ async function countOutlived(
     });
     return { messages, whole: true };
   } catch (error) {
+    if (isRelightError(error, "SNAPSHOT_UNSUPPORTED")) return { messages, whole: false };
     if (!enough.signal.aborted || signal?.aborted) throw error;
     return { messages, whole: false };
   }

@@ -41,9 +41,13 @@ export function planStreamLosses(
     deletes("max_bytes", all - stay, `max_bytes ${bytes}`, false);
   }
   deletes("max_msgs_per_subject", measured.overEach ?? 0, `max_msgs_per_subject ${each}`);
+  if (measured.overEach === null) {
+    const text = `max_msgs_per_subject ${each} may delete messages; there are too many subjects to count them from here`;
+    losses.push({ by: "max_msgs_per_subject", messages: null, text });
+  }
   deletes("max_age", measured.tooOld ?? 0, `max_age ${age / 1e9} s`);
   if (measured.tooOld === null) {
-    const text = `max_age ${age / 1e9} s deletes older messages; this user has no permission to count them`;
+    const text = `max_age ${age / 1e9} s deletes older messages; to count them, this user must be able to read them from here`;
     losses.push({ by: "max_age", messages: null, text });
   }
   if (measured.outlived !== undefined) {

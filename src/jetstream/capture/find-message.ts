@@ -1,0 +1,66 @@
+import { isRelightError } from "../../errors.ts";
+import type { StreamInfo } from "../api-types.ts";
+import type { JetStreamApi } from "../jetstream-api.ts";
+import { linkLimit, mayGetMessages, tooLargeForLink } from "../link-limit.ts";
+import type { CaptureSink } from "./capture-sink.ts";
+import { captureHeaders } from "./capture-stream.ts";
+import { chooseMethods, isImported } from "./choose-method.ts";
+
+export interface MessageQuery {
+  readonly seq: number;
+  /** Find the first message with this subject from `seq` on. */
+  readonly next_by_subj?: string;
+}
+
+/** A message without its payload. */
+export interface FoundMessage {
+  readonly seq: number;
+  /** Milliseconds since 1970. */
+  readonly timeMs: number;
+  /** The header block in Latin-1. The server may have added a field. */
+  readonly headers: string;
+}
+
+/**
+ * Asks a stream's leader for one message, and returns undefined if it has none or cannot read it. Where the message
+ * could be too large for the link, a consumer reads it without its payload.
+ *
+ * Throws SNAPSHOT_UNSUPPORTED if the stream allows no consumer then, and what the API and `captureStream` throw.
+ */
+export async function findMessage(
+  api: JetStreamApi,
+  info: StreamInfo,
+  query: MessageQuery,
+): Promise<FoundMessage | undefined> {
+  if (!mayGetMessages(api, info)) return findByConsumer(api, info, query);
+  try {
+    type Answer = { readonly message: { readonly seq: number; readonly time: string; readonly hdrs?: string } };
+    const { seq, time, hdrs = "" } = (await api.request<Answer>(`STREAM.MSG.GET.${info.config.name}`, query)).message;
+    return { seq, timeMs: Date.parse(time), headers: Buffer.from(hdrs, "base64").toString("latin1") };
+  } catch (error) {
+    if (isRelightError(error, "API_ERROR")) return undefined;
+    throw error;
+  }
+}
+
+async function findByConsumer(
+  api: JetStreamApi,
+  info: StreamInfo,
+  { seq: from, next_by_subj: filter }: MessageQuery,
+): Promise<FoundMessage | undefined> {
+  const methods = chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact: true });
+  if (!methods.includes("consumer")) throw tooLargeForLink(info.config.name, linkLimit(api, info), "may be");
+  const enough = new Error("the message has arrived");
+  let found: FoundMessage | undefined;
+  const take: CaptureSink["take"] = (seq, time, _, headers) => {
+    found = { seq, timeMs: Number(time / 1_000_000n), headers: Buffer.from(headers).toString("latin1") };
+    throw enough;
+  };
+  const sink = { take, room: () => Promise.resolve() };
+  const through = filter === undefined ? from : info.state.last_seq;
+  const rest = { ...info, state: { ...info.state, first_seq: from } };
+  await captureHeaders(api, rest, { sink, through, filter, inboxPrefix: api.inboxPrefix }).catch((error: unknown) => {
+    if (error !== enough) throw error;
+  });
+  return found;
+}
