@@ -1,5 +1,5 @@
 import type { ServerInfo } from "@nats-io/nats-core";
-import { RelightError } from "../errors.ts";
+import { isRelightError, RelightError } from "../errors.ts";
 import { groupDigits } from "../group-digits.ts";
 import type { StreamInfo } from "./api-types.ts";
 
@@ -74,3 +74,10 @@ export function tooLargeForLink(stream: string, maxPayload: number, is: "is" | "
     hint: "Connect to a server of the cluster that has the stream.",
   });
 }
+
+/** Resolves with undefined if the messages cannot be read one by one. */
+export const unlessTooLarge = <Value>(reading: Promise<Value>): Promise<Value | undefined> =>
+  reading.catch((error: unknown) => {
+    if (isRelightError(error, "SNAPSHOT_UNSUPPORTED")) return undefined;
+    throw error;
+  });

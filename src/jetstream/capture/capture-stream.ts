@@ -5,7 +5,7 @@ import type { JetStreamApi } from "../jetstream-api.ts";
 import type { Wire } from "../wire/wire.ts";
 import type { CaptureEnd, CaptureRange, CaptureReader, CaptureSink } from "./capture-sink.ts";
 import { type CaptureMethod, chooseMethods, isImported } from "./choose-method.ts";
-import { type Fitting, fittingMethods } from "./fitting-methods.ts";
+import { fittingMethods } from "./fitting-methods.ts";
 import { readByConsumer } from "./read-by-consumer.ts";
 import { readByDirectGet } from "./read-by-direct-get.ts";
 import { readByMessageGet } from "./read-by-message-get.ts";
@@ -55,8 +55,9 @@ const readers: Readonly<Record<CaptureMethod, CaptureReader>> = {
  * STREAM_NOT_FOUND, CONNECTION_LOST, CANCELLED, and the errors of the sink.
  */
 export async function captureStream(api: JetStreamApi, info: StreamInfo, options: CaptureOptions): Promise<Captured> {
-  const plan = await planCapture(api, info, options);
-  return read(api, info, { ...options, ...plan, anyCopy: options.methods !== undefined });
+  const methods = await planCapture(api, info, options);
+  const through = info.state.last_seq + (options.further ?? 0);
+  return read(api, info, { ...options, methods, through, anyCopy: options.methods !== undefined });
 }
 
 /**
@@ -72,23 +73,25 @@ export function captureHeaders(
   return read(api, info, { ...options, methods: ["consumer"], anyCopy: false, consumer });
 }
 
-/** Returns the methods that {@link captureStream} tries, and how far it reads. Throws the same errors. */
+/** Returns the methods that {@link captureStream} tries. Throws the same errors. */
 export async function planCapture(
   api: JetStreamApi,
   info: StreamInfo,
   options: Omit<CaptureOptions, "sink">,
-): Promise<Fitting> {
+): Promise<readonly CaptureMethod[]> {
   const { exact = false, further = 0 } = options;
   const methods =
     options.methods ?? chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact });
   const through = info.state.last_seq + further;
-  if (info.state.messages === 0) return { methods, through };
+  if (info.state.messages === 0) return methods;
   const readHeaders = (sink: CaptureSink, last: number): Promise<Captured> =>
     captureHeaders(api, info, { ...options, sink, through: last });
   return fittingMethods(api, info, { methods, through, readHeaders });
 }
 
-type Reading = Omit<CaptureOptions, "methods"> & Fitting & Pick<CaptureRange, "anyCopy" | "consumer">;
+interface Reading extends CaptureOptions, Pick<CaptureRange, "through" | "anyCopy" | "consumer"> {
+  readonly methods: readonly CaptureMethod[];
+}
 
 async function read(api: JetStreamApi, info: StreamInfo, options: Reading): Promise<Captured> {
   const { signal, through, comingBackMs = 30_000 } = options;

@@ -22,12 +22,6 @@ export interface FittingOptions {
   readonly readHeaders: (sink: CaptureSink, through: number) => Promise<unknown>;
 }
 
-export interface Fitting {
-  readonly methods: readonly CaptureMethod[];
-  /** The last sequence to read. The sizes of later messages are unknown. */
-  readonly through: number;
-}
-
 /** The largest message in bytes: of the wanted ones, and of all that a reading can make the server send. */
 interface Sizes {
   wanted: number;
@@ -48,18 +42,20 @@ const answerBytes: Readonly<Record<CaptureMethod, (sizes: Sizes) => number>> = {
  *
  * Throws SNAPSHOT_UNSUPPORTED if no method is left, and what the API and `readHeaders` throw.
  */
-export async function fittingMethods(api: JetStreamApi, info: StreamInfo, options: FittingOptions): Promise<Fitting> {
-  const unchanged = { methods: options.methods, through: options.through };
+export async function fittingMethods(
+  api: JetStreamApi,
+  info: StreamInfo,
+  options: FittingOptions,
+): Promise<readonly CaptureMethod[]> {
   // A single server names itself in the information on one stream, but not in its list.
-  if (info.cluster && linkLimit(api, info) === Number.POSITIVE_INFINITY) return unchanged;
+  if (info.cluster && linkLimit(api, info) === Number.POSITIVE_INFINITY) return options.methods;
   // The given state may also be old, or describe only a part of the stream.
   const now = await api.streamInfo(info.config.name);
   let limit = linkLimit(api, now);
-  if (limit === Number.POSITIVE_INFINITY) return unchanged;
-  const through = Math.min(options.through, Math.max(info.state.last_seq, now.state.last_seq));
+  if (limit === Number.POSITIVE_INFINITY) return options.methods;
   const bound = largestPossible(now);
   const mayMeasure = bound > limit && options.methods.includes("consumer");
-  const measured = mayMeasure ? await measure(options, through, now.state.last_seq) : undefined;
+  const measured = mayMeasure ? await measure(options, now.state.last_seq) : undefined;
   const isLastResort = !hasSnapshots(api.serverVersion, now.config);
   // Without snapshots there is no other way. So trust max_msg_size, and that the servers between allow as much as ours.
   const assumed = isLastResort ? Math.min(bound, limitOf(now.config.max_msg_size)) : bound;
@@ -67,7 +63,7 @@ export async function fittingMethods(api: JetStreamApi, info: StreamInfo, option
   const sizes = measured ?? { wanted: assumed, sent: assumed };
   const methods = options.methods.filter((method) => answerBytes[method](sizes) <= limit);
   if (methods.length === 0) throw tooLargeForLink(info.config.name, limit, measured ? "is" : "may be");
-  return { methods, through };
+  return methods;
 }
 
 /**
@@ -77,7 +73,7 @@ export async function fittingMethods(api: JetStreamApi, info: StreamInfo, option
 const sentBeyond = (readBytes: number): number => Math.min(34 * 2 ** 20, 4 * 2 ** 20 + 2 * readBytes);
 
 /** Undefined if the stream does not accept the consumer. */
-async function measure({ readHeaders }: FittingOptions, through: number, last: number): Promise<Sizes | undefined> {
+async function measure({ readHeaders, through }: FittingOptions, last: number): Promise<Sizes | undefined> {
   const sizes: Sizes = { wanted: 0, sent: 0 };
   const enough = new Error("enough messages are measured");
   let [within, beyond] = [0, 0];

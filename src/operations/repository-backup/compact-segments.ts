@@ -1,5 +1,6 @@
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { unlessTooLarge } from "../../jetstream/link-limit.ts";
 import { onlySequences } from "../../repository/segment-reader.ts";
 import type { Segment } from "../../repository/stream-record.ts";
 import { sparseShare } from "./pack-usage.ts";
@@ -87,6 +88,6 @@ async function writeAgain(
     messages: (batch: EntryBatch) => store.messages(onlySequences(batch, live)),
     room: () => store.room(),
   };
-  await readFromSequence(session, endingAt(info, last), first, { sink, signal });
+  await unlessTooLarge(readFromSequence(session, endingAt(info, last), first, { sink, signal }));
   return store.taken.count === live.countUpTo(last) - live.countUpTo(first - 1) ? await store.finish() : undefined;
 }

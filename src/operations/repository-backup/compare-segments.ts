@@ -52,7 +52,7 @@ export async function compareSegments(
   return comparer;
 }
 
-class SegmentComparer implements SegmentComparison {
+export class SegmentComparer implements SegmentComparison {
   readonly arrived = new SequenceRanges();
   readonly changed = new SequenceRanges();
   sinceMs = Number.POSITIVE_INFINITY;

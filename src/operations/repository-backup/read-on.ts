@@ -6,6 +6,7 @@ import { Kernels } from "../../formats/kernels/kernels.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { readBySubject } from "../../jetstream/capture/read-by-subject.ts";
 import { limitOf } from "../../jetstream/limit-of.ts";
+import { unlessTooLarge } from "../../jetstream/link-limit.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
 import { type ExactState, seeStream } from "./live-messages.ts";
 import { type MessageSink, readFromSequence } from "./read-messages.ts";
@@ -46,8 +47,13 @@ export async function readOn(
   const isBehind = hasMissed && overwritesMessages(info.config);
   if (!isBehind && !(sink.writes.last.isOpen && sink.writes.last.sequence >= through)) return read;
   sink.cut();
-  const values = isBehind ? await (objects ? readObjects : readKeys)(context, read) : undefined;
-  const incomplete = (await finishBatch(context, read)) ?? values;
+  const readRest = async (): Promise<Pick<ReadStream, "incomplete">> => {
+    const values = isBehind ? await (objects ? readObjects : readKeys)(context, read) : undefined;
+    return { incomplete: (await finishBatch(context, read)) ?? values };
+  };
+  const { incomplete } = (await unlessTooLarge(readRest())) ?? {
+    incomplete: "writes during the backup may be missing, because they may be too large for a leaf connection",
+  };
   const later = sink.taken.above(through);
   if (later.count === 0) return { ...read, incomplete };
   const live = objects?.withWholeObjects(read.live, through) ?? read.live.union(later);

@@ -1,6 +1,7 @@
 import { RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { chooseMethods } from "../../jetstream/capture/choose-method.ts";
+import { unlessTooLarge } from "../../jetstream/link-limit.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
 import { sequenceDifference } from "../cluster-drill/sequence-difference.ts";
 import { readExactly, type SeenStream, undelivered } from "./live-messages.ts";
@@ -27,7 +28,8 @@ interface Reading {
 export async function readStream(context: StoreContext, first: SeenStream, reading: Reading): Promise<ReadStream> {
   const { session, signal, scratch, now } = context;
   const { info } = first;
-  const bySequence = !isSnapshotFaster(context, info, reading.from) && (await readBySequence(context, first, reading));
+  const bySequence =
+    !isSnapshotFaster(context, info, reading.from) && (await unlessTooLarge(readBySequence(context, first, reading)));
   if (bySequence) return bySequence;
   const takenAt = now();
   const { sink, live, lastSequence } = await readBySnapshot(session, info, { ...reading, signal, scratch });

@@ -1,4 +1,5 @@
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
+import { unlessTooLarge } from "../../jetstream/link-limit.ts";
 import { markDifference } from "../../repository/differences.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshot.ts";
 import { encodeRecord, packsOfRecord, type StreamRecord } from "../../repository/stream-record.ts";
@@ -151,8 +152,8 @@ async function resume(
   const part = context.run.findPart(context.account, config.name);
   if (part?.created !== created || part.through <= (known?.through ?? 0)) return undefined;
   // The killed run may have started a new branch without reporting it.
-  const other = known && (await compareEnd(context, known, first.info)).other;
-  if (other !== undefined) return other;
+  const end = known && (await unlessTooLarge(compareEnd(context, known, first.info)));
+  if (known && (end === undefined || end.other !== undefined)) return end?.other;
   const resumed = await storeNewMessages(context, first, part);
   return typeof resumed === "object" ? resumed : undefined;
 }

@@ -2,6 +2,7 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { groupDigits } from "../../group-digits.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
+import { linkLimit, unlessTooLarge } from "../../jetstream/link-limit.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -14,6 +15,7 @@ import { lackingIn } from "../repository-backup/disagreement.ts";
 import { messagesThere } from "../repository-backup/live-messages.ts";
 import { compareConsumers } from "../repository-read/compare-streams.ts";
 import { describeFields } from "../stream-update/describe-fields.ts";
+import { compareBySnapshot } from "./compare-by-snapshot.ts";
 
 /** How a running stream differs from its last backup. */
 export interface StreamFindings {
@@ -48,19 +50,15 @@ export async function compareLiveStream(
   options: LiveStreamOptions,
 ): Promise<StreamFindings> {
   const record = await repository.readRecord(entry.record);
-  const deleted = listed.state.num_deleted ?? 0;
-  const info = (await streamWithDeleted(session.api, listed)) ?? listed;
-  const none = { newer: 0, removed: new SequenceRanges(), config: [], consumers: [] };
-  const { other } = await compareEnd({ session, repository, signal: options.signal }, record, info);
-  if (other !== undefined) return { verdict: "diverged", problems: [other], ...none };
-  if (info === listed) {
-    const problems = [`it has ${groupDigits(deleted)} deleted messages, which are too many to compare`];
-    return { verdict: "unproven", problems, ...none };
-  }
-  const live = messagesThere(info.state);
+  const context = { session, repository, signal: options.signal };
+  const found =
+    (await unlessTooLarge(compareBySequence(context, { record, listed }, options))) ??
+    (await compareWhole(context, record, await session.api.streamInfo(listed.config.name)));
+  if ("verdict" in found) return { ...found, newer: 0, removed: new SequenceRanges(), config: [], consumers: [] };
+  const { info, live } = found;
   const problems = [
     ...sequenceDifference(lackingIn(record, live), "missing in the backup, or back again"),
-    ...(await compareContent(session, repository, { record, info, live }, options)),
+    ...found.problems,
   ];
   const { consumers } = await session.api.consumers(info.config.name);
   const fields = differingFields(comparedStream(record.config), comparedStream(info.config));
@@ -74,6 +72,38 @@ export async function compareLiveStream(
       (was, is) => is < was,
     ),
   };
+}
+
+type Context = Parameters<typeof compareEnd>[0];
+
+/** The stream and the differences in its content, or why they cannot be compared. */
+type Found =
+  | (Omit<BothSides, "record"> & Pick<StreamFindings, "problems">)
+  | Pick<StreamFindings, "verdict" | "problems">;
+
+/** Returns undefined if the list of deleted messages is too large for the link. */
+async function compareBySequence(
+  context: Context,
+  { record, listed }: { readonly record: StreamRecord; readonly listed: StreamInfo },
+  options: LiveStreamOptions,
+): Promise<Found | undefined> {
+  const { session, repository } = context;
+  const info = await streamWithDeleted(session.api, listed);
+  if (info === undefined && Number.isFinite(linkLimit(session.api, listed))) return undefined;
+  const { other } = await compareEnd(context, record, info ?? listed);
+  if (other !== undefined) return { verdict: "diverged", problems: [other] };
+  if (info === undefined) {
+    const deleted = groupDigits(listed.state.num_deleted ?? 0);
+    return { verdict: "unproven", problems: [`it has ${deleted} deleted messages, which are too many to compare`] };
+  }
+  const live = messagesThere(info.state);
+  return { info, live, problems: await compareContent(session, repository, { record, info, live }, options) };
+}
+
+async function compareWhole(context: Context, record: StreamRecord, info: StreamInfo): Promise<Found> {
+  const found = await compareBySnapshot(context, record, info);
+  if (typeof found === "string") return { verdict: "diverged", problems: [found] };
+  return { info, live: found.live, problems: sequenceDifference(found.changed, "changed") };
 }
 
 /** Ephemeral consumers come and go with their clients. */
