@@ -182,6 +182,26 @@ new Worker(new URL("./g-worker.ts", import.meta.url));`;
     assert.deepEqual(globals, [], "globals of Node are used");
   });
 
+  const linesWith = (pattern: RegExp, within = ""): readonly string[] =>
+    files
+      .filter((file) => !isTest(file) && file.startsWith(within))
+      .flatMap((file) =>
+        withoutComments(readFileSync(join(src, file), "utf8"))
+          .split("\n")
+          .filter((line) => pattern.test(line))
+          .map((line) => `${file}: ${line.trim()}`),
+      );
+
+  it("puts values into suggested commands only with shellCommand", () => {
+    const command = /(?<!shellCommand`)\b(?:relight|nats)(?: [a-z-]+)+ [^ `"(]*\$\{(?!shellCommand)/;
+    const flag = /(?<!shellCommand`[^`]*)--(?:accept|account|as|backups|drain|gone|release|restore|stream) \$\{/;
+    assert.deepEqual([...linesWith(command), ...linesWith(flag)], []);
+  });
+
+  it("prints JSON only with visibleJson", () => {
+    assert.deepEqual(linesWith(/\$\{JSON\.stringify\(.*\\n`/, "cli/"), []);
+  });
+
   it("has no drawer for everything: no utils, helpers, common or misc", () => {
     const drawers = files.filter((file) => /(?:^|[/-])(?:utils?|helpers?|common|misc)(?:\.|\/|-)/.test(file));
     assert.deepEqual(drawers, []);

@@ -72,7 +72,8 @@ function shown(word: Word): readonly string[] {
     const [flag = "", value] = text.split("=", 2);
     if ("typed" in word && secret.test(texts[at - 1] ?? "")) return "...";
     if ("typed" in word && value !== undefined && secret.test(flag)) return `${flag}=...`;
-    return quoted(text.replace(/(:\/\/)[^/@]*@/g, "$1...@"));
+    const [front = ""] = /^--[a-z-]+=(?=.)/.exec(text) ?? [];
+    return front + quoted(text.slice(front.length).replace(/(:\/\/)[^/@]*@/g, "$1...@"));
   });
 }
 

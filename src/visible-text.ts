@@ -27,7 +27,10 @@ export const shownName = (typed: string): string =>
     return visibleText(character) === code ? character : code;
   });
 
+/** Those that `JSON.stringify` leaves raw. Without Unicode's properties, the search is several times faster. */
+const rawInJson = /[\x7f-\x9f\u061c\u200b\u200e\u200f\u2028-\u202e\u2066-\u2069\ufeff]/g;
+
 /** JSON on one line without a raw hidden character. It parses to the same values as that of `JSON.stringify`. */
 export function visibleJson(value: unknown): string {
-  return JSON.stringify(value).replace(hiddenCharacters, (character) => `\\u${hex(character.charCodeAt(0), 4)}`);
+  return JSON.stringify(value).replace(rawInJson, (character) => `\\u${hex(character.charCodeAt(0), 4)}`);
 }

@@ -45,7 +45,8 @@ export async function printMessages(
   if (printed !== undefined) return printed;
   let count = 0;
   await eachMessage(source, { select, signal }, async (message) => {
-    if (json) await writeStdout(`${visibleJson({ ...fields, ...messageJson(message, base64) })}\n`);
+    // As bytes, so that an export of many gigabytes is not searched for escapes twice.
+    if (json) await writeStdout(Buffer.from(`${visibleJson({ ...fields, ...messageJson(message, base64) })}\n`));
     else await writeStdout((count === 0 ? heading : "") + text(message), terminalWidth());
     count++;
     return count < limit;

@@ -6,6 +6,7 @@ import { after, afterEach, before, beforeEach, describe, it } from "node:test";
 import { gzipSync } from "node:zlib";
 import type { Browser, Locator, Page } from "playwright-core";
 import { openBrowser } from "../testing/page/open-browser.ts";
+import { overviewDocument, streamRow } from "../testing/page/page-documents.ts";
 import { empty, locked, many, shop, unreadable } from "../testing/page/scenes.ts";
 import { type Answers, StandInServer } from "../testing/page/stand-in-server.ts";
 import { PageClient } from "../testing/page-client.ts";
@@ -204,6 +205,14 @@ describe("the page in a browser", () => {
     await page.keyboard.press("Enter");
     await page.getByRole("alert").getByText("the name or the password is wrong").waitFor();
     assert.deepEqual(server.orders, [{ to: "POST session", body: { user: "alice", password: "wrong" } }]);
+  });
+
+  it("shows control characters in names as codes, and links to the real stream", async () => {
+    const stream = "A\x1b[31m\u202eB";
+    await open("", { ...shop, "GET overview": overviewDocument([streamRow(stream)]) });
+    const link = role("link", String.raw`A\x1b[31m\u202eB`);
+    assert.ok((await link.getAttribute("href"))?.endsWith(encodeURIComponent(stream)));
+    assert.ok(!(await page.locator("body").textContent())?.includes(stream));
   });
 
   it("shows a real repository with relight web, and restores a stream for somebody who may", async () => {

@@ -9,7 +9,7 @@ import { keepHeapSmall } from "../keep-heap-small.ts";
 import { addAccountOptions } from "../options/account-options.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { durationOption } from "../options/duration.ts";
-import { streamInRepository } from "../options/repository-names.ts";
+import { streamToBackUp } from "../options/repository-names.ts";
 import { addRepositoryOptions, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { streamNames } from "../options/stream-name.ts";
 import { printBackupPlan } from "../output/backup-plan.ts";
@@ -33,7 +33,7 @@ export function registerRepositoryBackup(parent: Command): void {
   const command = addRepositoryOptions(
     parent
       .command("backup")
-      .argument("[streams...]", "", streamInRepository)
+      .argument("[streams...]", "", streamToBackUp)
       .summary("back up streams into a repository: only what changed")
       .description(
         "Backs up the account's streams, or the named ones, into a repository. It reads and stores only what changed since\n" +

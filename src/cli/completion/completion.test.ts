@@ -84,6 +84,13 @@ describe("completion in a shell", () => {
     });
   }
 
+  it("quotes a name, which bash would insert as shell syntax", (test) => {
+    const file = join(home, "nats/context/x$(id)\x1b.json");
+    writeFileSync(file, "{}");
+    test.after(() => rmSync(file));
+    assert.deepEqual(bash("relight --context x"), [String.raw`x\$\(id\)\\x1b`]);
+  });
+
   it("offers nothing when the server does not answer, and reports no error", () => {
     assert.deepEqual(bash("relight --context dead stream info "), []);
   });

@@ -47,7 +47,9 @@ export function correctCommand(args: readonly string[], error: CommanderError): 
 /** The arguments that show the help which is asked for: `help stream`, `backup --help`. Undefined when none is. */
 export function askedHelp(program: Command, args: readonly string[]): readonly string[] | undefined {
   const [first, ...others] = args;
-  const asked = first === "help" ? others : args.some((word) => word === "--help" || word === "-h") && args;
+  // After "--", a stream may be named so.
+  const flags = args.includes("--") ? args.slice(0, args.indexOf("--")) : args;
+  const asked = first === "help" ? others : flags.some((word) => word === "--help" || word === "-h") && args;
   if (!asked) return undefined;
   const { path } = findCommand(program, correctWords(program, parseLine(program, asked).words).words);
   return path.length > 0 ? [...path, "--help"] : undefined;

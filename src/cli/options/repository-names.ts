@@ -15,10 +15,16 @@ export function streamInRepository(typed: string, previous: readonly string[] | 
   const parts = name.split("/");
   // The account is empty if the server did not report it. A leading dot means a path.
   const isName = isStreamName((parts.at(-1) ?? "").replaceAll("*", "_"));
-  if (parts.length > 2 || !isName || name.startsWith(".") || otherTools.includes(name)) {
+  if (parts.length > 2 || !isName || name.startsWith(".")) {
     throw new InvalidArgumentError(`"${name}" is not the name of a stream.`);
   }
   return [...(previous ?? []), name];
+}
+
+/** The same for `relight backup`. A stream that is named like a subcommand needs its account there. */
+export function streamToBackUp(name: string, previous: readonly string[] | undefined): readonly string[] {
+  if (otherTools.includes(name)) throw new InvalidArgumentError(`"${name}" is not the name of a stream.`);
+  return streamInRepository(name, previous);
 }
 
 /** "latest", a part of a snapshot's id, or a time. */

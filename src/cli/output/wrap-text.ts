@@ -16,7 +16,7 @@ const command = new RegExp(
   [
     String.raw`(?<=: |\()(?:relight|nats) ${words}`,
     String.raw`\b(?:relight|nats)(?: [a-z][a-z-]*){1,4}(?![^ ,;.)\x60])(?: (?=[-<./~'"A-Z\d]|[a-z]+[\d_])${words})?`,
-    `(?:--[a-z-]+[ =])?${printed}`,
+    `--[a-z-]+[ =](?=["'])${argument}`,
   ].join("|"),
   "g",
 );
