@@ -45,6 +45,14 @@ describe("the Helm chart", { skip }, () => {
     assert.deepEqual([...render("mode=job", "serviceMonitor.enabled=true").keys()], ["CronJob"]);
   });
 
+  it("does not let the retry of a backup hide a loss", () => {
+    const job = (...values: readonly string[]): string => JSON.stringify(render("mode=job", ...values).get("CronJob"));
+    assert.match(job(), /"args":\["backup","--fail-until-released"\]/);
+    assert.match(job("job.arguments={backup,ORDERS}"), /"args":\["backup","--fail-until-released","ORDERS"\]/);
+    assert.match(job("job.arguments={prune}"), /"args":\["prune"\]/);
+    assert.match(job("job.failUntilReleased=false"), /"args":\["backup"\]/);
+  });
+
   it("limits connections and is found by Prometheus, if that is wanted", () => {
     const kinds = [...render("networkPolicy.enabled=true", "serviceMonitor.enabled=true").keys()];
     assert.deepEqual(kinds.sort(), ["ConfigMap", "Deployment", "NetworkPolicy", "Service", "ServiceMonitor"]);

@@ -8,6 +8,7 @@ import { isReleased, readReleases } from "./releases.ts";
 import { retryIfForgotten } from "./retry-if-forgotten.ts";
 import type { StreamEntry } from "./snapshot.ts";
 import { removeTruncatedObjects } from "./truncated-objects.ts";
+import { unreleasedLosses } from "./unreleased-losses.ts";
 
 /** A retention policy. A snapshot is forgotten unless at least one rule keeps it. */
 export interface ForgetPolicy {
@@ -124,9 +125,8 @@ async function lastBeforeLosses(
   names: readonly SnapshotName[],
   last: readonly { readonly entry: StreamEntry }[],
 ): Promise<ReadonlyMap<string, string>> {
-  const timesOf = ({ beforeLosses = [], vanishedAt, takenAt }: StreamEntry): readonly string[] =>
-    vanishedAt === null ? beforeLosses : [takenAt, ...beforeLosses];
-  const wanted = new Set(last.flatMap(({ entry }) => timesOf(entry).map((time) => `${keyOf(entry)} ${time}`)));
+  const losses = unreleasedLosses(last.map(({ entry }) => entry));
+  const wanted = new Set(losses.flatMap((loss) => loss.backups.map((time) => `${keyOf(loss)} ${time}`)));
   const found = new Map<string, string>();
   if (wanted.size === 0) return found;
   for await (const { id, streams } of readableSnapshots(catalogue, names)) {

@@ -19,14 +19,16 @@ interface BackupRun {
   )[];
   readonly failedAccounts: readonly FailedAccount[];
   readonly unexpected: readonly Unexpected[];
+  /** An earlier loss counts like one that this run has found. */
+  readonly hasLoss?: boolean;
 }
 
 /** The same for a backup into a repository, and 16 if all succeeded and a stream is not what it was. */
-export function exitCodeOfRun({ results, failedAccounts, unexpected }: BackupRun): ExitCode {
+export function exitCodeOfRun({ results, failedAccounts, unexpected, hasLoss }: BackupRun): ExitCode {
   const failed = results.flatMap((result) => (result.status === "failed" ? [result.error] : []));
   const errors = [...failedAccounts.map(({ error }) => error), ...failed];
   const code = exitCodeOf(errors, results.length + failedAccounts.length);
   if (code !== ExitCode.ok) return code;
-  if (unexpected.some((one) => one.code !== "failed" && one.code !== "incomplete")) return ExitCode.diverged;
+  if (hasLoss || unexpected.some((one) => one.code !== "failed" && one.code !== "incomplete")) return ExitCode.diverged;
   return unexpected.some((one) => one.code === "incomplete") ? ExitCode.incomplete : code;
 }

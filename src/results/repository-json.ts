@@ -4,6 +4,7 @@ import type { CopiedSnapshot } from "../operations/repository-copy/copy-snapshot
 import type { ImportedSet } from "../operations/repository-import/import-backups.ts";
 import type { ReleasePlan } from "../operations/repository-release/release-stream.ts";
 import type { LiveStream } from "../operations/repository-verify/compare-live.ts";
+import type { UnreleasedLoss } from "../repository/unreleased-losses.ts";
 import { errorJson } from "./error-json.ts";
 
 /** What became of one stream in a backup run, or would. */
@@ -20,6 +21,11 @@ export function copiedSnapshotJson(result: CopiedSnapshot): object {
   const { id, status } = result;
   if (status === "failed") return { snapshot: id, status, error: errorJson(result.error) };
   return { snapshot: id, status, streams: result.streams, bytes: result.bytes };
+}
+
+/** A stream whose loss nobody has released. */
+export function unreleasedLossJson({ account, stream, isGone, backups }: UnreleasedLoss): object {
+  return { account, stream, vanished: isGone, backups_before: backups };
 }
 
 /** What `release` gives up of a stream. */

@@ -26,6 +26,9 @@ job:
   timeZone: ""
   # What follows `relight`. It needs RELIGHT_REPOSITORY and NATS_URL in `environment`.
   arguments: [backup]
+  # After a stream has lost data, every backup job fails until `relight release`. The backups are still made. Without
+  # this, only the first attempt fails, and its retry completes the job.
+  failUntilReleased: true
 
 # Variables that are no secrets: RELIGHT_REPOSITORY, AWS_REGION, NATS_CREDS: /etc/relight/app.creds
 environment: {}

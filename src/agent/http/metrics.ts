@@ -1,5 +1,6 @@
 import { Counter, collectDefaultMetrics, Gauge, Registry } from "prom-client";
 import { copyReport } from "../../operations/repository-overview/facts.ts";
+import { coveredLosses } from "../../operations/repository-overview/history-alarms.ts";
 import { streamsWithoutBackup } from "../../operations/repository-overview/new-streams.ts";
 import { visibleText } from "../../visible-text.ts";
 import type { RepositoryView } from "../repository-view.ts";
@@ -63,6 +64,9 @@ export class Metrics {
         return row.comparedAt === null ? null : Date.parse(row.comparedAt) / 1_000;
       },
     );
+    gauge("stream_unreleased_losses", "Losses of data that nobody has released", ofStream, (one) => {
+      for (const loss of coveredLosses(view.facts, view.overview)) one.set(labelsOf(loss), loss.backups.length);
+    });
     gauge("streams_without_backup", "Streams that wait for their first backup", [], (one) => {
       one.set(streamsWithoutBackup(view.facts).length);
     });
@@ -100,7 +104,7 @@ export class Metrics {
 }
 
 /** prom-client escapes only quotes, backslashes and line breaks. */
-const labelsOf = ({ account, stream }: Row): Record<"account" | "stream", string> => ({
+const labelsOf = ({ account, stream }: Pick<Row, "account" | "stream">): Record<"account" | "stream", string> => ({
   account: visibleText(account),
   stream: visibleText(stream),
 });

@@ -1,8 +1,9 @@
 import type { Command } from "commander";
 import type { StreamInRun } from "../../operations/repository-backup/backup-to-repository.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
 import { isLoss, type Snapshot } from "../../repository/snapshot.ts";
 import { exitCodeOfRun } from "../../results/exit-code-of.ts";
-import { runResultJson } from "../../results/repository-json.ts";
+import { runResultJson, unreleasedLossJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
@@ -16,6 +17,7 @@ import { printBackupPlan } from "../output/backup-plan.ts";
 import { formatBytes, formatSeconds, plural } from "../output/format-values.ts";
 import { printMessage, printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
+import { printUnreleasedLosses } from "../output/unreleased-losses.ts";
 import { printJson, runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
 
@@ -23,6 +25,7 @@ interface Flags extends RepositoryFlags {
   readonly exclude?: readonly string[];
   readonly expectPurges?: readonly string[];
   readonly compareWithin: number;
+  readonly failUntilReleased?: boolean;
   readonly allowEmpty?: boolean;
   readonly dryRun?: boolean;
   readonly progress: boolean;
@@ -49,6 +52,7 @@ export function registerRepositoryBackup(parent: Command): void {
         "7d",
       ),
     )
+    .option("--fail-until-released", "exit with 16 after earlier losses too, until `relight release`")
     .option("--allow-empty", "succeed when the account has no streams, which is an error otherwise")
     .option("--dry-run", "list the changed streams and estimate the new data; store nothing")
     .option("--no-progress", "log lines instead of a progress bar")
@@ -88,33 +92,49 @@ export function registerRepositoryBackup(parent: Command): void {
         return printBackupPlan(await planBackup(repository, sessions, selection), nameOf, json);
       }
       using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
-      const { snapshot, results, failedAccounts, clockWarning } = await backupToRepository(repository, sessions, {
-        ...{ ...selection, tool, compareWithinMs: flags.compareWithin },
-        onRead: (done, total) => progress.update({ label: "streams", phase: "reading", done, total }),
-        onResult: (result) => {
-          progress.clear();
-          if (json) printJson({ type: "result", ...runResultJson(result) });
-          else if (result.status === "failed") printText(`FAILED  ${nameOf(result)}: ${result.error.message}\n`);
-          else if (result.how !== "unchanged") {
-            printText(`ok      ${nameOf(result)}: ${plural(result.entry.messages, "message")}\n`);
-          }
+      const { snapshot, results, failedAccounts, clockWarning, losses } = await backupToRepository(
+        repository,
+        sessions,
+        {
+          ...{ ...selection, tool, compareWithinMs: flags.compareWithin },
+          onRead: (done, total) => progress.update({ label: "streams", phase: "reading", done, total }),
+          onResult: (result) => {
+            progress.clear();
+            if (json) printJson({ type: "result", ...runResultJson(result) });
+            else if (result.status === "failed") printText(`FAILED  ${nameOf(result)}: ${result.error.message}\n`);
+            else if (result.how !== "unchanged") {
+              printText(`ok      ${nameOf(result)}: ${plural(result.entry.messages, "message")}\n`);
+            }
+          },
         },
-      });
+      );
       progress.clear();
       for (const { account, error } of json ? [] : failedAccounts) printText(`FAILED  ${account}: ${error.message}\n`);
       if (clockWarning !== undefined) printMessage(`warning: ${clockWarning}\n`);
       const { id, addedBytes, unexpected } = snapshot;
-      const exitCode = exitCodeOfRun({ results, failedAccounts, unexpected });
+      const hasLoss = Boolean(flags.failUntilReleased) && losses.length > 0;
+      const exitCode = exitCodeOfRun({ results, failedAccounts, unexpected, hasLoss });
       if (json) {
         const documents = results.map(runResultJson);
         printJson(
-          summaryJson("backup", exitCode, { snapshot: id, added_bytes: addedBytes, streams: documents, unexpected }),
+          summaryJson("backup", exitCode, {
+            snapshot: id,
+            added_bytes: addedBytes,
+            streams: documents,
+            unexpected,
+            unreleased_losses: losses.map(unreleasedLossJson),
+          }),
         );
         return exitCode;
       }
       for (const one of unexpected) if (one.code !== "failed") printText(`NOTE    ${nameOf(one)}: ${one.text}\n`);
       const lost = unexpected.filter(isLoss).map(nameOf);
       if (lost.length > 0) printText(`To restore what was there: ${restoreOf(lost, snapshot, flags)}\n`);
+      const found = new Set(unexpected.filter(isLoss).map(keyOf));
+      printUnreleasedLosses(
+        losses.filter((one) => !found.has(keyOf(one))),
+        flags.repository,
+      );
       const stored = results.filter((one) => one.status === "stored");
       const unchanged = stored.filter(({ how }) => how === "unchanged").length;
       const covered = plural(stored.length, "stream") + (unchanged > 0 ? `, ${unchanged} unchanged` : "");

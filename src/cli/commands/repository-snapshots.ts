@@ -2,6 +2,9 @@ import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
 import { findSnapshot } from "../../repository/find-snapshot.ts";
 import { readableSnapshots } from "../../repository/read-snapshots.ts";
+import type { StreamEntry } from "../../repository/snapshot.ts";
+import { unreleasedLosses } from "../../repository/unreleased-losses.ts";
+import { unreleasedLossJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { durationOption } from "../options/duration.ts";
@@ -13,6 +16,7 @@ import { printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { printEntries } from "../output/stream-entries.ts";
 import { renderTable } from "../output/table.ts";
+import { printUnreleasedLosses } from "../output/unreleased-losses.ts";
 import { printJson, runCommand } from "../run-command.ts";
 
 interface JsonFlags extends RepositoryFlags {
@@ -29,12 +33,18 @@ export function registerSnapshots(parent: Command): void {
       const repository = await openRepository(flags);
       const snapshots = [];
       const damaged: string[] = [];
+      let newest: readonly StreamEntry[] = [];
       const reading = readableSnapshots(repository, await repository.snapshots(), ({ id }) => damaged.push(id));
       for await (const { id, finished, streams, addedBytes, unexpected } of reading) {
         snapshots.push({ id, finished, streams: streams.length, added_bytes: addedBytes, unexpected });
+        newest = streams;
       }
+      const losses = unreleasedLosses(newest);
       const exitCode = damaged.length > 0 ? ExitCode.damaged : ExitCode.ok;
-      if (flags.json) printJson(summaryJson("snapshots", exitCode, { snapshots, damaged }));
+      if (flags.json)
+        printJson(
+          summaryJson("snapshots", exitCode, { snapshots, damaged, unreleased_losses: losses.map(unreleasedLossJson) }),
+        );
       else {
         const rows = snapshots.map(({ id, streams, added_bytes, unexpected }) => {
           return [
@@ -45,6 +55,7 @@ export function registerSnapshots(parent: Command): void {
           ];
         });
         printText(renderTable(["Snapshot", "Streams", "Added", "Unexpected"], rows));
+        printUnreleasedLosses(losses, flags.repository);
         for (const id of damaged)
           printText(`${id} is damaged. Delete it with: ${shellCommand`relight forget ${id}`}\n`);
       }
@@ -66,7 +77,12 @@ export function registerShow(parent: Command): void {
     await runCommand(command, { endsWithReader: true }, async () => {
       const { statesOf } = await import("../../operations/repository-restore/choose-state.ts");
       const states = await statesOf(await openRepository(flags), { snapshot, at: flags.at });
-      return printEntries("show", [...states.values()], flags.json ?? false);
+      const exitCode = printEntries("show", [...states.values()], flags.json ?? false);
+      // An older snapshot does not know what was released since.
+      if (!flags.json && snapshot === "latest" && !flags.at) {
+        printUnreleasedLosses(unreleasedLosses([...states.values()].map(({ entry }) => entry)), flags.repository);
+      }
+      return exitCode;
     });
   });
 }

@@ -1,5 +1,7 @@
 import { ExitCode } from "../../errors.ts";
 import type { StreamState } from "../../operations/repository-restore/choose-state.ts";
+import { unreleasedLosses } from "../../repository/unreleased-losses.ts";
+import { unreleasedLossJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { printJson } from "../run-command.ts";
 import { formatCount } from "./format-values.ts";
@@ -11,7 +13,9 @@ export function printEntries(command: "show" | "ls", states: readonly StreamStat
   const streams = states.map(({ entry: { account, stream, messages, lastSequence, takenAt, vanishedAt } }) => {
     return { account, stream, messages, last_seq: lastSequence, taken_at: takenAt, vanished_at: vanishedAt };
   });
-  if (json) printJson(summaryJson(command, ExitCode.ok, { streams }));
+  const losses = unreleasedLosses(states.map(({ entry }) => entry));
+  if (json)
+    printJson(summaryJson(command, ExitCode.ok, { streams, unreleased_losses: losses.map(unreleasedLossJson) }));
   else {
     const rows = streams.map(({ account, stream, messages, taken_at, vanished_at }) => {
       return [`${account}/${stream}`, formatCount(messages), taken_at.slice(0, 19), vanished_at ? "gone" : ""];

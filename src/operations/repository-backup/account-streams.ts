@@ -34,6 +34,11 @@ export interface AccountStreams {
   readonly vanished: readonly StreamEntry[];
 }
 
+export const isSelected = (
+  one: Pick<StreamEntry, "account" | "stream">,
+  { streams, exclude }: BackupSelection,
+): boolean => (streams?.some((name) => isNamed(one, name)) ?? true) && !exclude?.some((name) => isNamed(one, name));
+
 /** Lists the streams. `known`: the last backups. Throws NO_STREAMS, and what listing the streams throws. */
 export async function accountStreams(
   { session, account }: { readonly session: Session; readonly account: string },
@@ -47,8 +52,7 @@ export async function accountStreams(
   if (streams.length + missing.length === 0 && !areLost && !allowEmpty) throw await noStreams(session.api);
   const isOneOf = (names: readonly string[], stream: string): boolean =>
     names.some((name) => isNamed({ account, stream }, name));
-  const isMeant = (stream: string): boolean =>
-    (wanted === undefined || isOneOf(wanted, stream)) && !isOneOf(exclude, stream);
+  const isMeant = (stream: string): boolean => isSelected({ account, stream }, { streams: wanted, exclude });
   const present = new Set([...streams.map(({ config }) => config.name), ...missing]);
   return {
     streams: streams.filter(({ config }) => isMeant(config.name)).sort((a, b) => b.state.bytes - a.state.bytes),

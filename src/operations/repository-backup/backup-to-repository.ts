@@ -6,8 +6,9 @@ import { keyOf } from "../../repository/latest-entries.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { Run } from "../../repository/run.ts";
 import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshot.ts";
+import { type UnreleasedLoss, unreleasedLosses } from "../../repository/unreleased-losses.ts";
 import { damagedPacks } from "../repository-verify/verify-and-report.ts";
-import type { BackupSelection } from "./account-streams.ts";
+import { type BackupSelection, isSelected } from "./account-streams.ts";
 import { defaultCompareWithinMs } from "./due-slice.ts";
 import { type FailedAccount, inEachAccount, missingStreams, nameAccounts, vanishedSince } from "./named-accounts.ts";
 import { PackUsage } from "./pack-usage.ts";
@@ -34,6 +35,8 @@ export interface RepositoryBackup {
   readonly results: readonly StreamInRun[];
   /** Accounts in which no stream could be backed up. */
   readonly failedAccounts: readonly FailedAccount[];
+  /** The losses of the selected streams that nobody has released, whichever run found them. */
+  readonly losses: readonly UnreleasedLoss[];
   /** What is wrong with the clocks, for people. */
   readonly clockWarning?: string | undefined;
 }
@@ -89,6 +92,9 @@ export async function backupToRepository(
     results,
     failedAccounts,
     clockWarning: run.clockWarning,
+    losses: unreleasedLosses(content.streams).filter(
+      (one) => accounts.some(({ account }) => account === one.account) && isSelected(one, options),
+    ),
   };
 }
 

@@ -3,17 +3,13 @@ import { timeText } from "../../cluster/time-text.ts";
 import { newestTime } from "../../newest-time.ts";
 import { isInFuture } from "../../repository/clock-tolerance.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
-import { isLoss } from "../../repository/snapshot.ts";
-import { shellCommand } from "../../shell-command.ts";
 import type { Alarm, AlarmChanges, RaisedAlarm } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
+import { historyAlarms } from "./history-alarms.ts";
 import { streamsWithoutBackup } from "./new-streams.ts";
 import type { RepositoryOverview, StreamOverview } from "./overview.ts";
 import { type Targets, targetFinder } from "./targets.ts";
 import { upkeepAlarms } from "./upkeep-alarms.ts";
-
-/** How long an alarm about something that happened lasts. */
-const eventMs = 24 * 3_600_000;
 
 /**
  * All that is wrong now, from what the repository says. Work that did not happen counts like work that failed. Pure.
@@ -39,7 +35,7 @@ export function alarmsOf(facts: RepositoryFacts, overview: RepositoryOverview): 
     ...ofAccounts,
     ...neverBackedUp(facts, targets.content, now).filter(({ id, account }) => told.has(id) || !late.has(account)),
     ...upkeepAlarms(facts, overview),
-    ...historyAlarms(facts, overview, now),
+    ...historyAlarms(facts, overview),
     // Only the agent sees the cluster.
     ...(facts.newest.alarms?.content.lasting ?? []).filter(({ kind }) => kind === "cluster"),
   ];
@@ -123,28 +119,6 @@ function neverBackedUp(facts: RepositoryFacts, targets: Targets, now: number): r
           : "A large stream takes a while. Check the agent's log for errors.",
       };
     });
-}
-
-/** Alarms about events of the last day. They come from the newest runs and from earlier alarms. */
-function historyAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview, now: number): readonly Alarm[] {
-  const covered = new Map(streams.map((one) => [keyOf(one), one]));
-  const alarms = new Map<string, Alarm>();
-  for (const alarm of facts.newest.alarms?.content.lasting ?? []) {
-    if (alarm.kind === "history") alarms.set(alarm.id, alarm);
-  }
-  for (const { account, stream, code, text, at } of facts.unexpected.filter(isLoss)) {
-    const id = `${code} ${account}/${stream} ${at}`;
-    alarms.set(id, {
-      ...{ id, kind: "history", account, stream, text: `${account}/${stream}: ${text}` },
-      cure: `Its earlier backups are kept. Restore one on the page or with relight restore. If the change was intended, run: ${shellCommand`relight release ${account}/${stream}`}`,
-      until: new Date(Date.parse(at) + eventMs).toISOString(),
-    });
-  }
-  return [...alarms.values()].filter(({ id, account, stream, until }) => {
-    const known = covered.get(`${account}/${stream}`);
-    const isBack = id.startsWith("vanished ") && known?.vanishedAt === null;
-    return known !== undefined && !isBack && Date.parse(until ?? "") > now;
-  });
 }
 
 /** Each alarm is raised once, and its end is told once. Pure. */

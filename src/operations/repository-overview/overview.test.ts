@@ -101,7 +101,10 @@ describe("alarms", () => {
     assert.deepEqual(alarms(known(), "10:14"), []);
     assert.deepEqual(alarms(known(), "10:16"), ["stream-not-backed-up APP/NEW"]);
     const namesake = entry("NEW", "07:00", { vanishedAt: at("08:00") });
-    assert.deepEqual(alarms(known(namesake), "10:16"), ["stream-not-backed-up APP/NEW"]);
+    assert.deepEqual(alarms(known(namesake), "10:16"), [
+      "stream-not-backed-up APP/NEW",
+      `vanished APP/NEW ${at("07:00")}`,
+    ]);
     assert.deepEqual(alarms(known(entry("NEW", "10:11")), "10:16"), []);
   });
 
@@ -156,7 +159,7 @@ describe("alarms", () => {
     assert.deepEqual(alarms(known({ doneAt: at("10:00"), damaged: ["1"] }), "10:01"), ["damaged copy offsite"]);
   });
 
-  it("tell for a day that a stream vanished, or until it is back", () => {
+  it("tell that a stream vanished, until it is back", () => {
     const event = { account: "APP", stream: "GONE", code: "vanished", text: "it vanished", at: at("10:00") } as const;
     const gone = entry("GONE", "09:59", { vanishedAt: at("10:00") });
     const others = [entry("ORDERS", "10:00")];
@@ -164,13 +167,32 @@ describe("alarms", () => {
     const raised = alarmsOf(known, overviewOf(known, new Date(at("10:01"))));
     assert.deepEqual(
       raised.map(({ id, until }) => [id, until]),
-      [[`vanished APP/GONE ${at("10:00")}`, "2026-12-19T10:00:00.000Z"]],
+      [[`vanished APP/GONE ${at("10:00")}`, null]],
     );
     // Later runs no longer tell it, but the alarms of before do.
     const { lasting } = alarmChanges([], raised, at("10:01"));
     const newest = { ...known.newest, alarms: { at: at("10:01"), content: { lasting, ended: [] } } };
     assert.equal(alarms(facts([gone, ...others], { newest }), "10:10").length, 1);
     assert.deepEqual(alarms(facts([entry("GONE", "10:09"), ...others], { newest }), "10:10"), []);
+  });
+
+  it("tell of a loss until it is released, also if no agent saw the run that found it", () => {
+    const lost = facts([entry("ORDERS", "10:00", { beforeLosses: ["2026-11-01T09:00:00.000Z"] })]);
+    const raised = alarmsOf(lost, overviewOf(lost, new Date(at("10:01"))));
+    assert.deepEqual(
+      raised.map(({ kind, stream, until }) => [kind, stream, until]),
+      [["history", "ORDERS", null]],
+    );
+    const { lasting } = alarmChanges([], raised, at("10:01"));
+    const newest = { ...lost.newest, alarms: { at: at("10:01"), content: { lasting, ended: [] } } };
+    assert.equal(alarms({ ...lost, newest }, "10:02").length, 1);
+    assert.deepEqual(alarms(facts([entry("ORDERS", "10:00")], { newest }), "10:02"), []);
+  });
+
+  it("do not take a backup from the future for a fresh one", () => {
+    const ahead = facts([entry("ORDERS", "23:00")]);
+    const [alarm] = alarmsOf(ahead, overviewOf(ahead, new Date(at("10:01"))));
+    assert.match(`${alarm?.kind}: ${alarm?.text}`, /^no-backup: .* is dated in the future/);
   });
 
   it("are told once, and so is their end", () => {

@@ -23,11 +23,11 @@ export class AlarmLog {
     return this.#told.flatMap(({ began }) => began);
   }
 
-  /** Those whose end nobody told yet. Alarms about something that happened last a day, and are left out. */
+  /** Those whose end nobody told yet. Alarms about losses last until a release, and are left out. */
   get open(): readonly RaisedAlarm[] {
     const open = new Map<string, RaisedAlarm>();
     for (const { began, ended } of this.#told) {
-      for (const alarm of began) if (alarm.until === null) open.set(alarm.id, alarm);
+      for (const alarm of began) if (alarm.kind !== "history" && alarm.until === null) open.set(alarm.id, alarm);
       for (const { id } of ended) open.delete(id);
     }
     return [...open.values()];

@@ -64,7 +64,11 @@ spec:
         periodSeconds: 60
         failureThreshold: 5
       {{- else }}
-      args: {{- toYaml .Values.job.arguments | nindent 8 }}
+      {{- $arguments := .Values.job.arguments }}
+      {{- if and (ne (toString .Values.job.failUntilReleased) "false") (eq (first $arguments | toString) "backup") }}
+      {{- $arguments = concat (list "backup" "--fail-until-released") (rest $arguments) }}
+      {{- end }}
+      args: {{- toYaml $arguments | nindent 8 }}
       {{- end }}
       {{- with .Values.environment }}
       env:
