@@ -48,6 +48,8 @@ function report(played: Played): void {
     console.log(`         repeat it with: npm run test:histories -- --seed ${seed} --only ${number} ${where}`);
 }
 
+// The client makes two errors in advance for each request, and their stack traces take a fifth of the processor time.
+Error.stackTraceLimit = 0;
 const began = Date.now();
 const all = await inTemporaryDirectory(async (home) =>
   playHistories(histories, { natsCli: await NatsCli.find(home, console.error), onPlayed: report }),

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { askLeader, type LeaderContents } from "../ask-leader.ts";
 import { JsApiError, jsRequest } from "../js-request.ts";
@@ -21,10 +22,13 @@ const streams: Readonly<Record<Kind, { readonly name: string } & Record<string, 
   batches: { name: "BATCHES", subjects: ["s.>"], allow_atomic: true },
 };
 
-const slowsAt: Readonly<Record<Kind, number>> = { plain: 400, bucket: 8_000, objects: 4_000, queue: 400, batches: 200 };
+const slowsAt: Readonly<Record<Kind, number>> = { plain: 400, bucket: 8_000, objects: 4_000, queue: 400, batches: 100 };
 
 /** "sequence not found", "no message found". */
 const alreadyGone: readonly number[] = [10043, 10057];
+
+/** What a stream has, and the name of the leader that said so. It is empty for a single server. */
+export type Read = LeaderContents & { readonly leader: string };
 
 /** The program that uses the stream of a history. It shares no code with Relight. */
 export class Application {
@@ -66,10 +70,15 @@ export class Application {
     });
   }
 
-  read(): Promise<LeaderContents> {
+  /** `known`: an earlier read, after which nobody has written. It is reused unless the servers changed by themselves. */
+  read(known?: Read): Promise<Read> {
     return patiently(async () => {
-      await this.leader();
-      return await askLeader(this.#nc, this.stream, requestMs);
+      const { name } = await this.leader();
+      if (known?.leader === name) {
+        const { state } = await this.request<StreamFacts>("INFO", { deleted_details: true });
+        if (isDeepStrictEqual({ ...state, consumer_count: 0 }, { ...known.info.state, consumer_count: 0 })) return known;
+      }
+      return { ...(await askLeader(this.#nc, this.stream, requestMs)), leader: name };
     });
   }
 

@@ -22,5 +22,5 @@ export async function damageStore(stream: string, loses: NonNullable<Kill["loses
   // A replica that loses its last block notices that it is behind. The newest of the others is in no backup yet.
   const lost = blocks.at(-2) ?? last;
   await rm(join(directory, lost));
-  return `${lost} of ${blocks.length} blocks is gone`;
+  return `${lost} is gone, ${blocks.length - 1} are left`;
 }

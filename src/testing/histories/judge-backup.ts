@@ -46,31 +46,35 @@ function some(what: string, which: readonly (string | number)[]): readonly strin
   return [`${what} (${which.length}): ${which.slice(0, 8).join(" ")}${which.length > 8 ? " ..." : ""}`];
 }
 
-const whole = ({ seq, time, subject, hdrs = "", data = "" }: LeaderMessage): string =>
-  `${seq} ${time} ${subject} ${hdrs} ${data}`;
+/** Returns a test of whether a stream has exactly this message. */
+function within({ messages }: Seen): (message: LeaderMessage) => boolean {
+  const bySequence = new Map(messages.map((one) => [one.seq, one]));
+  const fields = ["seq", "time", "subject", "hdrs", "data"] as const;
+  return (one) => fields.every((field) => one[field] === bySequence.get(one.seq)?.[field]);
+}
+
 const content = ({ subject, data = "" }: Pick<LeaderMessage, "subject" | "data">): string => `${subject} ${data}`;
 
 /** Messages that the stream had all through the backup. */
 function missingMessages({ kind, before, after, acknowledged }: Evidence, restored: Seen): readonly number[] {
-  const had = new Set(before.messages.map(whole));
-  const has = new Set(restored.messages.map(whole));
+  const [wasThere, isRestored] = [within(before), within(restored)];
   // Keys and objects do not depend on each other. A log must have no hole up to its end.
   const upTo = kind === "bucket" || kind === "objects" ? acknowledged : Math.max(acknowledged, restored.lastSeq);
   return after.messages
-    .filter((one) => (one.seq <= before.lastSeq ? had.has(whole(one)) : one.seq <= upTo) && !has.has(whole(one)))
+    .filter((one) => (one.seq <= before.lastSeq ? wasThere(one) : one.seq <= upTo) && !isRestored(one))
     .map(({ seq }) => seq);
 }
 
 /** Messages that were deleted before the backup, or that differ from what the stream had under their sequence. */
 function foreignMessages({ before, after, written }: Evidence, restored: Seen): readonly number[] {
-  const seen = new Set([...before.messages, ...after.messages].map(whole));
+  const [wasThere, isThere] = [within(before), within(after)];
   const left = new Set(after.messages.map(({ seq }) => seq));
   const sent = new Map(written.map((one) => [content(one), one]));
   const wasOverwritten = (one: LeaderMessage): boolean => {
     const write = sent.get(content(one));
     return write !== undefined && (write.seq ?? one.seq) === one.seq && !left.has(one.seq);
   };
-  return restored.messages.filter((one) => !seen.has(whole(one)) && !wasOverwritten(one)).map(({ seq }) => seq);
+  return restored.messages.filter((one) => !wasThere(one) && !isThere(one) && !wasOverwritten(one)).map(({ seq }) => seq);
 }
 
 /** Keys and objects that existed all through the backup, but lack the value of its beginning and any later one. */
@@ -105,6 +109,7 @@ function unreadable({ messages }: Seen): readonly ObjectInfo[] {
 }
 
 function cutBatches({ batches }: Evidence, restored: Seen): readonly string[] {
+  if (batches.length === 0) return [];
   const has = new Set(restored.messages.map(content));
   return batches.flatMap((batch) => {
     const count = batch.filter((one) => has.has(content(one))).length;

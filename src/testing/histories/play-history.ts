@@ -7,7 +7,7 @@ import { jsRequest } from "../js-request.ts";
 import type { NatsCli } from "../nats-cli.ts";
 import { TcpProxy } from "../tcp-proxy.ts";
 import { Dice } from "../trials/dice.ts";
-import { Application } from "./application.ts";
+import { Application, type Read } from "./application.ts";
 import { damageStore } from "./damage-store.ts";
 import { type Backup, type History, type Kill, type Route, type Step, tellStep } from "./history.ts";
 import { HistoryRepository } from "./history-repository.ts";
@@ -80,6 +80,8 @@ class Player {
   readonly #backups: { readonly snapshot: string; readonly evidence: Evidence }[] = [];
   /** A snapshot or a directory. */
   #saved = "";
+  /** What the stream had at the last backup, until a step changes it. */
+  #lastRead: Read | undefined;
 
   constructor(played: { history: History; story: string[]; judged: number }, props: Props, cast: Cast) {
     this.#played = played;
@@ -106,6 +108,7 @@ class Player {
     const { app } = this.#cast;
     for (const step of steps) {
       this.#played.story.push(when + tellStep(step));
+      if (step.do !== "backup" && step.do !== "save") this.#lastRead = undefined;
       if (step.do === "backup") await this.#backUp(step);
       else if (step.do === "kill") await this.#kill(step);
       else if (step.do === "create-again") await app.remove().then(() => app.create());
@@ -131,7 +134,7 @@ class Player {
     const slow = { delayMs: this.#dice.pick([2, 15]), bytesPerSecond: this.#dice.pick([700_000, 2_000_000]) };
     await using proxy = link && (await TcpProxy.start({ targetPort: server.port, ...(link === "slow" && slow) }));
     if (link === "cut") void proxy?.cutAfter("toClient", this.#dice.between(2_000, 30_000));
-    const before = await app.read();
+    const before = await app.read(this.#lastRead);
     const writing = busy ? await app.keepWriting(`${history.seed} ${history.number} ${story.length}`) : undefined;
     const { log: written = [], batches = [] } = writing?.writer ?? {};
     const acknowledged = written.reduce((last, { seq = 0 }) => Math.max(last, seq), 0);
@@ -141,8 +144,10 @@ class Player {
       .finally(() => writing?.stop());
     this.#note(backup?.said ?? "failed");
     if (!backup) return undefined;
-    const after = await app.read();
-    this.#note(`${after.messages.length} messages up to ${after.info.state.last_seq}`);
+    const after = await app.read(busy ? undefined : before);
+    this.#lastRead = after;
+    const leaders = [...new Set([before.leader, after.leader])].join(" and then ");
+    this.#note(`${after.messages.length} messages up to ${after.info.state.last_seq}${leaders && ` on ${leaders}`}`);
     const evidence = { kind: history.kind, before: seen(before), after: seen(after), written, batches, acknowledged };
     await this.#judge(repository, fresh ? backup.snapshot : "latest", evidence);
     if (!fresh) this.#backups.push({ snapshot: backup.snapshot, evidence });
