@@ -76,7 +76,8 @@ export class Application {
       const { name } = await this.leader();
       if (known?.leader === name) {
         const { state } = await this.request<StreamFacts>("INFO", { deleted_details: true });
-        if (isDeepStrictEqual({ ...state, consumer_count: 0 }, { ...known.info.state, consumer_count: 0 })) return known;
+        if (isDeepStrictEqual({ ...state, consumer_count: 0 }, { ...known.info.state, consumer_count: 0 }))
+          return known;
       }
       return { ...(await askLeader(this.#nc, this.stream, requestMs)), leader: name };
     });

@@ -74,7 +74,9 @@ function foreignMessages({ before, after, written }: Evidence, restored: Seen): 
     const write = sent.get(content(one));
     return write !== undefined && (write.seq ?? one.seq) === one.seq && !left.has(one.seq);
   };
-  return restored.messages.filter((one) => !wasThere(one) && !isThere(one) && !wasOverwritten(one)).map(({ seq }) => seq);
+  return restored.messages
+    .filter((one) => !wasThere(one) && !isThere(one) && !wasOverwritten(one))
+    .map(({ seq }) => seq);
 }
 
 /** Keys and objects that existed all through the backup, but lack the value of its beginning and any later one. */
