@@ -63,6 +63,18 @@ for (const version of isLong ? ["2.10", "2.11", "2.12", "2.14", "2.15"] : ["2.14
       await assert.rejects(sizesOf(await streamOf({ name: "BIG", retention: "workqueue" }, [50_000])), tooLarge);
     });
 
+    it("does not run into a large message that follows those which were taken from a work queue", async () => {
+      const info = await streamOf({ name: "BUSY", retention: "workqueue" }, [1, 2]);
+      const { api } = pair.atHub;
+      const room = async (): Promise<void> => {
+        if ((await api.streamInfo("BUSY")).state.last_seq > 2) return;
+        await api.connection.request("BUSY", new Uint8Array(500_000));
+        await api.request("STREAM.MSG.DELETE.BUSY", { seq: 2 });
+        await api.request("STREAM.MSG.DELETE.BUSY", { seq: 1 });
+      };
+      await captureStream(pair.atLeaf.api, info, { sink: { take: () => assert.fail("no message is left"), room } });
+    });
+
     it("trusts max_msg_size only where there is no snapshot", async () => {
       const [queue, sizes] = [{ retention: "workqueue", max_msg_size: 40_000 } as const, [30_000, 30_000]];
       await assert.rejects(sizesOf(await streamOf({ ...queue, name: "FILE" }, sizes)), tooLarge);
@@ -89,6 +101,10 @@ for (const version of isLong ? ["2.10", "2.11", "2.12", "2.14", "2.15"] : ["2.14
       await eventually(async () => assert.equal((await api.streamInfo("KEYS")).state.last_seq, 15_003));
       assert.equal(await streamWithDeleted(pair.atLeaf.api, info), undefined);
       assert.equal((await streamWithDeleted(api, info))?.state.num_deleted, 15_001);
+      const sequences: number[] = [];
+      const sink = { take: (sequence: number) => sequences.push(sequence), room: () => Promise.resolve() };
+      await captureStream(pair.atLeaf.api, await api.streamInfo("KEYS"), { sink, methods: ["message-get"] });
+      assert.deepEqual(sequences, [1, 15_003]);
     });
 
     it("lists streams and consumers whose pages are too large", async () => {

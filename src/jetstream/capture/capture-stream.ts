@@ -5,7 +5,7 @@ import type { JetStreamApi } from "../jetstream-api.ts";
 import type { Wire } from "../wire/wire.ts";
 import type { CaptureEnd, CaptureRange, CaptureReader, CaptureSink } from "./capture-sink.ts";
 import { type CaptureMethod, chooseMethods, isImported } from "./choose-method.ts";
-import { fittingMethods } from "./fitting-methods.ts";
+import { type Fitting, fittingMethods } from "./fitting-methods.ts";
 import { readByConsumer } from "./read-by-consumer.ts";
 import { readByDirectGet } from "./read-by-direct-get.ts";
 import { readByMessageGet } from "./read-by-message-get.ts";
@@ -55,9 +55,9 @@ const readers: Readonly<Record<CaptureMethod, CaptureReader>> = {
  * STREAM_NOT_FOUND, CONNECTION_LOST, CANCELLED, and the errors of the sink.
  */
 export async function captureStream(api: JetStreamApi, info: StreamInfo, options: CaptureOptions): Promise<Captured> {
-  const methods = await planCapture(api, info, options);
+  const plan = await planCapture(api, info, options);
   const through = info.state.last_seq + (options.further ?? 0);
-  return read(api, info, { ...options, methods, through, anyCopy: options.methods !== undefined });
+  return read(api, info, { ...options, ...plan, through, anyCopy: options.methods !== undefined });
 }
 
 /**
@@ -70,7 +70,7 @@ export function captureHeaders(
   { filter, ...options }: CaptureOptions & { readonly through: number; readonly filter?: string | undefined },
 ): Promise<Captured> {
   const consumer = { headers_only: true, filter_subject: filter === ">" ? undefined : filter };
-  return read(api, info, { ...options, methods: ["consumer"], anyCopy: false, consumer });
+  return read(api, info, { ...options, methods: ["consumer"], fitsThrough: 0, anyCopy: false, consumer });
 }
 
 /** Returns the methods that {@link captureStream} tries. Throws the same errors. */
@@ -78,18 +78,18 @@ export async function planCapture(
   api: JetStreamApi,
   info: StreamInfo,
   options: Omit<CaptureOptions, "sink">,
-): Promise<readonly CaptureMethod[]> {
+): Promise<Fitting> {
   const { exact = false, further = 0 } = options;
   const methods =
     options.methods ?? chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact });
   const through = info.state.last_seq + further;
-  if (info.state.messages === 0) return methods;
+  if (info.state.messages === 0) return { methods, fitsThrough: through };
   const readHeaders = (sink: CaptureSink, last: number): Promise<Captured> =>
     captureHeaders(api, info, { ...options, sink, through: last });
   return fittingMethods(api, info, { methods, through, readHeaders });
 }
 
-interface Reading extends CaptureOptions, Pick<CaptureRange, "through" | "anyCopy" | "consumer"> {
+interface Reading extends CaptureOptions, Pick<CaptureRange, "through" | "fitsThrough" | "anyCopy" | "consumer"> {
   readonly methods: readonly CaptureMethod[];
 }
 
@@ -119,6 +119,7 @@ async function read(api: JetStreamApi, info: StreamInfo, options: Reading): Prom
       anyCopy: options.anyCopy,
       consumer: options.consumer,
       from: next,
+      fitsThrough: options.fitsThrough,
       through,
       written: state.last_seq,
       averageBytes: state.bytes / state.messages,

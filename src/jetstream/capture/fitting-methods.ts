@@ -22,6 +22,12 @@ export interface FittingOptions {
   readonly readHeaders: (sink: CaptureSink, through: number) => Promise<unknown>;
 }
 
+export interface Fitting {
+  readonly methods: readonly CaptureMethod[];
+  /** The sizes of the messages after this sequence are unknown. Infinity if they do not matter. */
+  readonly fitsThrough: number;
+}
+
 /** The largest message in bytes: of the wanted ones, and of all that a reading can make the server send. */
 interface Sizes {
   wanted: number;
@@ -42,17 +48,14 @@ const answerBytes: Readonly<Record<CaptureMethod, (sizes: Sizes) => number>> = {
  *
  * Throws SNAPSHOT_UNSUPPORTED if no method is left, and what the API and `readHeaders` throw.
  */
-export async function fittingMethods(
-  api: JetStreamApi,
-  info: StreamInfo,
-  options: FittingOptions,
-): Promise<readonly CaptureMethod[]> {
+export async function fittingMethods(api: JetStreamApi, info: StreamInfo, options: FittingOptions): Promise<Fitting> {
+  const unlimited = { methods: options.methods, fitsThrough: Number.POSITIVE_INFINITY };
   // A single server names itself in the information on one stream, but not in its list.
-  if (info.cluster && linkLimit(api, info) === Number.POSITIVE_INFINITY) return options.methods;
+  if (info.cluster && linkLimit(api, info) === Number.POSITIVE_INFINITY) return unlimited;
   // The given state may also be old, or describe only a part of the stream.
   const now = await api.streamInfo(info.config.name);
   let limit = linkLimit(api, now);
-  if (limit === Number.POSITIVE_INFINITY) return options.methods;
+  if (limit === Number.POSITIVE_INFINITY) return unlimited;
   const bound = largestPossible(now);
   const mayMeasure = bound > limit && options.methods.includes("consumer");
   const measured = mayMeasure ? await measure(options, now.state.last_seq) : undefined;
@@ -63,7 +66,9 @@ export async function fittingMethods(
   const sizes = measured ?? { wanted: assumed, sent: assumed };
   const methods = options.methods.filter((method) => answerBytes[method](sizes) <= limit);
   if (methods.length === 0) throw tooLargeForLink(info.config.name, limit, measured ? "is" : "may be");
-  return methods;
+  // A batch goes on into messages that come meanwhile.
+  const single = methods.filter((method) => method !== "direct-get");
+  return { methods: single.length > 0 ? single : methods, fitsThrough: Math.min(options.through, now.state.last_seq) };
 }
 
 /**

@@ -1,6 +1,7 @@
 import { isRelightError } from "../../errors.ts";
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
+import { mayGetMessages } from "../link-limit.ts";
 import type { CaptureEnd, CaptureRange, CaptureSink } from "./capture-sink.ts";
 
 /** A message as STREAM.MSG.GET answers with it. */
@@ -28,23 +29,40 @@ export async function readByMessageGet(range: CaptureRange): Promise<CaptureEnd>
   const { api, stream, through, sink, signal } = range;
   const window = Math.max(1, Math.min(mostInFlight, Math.floor(bytesInFlight / Math.max(1, range.averageBytes))));
   let next = range.from;
+  let { fitsThrough } = range;
+  let isInGap = false;
   try {
     while (next <= through) {
       if (signal?.aborted) return { outcome: "interrupted", next, reason: "cancelled" };
       await sink.room();
-      const first = await getMessage(api, stream, { seq: next, next_by_subj: ">" });
-      if (!first || first.seq > through) break;
-      next = take(range, first);
+      let last = through;
+      let skipsGap = true;
+      if (Number.isFinite(fitsThrough)) {
+        // The next message may be a new one of any size. So only sequences whose messages fit are requested.
+        const info = await api.streamInfo(stream);
+        next = Math.max(next, info.state.first_seq);
+        if (next > Math.min(through, info.state.last_seq)) break;
+        const allFit = mayGetMessages(api, info);
+        if (allFit) fitsThrough = info.state.last_seq;
+        if (next > fitsThrough) return { outcome: "unsuitable", next, reason: "new messages may be too large" };
+        last = Math.min(through, fitsThrough);
+        skipsGap = isInGap && allFit;
+      }
+      if (skipsGap) {
+        const first = await getMessage(api, stream, { seq: next, next_by_subj: ">" });
+        if (!first || first.seq > through) break;
+        next = take(range, first);
+      }
+      const [from, end] = [next, Math.min(next + window - 1, last)];
       const rest: Promise<StoredMessage | undefined>[] = [];
-      // A message that is not written yet would look like a gap.
-      const end = Math.max(next, Math.min(first.seq + window, (range.written ?? through) + 1));
-      for (let seq = next; seq < end; seq++) rest.push(getMessage(api, stream, { seq }));
+      for (let seq = from; seq <= end; seq++) rest.push(getMessage(api, stream, { seq }));
       // Wait for all requests before another reading begins.
       for (const answer of await Promise.allSettled(rest)) {
         if (answer.status === "rejected") throw answer.reason;
         if (answer.value) next = take(range, answer.value);
       }
-      next = end;
+      isInGap = next === from;
+      next = Math.max(next, end + 1);
     }
     return { outcome: "done", next: through + 1 };
   } catch (error) {

@@ -14,7 +14,7 @@ export type ReadingRoute = "consumer" | "message-get" | "snapshot";
 export async function readingRoutes(api: JetStreamApi, info: StreamInfo): Promise<readonly ReadingRoute[]> {
   const snapshot = hasSnapshots(api.serverVersion, info.config) ? (["snapshot"] as const) : [];
   try {
-    const methods = await planCapture(api, info, { inboxPrefix: api.inboxPrefix });
+    const { methods } = await planCapture(api, info, { inboxPrefix: api.inboxPrefix });
     if (!methods.includes("consumer") || !(await acceptsConsumer(api, info))) return ["message-get", ...snapshot];
     return (await mayListDeleted(api, info)) ? ["consumer"] : ["consumer", ...snapshot];
   } catch (error) {
