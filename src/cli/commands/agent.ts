@@ -5,7 +5,6 @@ import { ExitCode } from "../../errors.ts";
 import { errorJson } from "../../results/error-json.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { summaryJson } from "../../results/summary-json.ts";
-import { visibleText } from "../../visible-text.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { openRepository } from "../options/repository-options.ts";
 import { printText } from "../output/print-text.ts";
@@ -81,9 +80,10 @@ async function run(
     ...{ signal, reload },
     onEvent: ({ kind, at, text, hint }) => {
       if (json) return printJson({ type: kind, time: at, text, hint });
-      // A log can go on for days, so each line has its date. No name may begin a line of its own.
-      printText(`${at.slice(0, 19).replace("T", " ")}  ${marks[kind] ?? "ok    "}  ${visibleText(text)}\n`);
-      if (hint) printText(`${" ".repeat(21)}${visibleText(hint)}\n`);
+      // A log can go on for days, so each line has its date. Further lines are indented, so that no
+      // name can pass for an event.
+      const lines = (hint ? `${text}\n${hint}` : text).replaceAll("\n", `\n${" ".repeat(21)}`);
+      printText(`${at.slice(0, 19).replace("T", " ")}  ${marks[kind] ?? "ok    "}  ${lines}\n`);
     },
   });
   leaveAfter(endMs.rest);
