@@ -103,7 +103,8 @@ export function registerRepositoryBackup(parent: Command): void {
             if (json) printJson({ type: "result", ...runResultJson(result) });
             else if (result.status === "failed") printText(`FAILED  ${nameOf(result)}: ${result.error.message}\n`);
             else if (result.how !== "unchanged") {
-              printText(`ok      ${nameOf(result)}: ${plural(result.entry.messages, "message")}\n`);
+              const word = result.unexpected.some(({ code }) => code === "incomplete") ? "PARTIAL" : "ok     ";
+              printText(`${word} ${nameOf(result)}: ${plural(result.entry.messages, "message")}\n`);
             }
           },
         },

@@ -1,6 +1,8 @@
 import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
+import { readDifferences } from "../../repository/differences.ts";
 import { findSnapshot } from "../../repository/find-snapshot.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
 import { readableSnapshots } from "../../repository/read-snapshots.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import { unreleasedLosses } from "../../repository/unreleased-losses.ts";
@@ -31,12 +33,14 @@ export function registerSnapshots(parent: Command): void {
   command.action(async (flags: JsonFlags) => {
     await runCommand(command, { endsWithReader: true }, async () => {
       const repository = await openRepository(flags);
+      const differencesOf = await readDifferences(repository);
       const snapshots = [];
       const damaged: string[] = [];
       let newest: readonly StreamEntry[] = [];
       const reading = readableSnapshots(repository, await repository.snapshots(), ({ id }) => damaged.push(id));
       for await (const { id, finished, streams, addedBytes, unexpected } of reading) {
-        snapshots.push({ id, finished, streams: streams.length, added_bytes: addedBytes, unexpected });
+        const differing = streams.filter((entry) => differencesOf(entry).length > 0).map(keyOf);
+        snapshots.push({ id, finished, streams: streams.length, added_bytes: addedBytes, unexpected, differing });
         newest = streams;
       }
       const losses = unreleasedLosses(newest);
@@ -46,13 +50,12 @@ export function registerSnapshots(parent: Command): void {
           summaryJson("snapshots", exitCode, { snapshots, damaged, unreleased_losses: losses.map(unreleasedLossJson) }),
         );
       else {
-        const rows = snapshots.map(({ id, streams, added_bytes, unexpected }) => {
-          return [
-            id,
-            formatCount(streams),
-            formatBytes(added_bytes),
-            unexpected.map(({ stream }) => stream).join(", "),
+        const rows = snapshots.map(({ id, streams, added_bytes, unexpected, differing }) => {
+          const notes = [
+            ...new Set(unexpected.map(({ stream }) => stream)),
+            ...differing.map((key) => `${key} differs`),
           ];
+          return [id, formatCount(streams), formatBytes(added_bytes), notes.join(", ")];
         });
         printText(renderTable(["Snapshot", "Streams", "Added", "Unexpected"], rows));
         printUnreleasedLosses(losses, flags.repository);

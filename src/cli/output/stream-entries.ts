@@ -10,17 +10,26 @@ import { renderTable } from "./table.ts";
 
 /** Prints which streams a snapshot has; returns the exit code. */
 export function printEntries(command: "show" | "ls", states: readonly StreamState[], json: boolean): ExitCode {
-  const streams = states.map(({ entry: { account, stream, messages, lastSequence, takenAt, vanishedAt } }) => {
-    return { account, stream, messages, last_seq: lastSequence, taken_at: takenAt, vanished_at: vanishedAt };
+  const streams = states.map(({ entry, differences = [] }) => {
+    const { account, stream, messages, lastSequence, takenAt, vanishedAt, compared } = entry;
+    return {
+      ...{ account, stream, messages, last_seq: lastSequence, taken_at: takenAt, vanished_at: vanishedAt },
+      ...{ compared_at: compared?.at ?? null, differences: differences.map(({ text }) => text) },
+    };
   });
   const losses = unreleasedLosses(states.map(({ entry }) => entry));
   if (json)
     printJson(summaryJson(command, ExitCode.ok, { streams, unreleased_losses: losses.map(unreleasedLossJson) }));
   else {
-    const rows = streams.map(({ account, stream, messages, taken_at, vanished_at }) => {
-      return [`${account}/${stream}`, formatCount(messages), taken_at.slice(0, 19), vanished_at ? "gone" : ""];
+    const rows = streams.map(({ account, stream, messages, taken_at, vanished_at, compared_at }) => {
+      const times = [taken_at.slice(0, 19), compared_at?.slice(0, 16) ?? "never"];
+      return [`${account}/${stream}`, formatCount(messages), ...times, vanished_at ? "gone" : ""];
     });
-    printText(renderTable(["Stream", "Messages", "As of (UTC)", ""], rows));
+    printText(renderTable(["Stream", "Messages", "As of (UTC)", "Compared in full", ""], rows));
+    for (const { account, stream, differences } of streams) {
+      for (const text of differences)
+        printText(`DIFFERS ${account}/${stream}: this is not what the server had; ${text}\n`);
+    }
   }
   return ExitCode.ok;
 }

@@ -5,6 +5,8 @@ export type AlarmKind =
   | "stream-not-backed-up"
   | "slow-restore"
   | "damaged"
+  /** Backups of a stream differed from the server, and the stream was stored again. */
+  | "differed"
   | "no-verification"
   /** Old backups are not being deleted, so the repository grows. */
   | "no-retention"

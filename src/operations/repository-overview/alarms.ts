@@ -4,6 +4,7 @@ import { newestTime } from "../../newest-time.ts";
 import { isInFuture } from "../../repository/clock-tolerance.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import type { Alarm, AlarmChanges, RaisedAlarm } from "./alarm.ts";
+import { contentAlarms } from "./content-alarms.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { historyAlarms } from "./history-alarms.ts";
 import { streamsWithoutBackup } from "./new-streams.ts";
@@ -36,6 +37,7 @@ export function alarmsOf(facts: RepositoryFacts, overview: RepositoryOverview): 
     ...neverBackedUp(facts, targets.content, now).filter(({ id, account }) => told.has(id) || !late.has(account)),
     ...upkeepAlarms(facts, overview),
     ...historyAlarms(facts, overview),
+    ...contentAlarms(facts, overview),
     // Only the agent sees the cluster.
     ...(facts.newest.alarms?.content.lasting ?? []).filter(({ kind }) => kind === "cluster"),
   ];

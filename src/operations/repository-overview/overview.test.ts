@@ -206,3 +206,27 @@ describe("alarms", () => {
     assert.deepEqual([third.began, third.ended], [[], first.lasting]);
   });
 });
+
+describe("alarms about the content of backups", () => {
+  const found = (code: "differed" | "incomplete"): Pick<RepositoryFacts, "unexpected"> => ({
+    unexpected: [{ account: "APP", stream: "ORDERS", code, text: "something", at: at("10:01") }],
+  });
+
+  it("RP-49: a repaired difference raises one that outlasts its snapshot, and ends after a day", () => {
+    const id = `differed APP/ORDERS ${at("10:01")}`;
+    const first = facts([entry("ORDERS", "10:00")], found("differed"));
+    const { lasting } = alarmChanges([], alarmsOf(first, overviewOf(first, new Date(at("10:02")))), at("10:02"));
+    const newest = { ...first.newest, alarms: { at: at("10:02"), content: { lasting, ended: [] } } };
+    const later = facts([entry("ORDERS", "23:00")], { newest });
+    assert.deepEqual(alarms(later, "23:01"), [id]);
+    const nextDay = alarmsOf(later, overviewOf(later, new Date(Date.parse(at("10:02")) + day)));
+    assert.ok(!nextDay.some((one) => one.id === id));
+  });
+
+  it("RP-43: an incomplete backup raises one until the next backup", () => {
+    assert.deepEqual(alarms(facts([entry("ORDERS", "10:00")], found("incomplete")), "10:02"), [
+      "incomplete APP/ORDERS",
+    ]);
+    assert.deepEqual(alarms(facts([entry("ORDERS", "10:05")], found("incomplete")), "10:06"), []);
+  });
+});

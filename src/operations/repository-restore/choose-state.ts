@@ -1,3 +1,4 @@
+import { type Difference, readDifferences } from "../../repository/differences.ts";
 import { findSnapshot } from "../../repository/find-snapshot.ts";
 import { exactEntries, keyOf } from "../../repository/latest-entries.ts";
 import { timeIn } from "../../repository/moment.ts";
@@ -11,6 +12,8 @@ export interface StreamState {
   readonly next?: StreamEntry | undefined;
   /** Leave out messages that are newer than this. */
   readonly until?: Date | undefined;
+  /** What a later comparison with the server found in these backups. */
+  readonly differences?: readonly Difference[] | undefined;
 }
 
 /** `snapshot` is "latest", an id, a unique part of an id, or a time. `at` overrides it. Throws SNAPSHOT_NOT_FOUND. */
@@ -18,9 +21,16 @@ export async function statesOf(
   repository: Repository,
   { snapshot, at = timeIn(snapshot) }: { readonly snapshot: string; readonly at?: Date | undefined },
 ): Promise<ReadonlyMap<string, StreamState>> {
-  if (at) return await statesAt(repository, at);
-  const entries = await entriesOf(repository, snapshot);
-  return new Map([...entries].map(([key, entry]) => [key, { entry }]));
+  const states: readonly (readonly [string, StreamState])[] = at
+    ? [...(await statesAt(repository, at))]
+    : [...(await entriesOf(repository, snapshot))].map(([key, entry]) => [key, { entry }]);
+  const differencesOf = await readDifferences(repository);
+  return new Map(
+    states.map(([key, state]) => {
+      const differences = [...new Set([state.entry, state.next ?? state.entry].flatMap(differencesOf))];
+      return [key, differences.length > 0 ? { ...state, differences } : state];
+    }),
+  );
 }
 
 /**

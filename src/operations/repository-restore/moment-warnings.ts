@@ -9,7 +9,14 @@ import type { StreamReader } from "./stream-reader.ts";
 const mostRuns = 5;
 
 /** Says how the messages of a moment may differ from those that the stream had. Empty: they are exact. Pure. */
-export function momentWarnings({ entry, next, until }: StreamState, { between }: StreamReader): readonly string[] {
+export function momentWarnings(state: StreamState, reader: StreamReader): readonly string[] {
+  return [...differenceWarnings(state), ...timeWarnings(state, reader)];
+}
+
+export const differenceWarnings = ({ differences = [] }: StreamState): readonly string[] =>
+  differences.map(({ text }) => `this backup differs from what the server had, as a later backup found; ${text}`);
+
+function timeWarnings({ entry, next, until }: StreamState, { between }: StreamReader): readonly string[] {
   if (until === undefined) return [];
   if (until.toISOString() < entry.takenAt) {
     return [`the oldest backup is from ${entry.takenAt}: messages that were deleted before it are missing`];
@@ -41,7 +48,8 @@ export function restoreWarnings(state: StreamState, reader: StreamReader): reado
   const { entry, until } = state;
   const [beforeLoss] = entry.beforeLosses ?? [];
   if (until === undefined && beforeLoss !== undefined) {
-    return [`the stream had lost messages before this backup; to restore those instead, pass --at ${beforeLoss}`];
+    const lost = `the stream had lost messages before this backup; to restore those instead, pass --at ${beforeLoss}`;
+    return [...differenceWarnings(state), lost];
   }
   const { record, between } = reader;
   const changed = between ? differingFields(comparedStream(record.config), comparedStream(between.later.config)) : [];

@@ -17,6 +17,7 @@ const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly no
   "no-backup": { state: "wrong", note: "not backed up in time" },
   "stream-not-backed-up": { state: "wrong", note: "not backed up in time" },
   "failed-drill": { state: "wrong", note: "did not come back in the last drill" },
+  differed: { state: "late", note: "older backups differ from the server" },
   "slow-restore": { state: "late", note: "takes too long to restore" },
   "no-copy": { state: "late", note: "" },
   "no-verification": { state: "late", note: "" },
