@@ -132,6 +132,25 @@ class Scene implements AsyncDisposable {
 }
 
 describe("a cluster of several accounts", () => {
+  it("CP-115: recovers one account while the repository stands in for the credential of the other", async () => {
+    await using scene = await Scene.start("2.15");
+    const repository = ["-r", scene.at("repository")];
+    await scene.fill("APP", "n4", 10);
+    await scene.fill("SHOP", "n4", 15);
+    scene.writeContexts();
+    await scene.run("init", ...repository, "--no-encryption");
+    for (const account of accounts) await scene.run("backup", ...repository, "--context", account);
+    await scene.kill("n4");
+    const first = await scene.onCluster("apply", "APP", "--gone", "n4", ...repository, "--yes");
+    assert.equal(first.code, 3, first.stderr + first.stdout);
+    assert.match(first.stdout, /SHOP\/ORDERS was not begun: it needs a credential of account SHOP/);
+    assert.deepEqual(await scene.found("APP"), [10, "APP"]);
+    rmSync(scene.at("ledger.json"));
+    const second = await scene.onCluster("apply", "SHOP", "--gone", "n4", ...repository, "--yes");
+    assert.equal(second.code, 0, second.stderr + second.stdout);
+    assert.deepEqual(await scene.found("SHOP"), [15, "SHOP"]);
+  });
+
   for (const version of ["2.10", "2.15"]) {
     it(`CA-10, ${version}: a dead server's streams of all accounts come back in one run with all credentials, or in a run for each`, async () => {
       await using scene = await Scene.start(version);

@@ -18,6 +18,21 @@ export interface Ledger {
    * missing.
    */
   readonly accepted?: Readonly<Record<string, string>> | undefined;
+  /** The entries of `accepted` that no person gave: Relight saw that the stream was deleted on request. */
+  readonly deletedOnRequest?: Readonly<Record<string, string>> | undefined;
+  /** The last report of a recovery that this ledger was written to, or has taken over. */
+  readonly shared?: SharedMark | undefined;
+}
+
+/** Names a report in a repository. */
+export interface SharedMark {
+  /** The repository's id. */
+  readonly repository: string;
+  /** One more than that of the report before. It orders the reports, because the clocks of hosts may differ. */
+  readonly revision: number;
+  readonly id: string;
+  /** Keys of the streams for which the report lists work. */
+  readonly pending: readonly string[];
 }
 
 export interface LedgerServer {
@@ -90,7 +105,11 @@ export interface LedgerStream {
   readonly restoredFrom?: readonly string[];
   /** The restore that Relight owes because it gave up the last replica for a backup; null: none. */
   readonly owed?: OwedRestore | null;
+  /** Consumers that it had before it was restored, and that were not seen since. */
+  readonly owedConsumers?: readonly OwedConsumer[] | undefined;
 }
+
+export type OwedConsumer = Pick<LedgerConsumer, "name" | "ackFloor">;
 
 /**
  * Noted before the last replica of a stream is given up. The cluster puts an empty stream in its place, which looks
@@ -217,4 +236,5 @@ export const withoutBaseline = (stream: LedgerStream): LedgerStream => ({
   anew: null,
   restoredFrom: [],
   owed: null,
+  owedConsumers: undefined,
 });

@@ -49,6 +49,7 @@ export function mergeLedger(ledger: Ledger, picture: Picture): Ledger {
   return {
     ...ledger,
     accepted: deleted.size > 0 ? { ...ledger.accepted, ...made } : ledger.accepted,
+    deletedOnRequest: deleted.size > 0 ? { ...ledger.deletedOnRequest, ...made } : ledger.deletedOnRequest,
     updatedAt: sample.takenAt,
     servers: [...servers.values()].sort((a, b) => order(a.name, b.name)),
     streams: [...streams.values()].sort((a, b) => order(a.account, b.account) || order(a.name, b.name)),
@@ -96,7 +97,12 @@ function mergeStream(before: LedgerStream | undefined, seen: StreamPicture, samp
     other !== null && !settling && leader !== null && state !== null && state.lastSeq > 0
       ? { created: other, createdToo: times, counters: furtherOf(known?.anew, times, state), countersAt: at }
       : (known?.anew ?? null);
-  const owed = known?.owed == null || (leader !== null && isPaid(known.owed, state)) ? null : known.owed;
+  // What an unfinished restore has left may be deleted again, so it pays nothing.
+  const isBackAgain = known?.owed != null && known.restoringAt === null && leader !== null && isPaid(known.owed, state);
+  const owed = isBackAgain ? null : (known?.owed ?? null);
+  const lacking = known?.owedConsumers?.filter(
+    ({ name }) => !seenOr(seen.consumers, []).some((one) => one.name === name),
+  );
   // The stream that took the place of a lost one never sets the baseline.
   const grew =
     state !== null &&
@@ -136,7 +142,7 @@ function mergeStream(before: LedgerStream | undefined, seen: StreamPicture, samp
     behindSince: since(behind, known?.behindSince),
     movingSince: since(moving, known?.movingSince),
     stepDownAt: leaderless ? (known?.stepDownAt ?? null) : null,
-    scaledFrom: hasReplicas(seen, known?.scaledFrom) ? null : (known?.scaledFrom ?? null),
+    scaledFrom: !settling && hasReplicas(seen, known?.scaledFrom) ? null : (known?.scaledFrom ?? null),
     // If the same stream still has everything, its deletion was never sent or had no effect.
     deletedAt: grew && leader !== null && state.lastSeq > 0 && same ? null : (known?.deletedAt ?? null),
     goneOnRequestAt: null,
@@ -144,6 +150,7 @@ function mergeStream(before: LedgerStream | undefined, seen: StreamPicture, samp
     anew: same ? null : anew,
     restoredFrom: known?.restoredFrom ?? [],
     owed,
+    owedConsumers: lacking?.length ? lacking : undefined,
   };
 }
 

@@ -2,6 +2,7 @@ import {
   acceptStream,
   type Ledger,
   type LedgerStream,
+  type OwedConsumer,
   streamKey,
   withEntry,
   withoutBaseline,
@@ -51,18 +52,29 @@ export function noteDone(ledger: Ledger, step: NotedStep, at: string): Ledger {
       // From now on it is known why the stream is missing: it will be restored.
       return key === null ? ledger : withStream(ledger, key, (one) => ({ ...one, deletedAt: at, restoringAt: null }));
     case "restore":
-      // If it was restored with fewer replicas than it had, it gets them back later.
       return key === null
         ? ledger
         : withStream(ledger, key, (one) => ({
             ...withoutBaseline(one),
             restoredFrom: originsOf(one, step.arguments.created),
-            scaledFrom:
-              step.arguments.replicas !== null && (one.replicas ?? 1) > step.arguments.replicas ? one.replicas : null,
+            scaledFrom: owedReplicas(one, step),
+            owedConsumers: owedConsumers(one),
           }));
     default:
       return ledger;
   }
+}
+
+/** If a stream is restored with fewer replicas than it had, it gets them back later. */
+function owedReplicas({ replicas, scaledFrom }: LedgerStream, step: NotedStep): number | null {
+  const had = Math.max(replicas ?? 1, scaledFrom ?? 1);
+  return step.arguments.replicas !== null && had > step.arguments.replicas ? had : null;
+}
+
+/** The durable consumers that a restored stream must have again. The next look clears those that are there. */
+function owedConsumers({ consumers, owedConsumers: before = [] }: LedgerStream): readonly OwedConsumer[] {
+  const all = [...before, ...consumers.filter(({ durable }) => durable)];
+  return [...new Map(all.map(({ name, ackFloor }) => [name, { name, ackFloor }])).values()];
 }
 
 /** Creation times of the streams that a restored one continues. The restore gives it a new creation time. */
@@ -89,7 +101,10 @@ export function noteBegun(ledger: Ledger, step: NotedStep, at: string): Ledger {
     case "delete-stub": {
       if (account === null || stream === null) return ledger;
       const owing = noteOwed(ledger, givesUp, "what was left of it was deleted", at);
-      return withStream(owing, streamKey(account, stream), (one) => ({ ...one, deletedAt: at }));
+      const key = streamKey(account, stream);
+      // A person chose between two streams of this name. The backups of the other one show no loss any more.
+      const accepted = step.arguments.newer === "keep" ? { ...ledger.accepted, [key]: at } : ledger.accepted;
+      return withStream({ ...owing, accepted }, key, (one) => ({ ...one, deletedAt: at }));
     }
     case "restore":
       return account === null || stream === null
@@ -100,6 +115,7 @@ export function noteBegun(ledger: Ledger, step: NotedStep, at: string): Ledger {
             (one) => ({
               ...one,
               restoringAt: at,
+              scaledFrom: owedReplicas(one, step),
             }),
           );
     default:

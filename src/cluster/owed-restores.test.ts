@@ -12,7 +12,7 @@ import {
   unanswered,
   withSpare,
 } from "../testing/sketch-situation.ts";
-import { emptyLedger, findStream, type Ledger, type LedgerStream } from "./ledger.ts";
+import { acceptStream, emptyLedger, findStream, type Ledger, type LedgerStream } from "./ledger.ts";
 import { mergeLedger } from "./merge-ledger.ts";
 import { noteBegun, noteDone } from "./note-done.ts";
 import { missingStreams } from "./plan/missing-streams.ts";
@@ -42,7 +42,28 @@ describe("a restore that is owed", () => {
   it("CP-110: replaces the empty stream that the cluster put in its place; until then nothing counts as whole", () => {
     assert.deepEqual(planLines(after(0)), ["delete-stub:APP/ONE ready", "restore:APP/ONE later"]);
     assert.deepEqual(codes(after(0)), ["APP/ONE"]);
+    assert.deepEqual(codes(after(0, { streams: [unanswered("ONE")] })), ["APP/ONE"]);
     assert.deepEqual(planLines(after(0, { streams: [] })), ["restore:APP/ONE ready"]);
+  });
+
+  it("CP-117: includes the replicas, also if the restore is cut off and its one replica is seen", () => {
+    const lost = after(0, { streams: [], memory: [{ ...owing(), replicas: 3 }] });
+    const restore = stepOf(lost, "restore:APP/ONE");
+    const begun = noteBegun(sketchRequest(lost).ledger, restore, before(20_000));
+    const seen = mergeLedger(begun, sketchRequest(after(500)).picture);
+    const lines = ["delete-stub:APP/ONE ready", "restore:APP/ONE later", "scale-up:APP/ONE later"];
+    assert.deepEqual(planLines(after(500, { memory: seen.streams })), lines);
+    const done = noteDone(seen, restore, before(10_000));
+    assert.deepEqual(planLines(after(500, { memory: done.streams })), ["scale-up:APP/ONE ready"]);
+  });
+
+  it("CP-117: includes the durable consumers, in every later run", () => {
+    const consumers = [{ name: "late", durable: true, replicas: 1, servers: ["n3"], delivered: 9, ackFloor: 9 }];
+    const lost = after(0, { streams: [], memory: [{ ...owing(), consumers }] });
+    const done = noteDone(sketchRequest(lost).ledger, stepOf(lost, "restore:APP/ONE"), before(10_000));
+    const seen = mergeLedger(done, sketchRequest(after(500)).picture);
+    assert.deepEqual(planLines(after(500, { memory: seen.streams })), ["ask:consumer:APP/ONE > late blocked"]);
+    assert.deepEqual(planLines(after(500, { memory: acceptStream(seen, "APP/ONE").streams })), []);
   });
 
   it("CP-110: stays owed if new messages arrived, which are added after the restored ones", () => {

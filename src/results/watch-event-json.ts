@@ -18,6 +18,7 @@ export function watchEventJson(event: WatchEvent): readonly object[] {
     case "recovery": {
       const { event: inner } = event;
       if (inner.kind === "step-begun") return [{ type: "step", time: event.at, id: inner.step.id, state: "begun" }];
+      if (inner.kind === "warning") return [{ type: "trouble", time: event.at, message: inner.text, hint: "" }];
       if (inner.kind !== "step-ended") return [];
       const { id, state, seconds, error } = inner.step;
       return [{ type: "step", time: event.at, id, state, seconds, error }];

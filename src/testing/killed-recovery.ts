@@ -3,6 +3,8 @@ import type { NatsConnection } from "@nats-io/nats-core";
 import { noWords } from "../cluster/plan/plan-request.ts";
 import { recoverCluster } from "../operations/cluster-recovery/recover-cluster.ts";
 import type { RecoveryEvent } from "../operations/cluster-recovery/recovery-request.ts";
+import { Repository } from "../repository/repository.ts";
+import { DiskStore } from "../repository/store/disk-store.ts";
 import { openTestSession } from "./open-test-session.ts";
 import { connectAsSystem } from "./recovery-cluster.ts";
 
@@ -11,13 +13,15 @@ export interface KilledRecovery {
   readonly url: string;
   readonly gone: readonly string[];
   readonly ledger: string;
-  readonly backups: string;
+  readonly backups?: string;
+  /** The directory of a repository without encryption. */
+  readonly repository?: string;
   /** The file of an earlier look. */
   readonly earlier: string;
   readonly killAt: KillPoint;
 }
 
-/** When the process kills itself: before a request is sent, after its answer, or at an event. Null: never. */
+/** When the process kills itself: before a request is sent, after its answer, or at an event of a step whose id begins so. Null: never. */
 export type KillPoint =
   | { readonly request: string; readonly when: "before" | "after" }
   | { readonly event: RecoveryEvent["kind"]; readonly step: string; readonly text?: string }
@@ -48,7 +52,8 @@ const outcome = await recoverCluster(
     system,
     account: session,
     words: { ...noWords, gone: told.gone },
-    backups: [told.backups],
+    backups: told.backups ? [told.backups] : [],
+    repository: told.repository ? await Repository.open(new DiskStore(told.repository), {}) : undefined,
     ledger: told.ledger,
     earlier: JSON.parse(readFileSync(told.earlier, "utf8")),
     maxWaitMs: 60_000,
@@ -58,7 +63,7 @@ const outcome = await recoverCluster(
     onEvent: (event) => {
       if (killAt === null || !("event" in killAt) || event.kind !== killAt.event || !("step" in event)) return;
       const text = event.kind === "progress" ? event.text : "";
-      if (event.step.id === killAt.step && text.includes(killAt.text ?? "")) end();
+      if (event.step.id.startsWith(killAt.step) && text.includes(killAt.text ?? "")) end();
     },
   },
 );

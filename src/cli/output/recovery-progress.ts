@@ -54,6 +54,9 @@ export class RecoveryProgress implements Disposable {
       case "changed":
         this.#line(`looking again: ${event.changes.join("; ")}`);
         return;
+      case "warning":
+        this.#line(`WARNING: ${event.text}`);
+        return;
       case "step-ended": {
         const { state, seconds, error } = event.step;
         const end = state === "done" ? "done" : state === "failed" ? `FAILED: ${error?.message}` : "cancelled";

@@ -1,6 +1,6 @@
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { timeText } from "../../cluster/time-text.ts";
-import { recoveryPlaces } from "../../operations/cluster-recovery/recovery-places.ts";
+import { recoveryPlaces } from "../../operations/cluster-ledger/recovery-places.ts";
 import { type RecoveryOutcome, warningMark } from "../../operations/cluster-recovery/recovery-request.ts";
 import { decisionLines } from "./decision-flags.ts";
 import { readableTimes, targetOf } from "./step-names.ts";

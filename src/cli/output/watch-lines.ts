@@ -87,6 +87,8 @@ export class WatchLines {
         return [`      ${event.step.kind} ${targetOf(event.step)}: ${event.text}`];
       case "changed":
         return [`      looking again: ${event.changes.join("; ")}`];
+      case "warning":
+        return [`WARN  ${event.text}`];
       case "looking":
       case "reading-backups":
       case "planned":

@@ -106,7 +106,11 @@ function judge(stream: KnownStream, { servers, listing, overdue }: Surroundings)
   const group =
     movedFrom.length > 0 ? null : findGroup({ peers, leader: leads, replicas, remembered, wanted }, servers);
   // A server whose JetStream is off serves no replica, even if it answers.
-  const isDead = (server: string): boolean => !["alive", "starting"].includes(servers.get(server)?.kind ?? "silent");
+  const isOff = (server: string): boolean => !["alive", "starting"].includes(servers.get(server)?.kind ?? "silent");
+  // A removed server that is back, but no member, gives no stream a leader.
+  const isOut = (server: string): boolean => servers.get(server)?.removedAt != null && !servers.get(server)?.member;
+  const hasMembers = [...servers.values()].some(({ member }) => member);
+  const isDead = (server: string): boolean => isOff(server) || (leads === null && hasMembers && isOut(server));
   const alive = (group ?? []).filter((server) => !isDead(server));
   const dead = (group ?? []).filter(isDead);
   const quorum = quorumOf(group?.length ?? 0);

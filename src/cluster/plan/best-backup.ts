@@ -42,10 +42,13 @@ export function bestBackup(
  * The backup that was written down, or a better one of the same stream. Backups from after the loss are of the empty
  * stream that took its place, even if a scheduled job wrote them to the same path.
  */
-function forDebt(backups: readonly BackupCover[], owed: OwedRestore): BackupCover | undefined {
+export function forDebt(backups: readonly BackupCover[], owed: OwedRestore): BackupCover | undefined {
   const isNoted = ({ path, takenAt, lastSeq, messages }: BackupCover): boolean =>
     (path === owed.backup || takenAt === owed.takenAt) && lastSeq === owed.lastSeq && messages === owed.messages;
-  const noted = backups.find(isNoted);
+  // A repository dates a backup back to its last change once another stream has taken the name.
+  const isRedated = ({ created, takenAt, lastSeq }: BackupCover): boolean =>
+    created !== null && isAmong(created, [owed.created ?? ""]) && takenAt <= owed.takenAt && lastSeq === owed.lastSeq;
+  const noted = backups.find(isNoted) ?? backups.find(isRedated);
   return backups.find((one) => one === noted || (one.takenAt <= owed.since && areOfOneStream(one, noted ?? owed)));
 }
 

@@ -43,8 +43,11 @@ export function findLosses(view: View): readonly Loss[] {
     const { account, name, key, group } = stream;
     if (losses.has(key)) continue;
     if (isGivenUp(view, stream)) {
-      const home = view.memory.get(key)?.servers.join(", ");
-      const why = `every replica of ${key} was on ${home}, which was removed, and the stream in its place is empty`;
+      const { owed, servers = [] } = view.memory.get(key) ?? {};
+      const because = owed
+        ? `${key} lost its last replica when ${owed.because}`
+        : `every replica of ${key} was on ${servers.join(", ")}, which was removed`;
+      const why = `${because}, and the stream in its place is empty`;
       losses.set(key, { account, name, key, standing: stream, why, blockers: [], stub: true });
     }
     if (stream.kind !== "lost" && stream.kind !== "unplaced") continue;
@@ -139,13 +142,22 @@ function onlyInBackups(view: View): readonly Loss[] {
  * Relight removed every server that had the stream, and no living server holds anything of it. The cluster creates an
  * empty stream in its place, which need not be waited for. Once that has a leader, it is reported as a regression.
  */
-function isGivenUp(view: View, { key, leader, seen }: StreamStanding): boolean {
+export function isGivenUp(view: View, { key, leader, seen, group }: StreamStanding): boolean {
   const known = view.memory.get(key);
   const held = Math.max(known?.counters?.lastSeq ?? 0, known?.owed?.lastSeq ?? 0);
   if (leader !== null || seen === null || !isSeen(seen.replicas) || held === 0) return false;
+  // What a removed server brings back with its disk does not count.
+  const replicas = seen.replicas.filter(({ server }) => !isKeptOut(view, server));
   const home = known?.servers ?? [];
   const removed = home.length > 0 && home.every((server) => view.servers.get(server)?.removedAt != null);
-  return removed && seen.replicas.every(({ state }) => state.lastSeq === 0);
+  // The ledger may not know where the stream was, or know only where its stub is.
+  const isStub = known?.owed != null && replicas.length > 0 && !group?.some((server) => mayReturn(view, server));
+  return (removed || isStub) && replicas.every(({ state }) => state.lastSeq === 0);
+}
+
+function isKeptOut({ servers }: View, name: string): boolean {
+  const server = servers.get(name);
+  return server !== undefined && server.removedAt !== null && !server.member;
 }
 
 /**

@@ -34,7 +34,7 @@ export function lessThanBackups(view: View): readonly LessThanBackup[] {
   const newest = Math.max(...ofAccounts.map(({ takenAt }) => Date.parse(takenAt)));
   return [...view.backups.values()].flatMap((backups) =>
     [...Map.groupBy(backups, (one) => accountOf(view, one))].flatMap(([account, own]) =>
-      account === null ? [] : judge(view, account, own, newest),
+      account === null ? [] : judgeAll(view, account, own, newest),
     ),
   );
 }
@@ -60,18 +60,35 @@ export function beganAgain(stream: StreamPicture, { trace, settings, created }: 
 
 const ownAccount = ({ request }: View): string | null => seenOr(request.picture.later.sight.account, null);
 
-function judge(
+/** The backups of the present stream come first, then those of earlier streams of its name, the newest first. */
+function judgeAll(
   view: View,
   account: string,
   backups: readonly BackupCover[],
   newest: number,
 ): readonly LessThanBackup[] {
-  const name = backups[0]?.stream ?? "";
+  const key = streamKey(account, backups[0]?.stream ?? "");
+  const { accepted = {}, deletedOnRequest = {} } = view.request.ledger;
+  const since = accepted[key] ?? "";
+  const present = backups.filter(({ takenAt, role }) => takenAt > since && role !== "superseded");
+  // The repository keeps these until a person gives them up. That somebody deleted the stream does not say so.
+  const decided = since === deletedOnRequest[key] ? "" : since;
+  const earlier = backups
+    .filter(({ takenAt, role }) => takenAt > decided && role === "superseded" && view.standings.has(key))
+    .sort((a, b) => (a.takenAt < b.takenAt ? 1 : -1));
+  return [present, ...earlier.map((one) => [one])].flatMap((some) => judge(view, account, some, newest)).slice(0, 1);
+}
+
+function judge(
+  view: View,
+  account: string,
+  counted: readonly BackupCover[],
+  newest: number,
+): readonly LessThanBackup[] {
+  const name = counted[0]?.stream ?? "";
   const key = streamKey(account, name);
   const standing = view.standings.get(key) ?? null;
   const known = view.memory.get(key);
-  const accepted = view.request.ledger.accepted?.[key] ?? "";
-  const counted = backups.filter(({ takenAt, role }) => takenAt > accepted && role !== "superseded");
   const overwritten = counted.find((one) => standing?.seen && beganAgain(standing.seen, one));
   const backup = overwritten ?? counted[0];
   if (backup === undefined) return [];
@@ -86,12 +103,14 @@ function judge(
   }
   const { leader, seen, state } = standing;
   if (leader === null || seen === null || state === null || backup.messages === 0) return [];
-  const same = isBackupOf(backup, creationTimes(seen), state);
+  const isEarlier = backup.role === "superseded";
+  const same = !isEarlier && isBackupOf(backup, creationTimes(seen), state);
   if (overwritten && state.lastSeq >= backup.lastSeq) {
     return [{ ...found, same, text: `${key} began again: ${taken}, and the stream has newer messages under them` }];
   }
   // A replica that is still being copied, or that leads for a moment, may hold less than another one.
   const states = [state, ...seenOr(seen.replicas, []).map((replica) => replica.state)];
   if (states.some(({ lastSeq }) => lastSeq >= backup.lastSeq)) return [];
-  return [{ ...found, same, text: `${key} ends at ${state.lastSeq}, but ${taken}` }];
+  const again = isEarlier ? " was created again and" : "";
+  return [{ ...found, same, text: `${key}${again} ends at ${state.lastSeq}, but ${taken}` }];
 }

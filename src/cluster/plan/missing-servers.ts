@@ -16,6 +16,8 @@ interface Need {
   /** Servers that these streams would fill up. */
   readonly cramped: Set<string>;
   readonly refusals: readonly string[];
+  /** How many servers are missing. */
+  servers: number;
 }
 
 function crampedBlocker(servers: readonly string[], streams: string): Blocker {
@@ -59,7 +61,9 @@ export class MissingServers {
       lost: new Set(),
       cramped: new Set(),
       refusals,
+      servers: 0,
     };
+    known.servers = Math.max(known.servers, count - names.length);
     known.streams.set(key, heldBytes(stream));
     if (!goesOn) known.waiting.add(key);
     if (stream.kind === "lost" || stream.kind === "unplaced") known.lost.add(key);
@@ -89,7 +93,7 @@ export class MissingServers {
   }
 
   steps(): readonly PlanStep[] {
-    return [...this.#needs.entries()].map(([need, { streams, waiting, lost, cramped, refusals }]) => {
+    return [...this.#needs.entries()].map(([need, { streams, waiting, lost, cramped, refusals, servers }]) => {
       const bytes = [...streams.values()].reduce((sum, one) => sum + one, 0);
       const room =
         bytes > 0
@@ -97,17 +101,18 @@ export class MissingServers {
           : "";
       const named = listOf(streams.keys());
       const goOn = cramped.size > 0 ? [] : [...streams.keys()].filter((key) => !waiting.has(key));
+      const [more, add] = servers > 1 ? [`${servers} more servers`, "Add them"] : ["one more server", "Add one"];
       const accept =
         goOn.length === 0
           ? lost.size === streams.size
-            ? "Add one. Or delete by hand what is left of the stream, and restore it elsewhere: relight stream restore <backup> --tag or --cluster."
-            : "Add one, or change the placement."
-          : `Add one, or change the placement, or accept fewer replicas${waiting.size > 0 ? ` of ${listOf(goOn)}` : ""}.`;
+            ? `${add}. Or delete by hand what is left of the stream, and restore it elsewhere: relight stream restore <backup> --tag or --cluster.`
+            : `${add}, or change the placement.`
+          : `${add}, or change the placement, or accept fewer replicas${waiting.size > 0 ? ` of ${listOf(goOn)}` : ""}.`;
       return makeStep({
         kind: "add-node",
         id: need,
         by: "operator",
-        why: `too few living servers can take a replica of ${named}. Needed: one more server (${need}${room}). ${accept}`,
+        why: `too few living servers can take a replica of ${named}. Needed: ${more} (${need}${room}). ${accept}`,
         risk: "the meta group grows by one member, and its quorum may grow, too: remove the dead server right afterwards",
         blockers: cramped.size === 0 ? [] : [crampedBlocker([...cramped], named)],
         verify: verifications.memberCurrent,

@@ -1,5 +1,6 @@
 import { shellCommand } from "../../shell-command.ts";
 import { streamKey } from "../ledger.ts";
+import { isPaid, owedText } from "../owed-restores.ts";
 import { coverOf } from "./cover.ts";
 import { lessThanBackups } from "./less-than-backup.ts";
 import type { View } from "./view.ts";
@@ -23,6 +24,11 @@ export function missingStreams(view: View): readonly MissingStream[] {
     const cover = coverOf(view, account, stream);
     const givenUp = cover.released && cover.backup === null && view.memory.get(key)?.owed == null;
     if (kind !== "consumer-reset" && !givenUp) missing.set(key, { key, text, cure: cureOf(key) });
+  }
+  // A stub that does not answer shows no regression.
+  for (const [key, known] of view.memory) {
+    if (known.owed == null || missing.has(key) || isPaid(known.owed, view.standings.get(key)?.state ?? null)) continue;
+    missing.set(key, { key, text: owedText(known, known.owed), cure: "Run the command again." });
   }
   for (const { key, text } of lessThanBackups(view)) {
     if (!missing.has(key)) missing.set(key, { key, text, cure: cureOf(key) });

@@ -2,10 +2,12 @@ import type { StreamStanding } from "../diagnosis/stream-standing.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { coverOf } from "./cover.ts";
 import { makeStep, verifications } from "./make-step.ts";
+import { isLeftToRepository } from "./saved-account.ts";
 import type { View } from "./view.ts";
 
-/** Backs up a stream that answers, before a step that it may not survive; null: there is a fresh backup. */
+/** Backs up a stream that answers, before a step that it may not survive; null: there is a fresh backup, or none can be made. */
 export function backUpStep(view: View, stream: StreamStanding, why: string): PlanStep | null {
+  if (isLeftToRepository(view, stream.account)) return null;
   const { thresholds, now } = view.request;
   const { backup } = coverOf(view, stream.account, stream.name);
   const lastSeq = stream.state?.lastSeq ?? stream.replicas[0]?.state.lastSeq ?? null;

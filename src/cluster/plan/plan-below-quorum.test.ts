@@ -72,6 +72,17 @@ const rows: readonly StepsRow[] = [
     steps: ["peer-remove:n3 ready", "wait:healed:n3 later safe"],
   },
   {
+    story: "CP-37: nor does the stub of a released stream, which elects no leader",
+    situation: {
+      servers: ["n1", "!n3", "n4"],
+      ...{ offline: ["n3"], words: { gone: ["n3"] } },
+      streams: [
+        replicated("ONE", ["+n1"], null, { lastSeq: 0, desired: { peers: ["n1"], type: "", description: "" } }),
+      ],
+    },
+    steps: ["wait:move:APP/ONE waiting safe", "peer-remove:n3 ready safe", "wait:healed:n3 later safe"],
+  },
+  {
     story: "CP-37: this also holds if the first server was removed by hand",
     situation: {
       servers: ["n1", "!n3", "n4", "n5"],

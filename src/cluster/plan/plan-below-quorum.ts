@@ -1,6 +1,7 @@
 import type { StreamStanding } from "../diagnosis/stream-standing.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { condition, makeStep, verifications } from "./make-step.ts";
+import { isLeftToRepository } from "./saved-account.ts";
 import { salvageStep } from "./simple-steps.ts";
 import { emptied, isOffline, isSaved, survivorBlocker, survivors } from "./survivors.ts";
 import type { View } from "./view.ts";
@@ -40,7 +41,8 @@ export function planBelowQuorum(view: View, stream: StreamStanding): QuorumRescu
   // An emptied replica answers direct gets, too. Once it has left the group, the next plan salvages if that is still
   // needed.
   const canSalvage = stream.settings?.allowDirect && survivors(stream).length > 0 && without.length === 0;
-  if (!isSaved(view, stream) && canSalvage) steps.push(salvageStep(view, stream));
+  if (canSalvage && !isSaved(view, stream) && !isLeftToRepository(view, stream.account))
+    steps.push(salvageStep(view, stream));
   if (!rules.scaleDownNeedsOfflineFlag) return { steps, blockers: blocker === null ? [] : [blocker] };
 
   for (const { server } of without) {

@@ -10,6 +10,7 @@ import { planLed } from "./plan-led.ts";
 import { planMetaDown } from "./plan-meta-down.ts";
 import type { PlanRequest } from "./plan-request.ts";
 import { planStandalone, standaloneServer } from "./plan-standalone.ts";
+import { isLeftToRepository } from "./saved-account.ts";
 import { holdStep } from "./simple-steps.ts";
 import { serversOfKind, type View, viewOf } from "./view.ts";
 
@@ -149,6 +150,14 @@ function notesOf(view: View, steps: readonly PlanStep[]): readonly string[] {
     );
   }
   notes.push(...unneededRestores(view, steps));
+  const unread = view.request.picture.later.accounts
+    .map(({ name }) => name)
+    .filter((name) => isLeftToRepository(view, name));
+  if (unread.length > 0 && steps.length > 0) {
+    notes.push(
+      `Relight has no credential of ${shortNameList(unread)}, so it relies on the repository and makes no fresher backups there.`,
+    );
+  }
   if (!view.inventoryComplete) {
     notes.push(
       "Relight does not know the streams of every account. This plan cannot show an R1 stream that such an account has lost.",

@@ -9,6 +9,7 @@ import { planBelowQuorum } from "./plan-below-quorum.ts";
 import { planConsumers } from "./plan-consumers.ts";
 import { planDrains } from "./plan-drains.ts";
 import { planLosses } from "./plan-losses.ts";
+import { planOwedConsumers } from "./plan-owed-consumers.ts";
 import { planRemovals } from "./plan-removals.ts";
 import { planScaleUps } from "./plan-scale-ups.ts";
 import { planSilent } from "./plan-silent.ts";
@@ -16,7 +17,7 @@ import { planStalePeers } from "./plan-stale-peers.ts";
 import { planTroubles } from "./plan-troubles.ts";
 import { planUncertainLosses } from "./plan-uncertain-losses.ts";
 import { ask, holdStep } from "./simple-steps.ts";
-import { isEvicting } from "./survivors.ts";
+import { isEvicting, isMovingNothing } from "./survivors.ts";
 import { serversOfKind, type View } from "./view.ts";
 
 /**
@@ -27,7 +28,10 @@ export function planLed(view: View): readonly PlanStep[] {
   const missingServers = new MissingServers(view);
   const troubles = planTroubles(view);
   const preparation = new RemovalPreparation(view, missingServers, troubles);
-  const always = troubles.filter(({ id }) => /^wait:(?:starting|move):|^cancel-move:/.test(id)).map(({ id }) => id);
+  const idle = new Set(view.streams.filter(isMovingNothing).map(({ key }) => `wait:move:${key}`));
+  const always = troubles
+    .map(({ id }) => id)
+    .filter((id) => /^wait:(?:starting|move):|^cancel-move:/.test(id) && !idle.has(id));
   if (view.meta.changing) {
     preparation.steps.push(
       holdStep("meta-change", [], "the meta group is working on a change, and Relight makes one change at a time"),
@@ -60,6 +64,7 @@ export function planLed(view: View): readonly PlanStep[] {
     ...losses,
     ...short,
     ...planConsumers(view),
+    ...planOwedConsumers(view),
     ...drains,
   ];
   return distinct([...all, ...planUncertainLosses(view, all)]);

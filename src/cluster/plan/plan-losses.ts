@@ -105,7 +105,9 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
       after.push(stub.id);
     }
     after.push(...order.before(loss));
-    const wanted = standing?.wanted ?? view.memory.get(key)?.replicas ?? 1;
+    const known = view.memory.get(key);
+    // What an unfinished restore has left has only one replica.
+    const wanted = known?.scaledFrom ?? standing?.wanted ?? known?.replicas ?? 1;
     const restore = makeStep({
       kind: "restore",
       id: key,

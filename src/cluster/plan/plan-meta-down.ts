@@ -2,6 +2,7 @@ import { quorumOf } from "../quorum.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { condition, makeStep, verifications } from "./make-step.ts";
 import { backUpStep } from "./plan-back-up.ts";
+import { isLeftToRepository } from "./saved-account.ts";
 import { ask, salvageStep } from "./simple-steps.ts";
 import { isSaved, survivors } from "./survivors.ts";
 import { serversOfKind, type View } from "./view.ts";
@@ -130,7 +131,7 @@ const names = (servers: readonly { readonly name: string }[]): string => servers
 /** Backs up what can be read without a meta leader: streams that have their own leader, and others by direct get. */
 function backUpReadable(view: View): readonly PlanStep[] {
   const steps: PlanStep[] = [];
-  for (const stream of view.streams) {
+  for (const stream of view.streams.filter(({ account }) => !isLeftToRepository(view, account))) {
     if (stream.leader !== null && stream.alive.includes(stream.leader)) {
       const step = backUpStep(view, stream, "it still answers without a meta leader, and the next steps are risky");
       if (step !== null) steps.push(step);

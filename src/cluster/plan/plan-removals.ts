@@ -9,6 +9,7 @@ import { coverOf, givenUp, lossBlocker } from "./cover.ts";
 import { condition, makeStep, verifications } from "./make-step.ts";
 import { memoryOfServer } from "./memory-of-server.ts";
 import { consumersOn } from "./plan-consumers.ts";
+import { savedAccount } from "./saved-account.ts";
 import { isEvicting } from "./survivors.ts";
 import { serversOfKind, type View } from "./view.ts";
 
@@ -128,12 +129,18 @@ function draft(view: View, server: ServerStanding, before: Before): Draft {
   for (const { account, spoken, beside } of unlistedAccounts(view)) {
     // If no living server knows the account, a recent ledger still has everything that was on the dead ones.
     if ((!spoken && memory.young) || request.words.released.includes(`${account}/*`)) continue;
+    const saved = beside === null ? savedAccount(view, account) : null;
+    if (saved !== null) {
+      evidence.push(...saved.evidence);
+      givesUp.push(...saved.givesUp);
+      continue;
+    }
     blockers.push({
       code: "inventory-unseen",
       text: `Relight does not know all streams of account ${account}: the removal could lose one whose last replica is on ${server.name}, and nobody would notice. ${memory.text}`,
       cure:
         beside === null
-          ? `Give a credential of account ${account} too, or release all its streams: ${account}/*.`
+          ? `Give a credential of account ${account} too, or a repository with its backups (-r), or release all its streams: ${account}/*.`
           : `${beside}. Give it a JetStream domain of its own, or release all streams of the account: ${account}/*.`,
     });
   }

@@ -1,8 +1,18 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { checkPlan, type PlanRow, planOf } from "../../testing/check-plan.ts";
-import { rememberingServer, replicated, type Situation, whole, withMeta } from "../../testing/sketch-situation.ts";
+import { checkPlan, type PlanRow, planLines, planOf } from "../../testing/check-plan.ts";
+import {
+  backup,
+  before,
+  remembered,
+  rememberingServer,
+  replicated,
+  type Situation,
+  whole,
+  withMeta,
+} from "../../testing/sketch-situation.ts";
 import type { Sample } from "../picture.ts";
+import { seenOr } from "../unseen.ts";
 
 /** n4 was removed, answers again, and is no member. */
 const comeBack = (ms: number): Pick<Situation, "ledger" | "later" | "earlier"> => {
@@ -35,6 +45,22 @@ const rows: readonly PlanRow[] = [
 
 describe("the plan for removed servers that are back", () => {
   for (const row of rows) it(row.story, () => checkPlan(row));
+
+  it("CP-68: what it brings back does not keep a lost stream from being restored", () => {
+    const owed = { since: before(60_000), because: "n4 was removed", ...backup("ONE"), backup: "backups/APP/ONE" };
+    const memory = [remembered("ONE", ["n4"], { owed })];
+    const [old = assert.fail()] = seenOr(replicated("ONE", ["+n4"], null).replicas, []);
+    const stub = replicated("ONE", ["+n1"], null, { lastSeq: 0 });
+    const beside = { ...stub, replicas: [...seenOr(stub.replicas, []), old] };
+    for (const stream of [beside, replicated("ONE", ["+n4"], null, { lastSeq: 0 })]) {
+      const servers = ["n1", "n2", "n3", "n4"];
+      const lines = planLines({ servers, streams: [stream], memory, backups: [backup("ONE")], ...comeBack(60_000) });
+      assert.ok(
+        lines.some((line) => line.startsWith("delete-stub:APP/ONE ready")),
+        lines.join(),
+      );
+    }
+  });
 
   it("CP-68, F35: a removed server that serves an old stream beside the new one blocks everything until it is stopped", () => {
     const both = replicated("ONE", ["+n1"], "n1", { claimants: ["n1", "n4"] });

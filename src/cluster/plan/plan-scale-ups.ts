@@ -14,7 +14,8 @@ export function planScaleUps(
   for (const stream of view.streams) {
     const { key, remembered } = stream;
     const was = scaled.has(key) ? stream.wanted : (remembered?.scaledFrom ?? null);
-    if (was === null || was <= 1) continue;
+    // A stream that is still to be restored gets its replicas after that.
+    if (was === null || was <= 1 || remembered?.restoringAt != null) continue;
     if (!scaled.has(key) && (stream.leader === null || (stream.settings?.replicas ?? was) >= was)) continue;
     // There must be servers for all of its replicas, not just for one more.
     const retained = scaled.has(key) ? stream.alive.slice(0, 1) : (stream.group ?? []);

@@ -6,6 +6,7 @@ import { keepsUp } from "../keeps-up.ts";
 import { nameList } from "../name-list.ts";
 import { isSeen, seenOr } from "../unseen.ts";
 import type { PlanStep } from "./cluster-plan.ts";
+import { isGivenUp } from "./find-losses.ts";
 import { condition, makeStep, verifications } from "./make-step.ts";
 import { planLeaderless } from "./plan-leaderless.ts";
 import { planLostMemory, serversWithoutTheirStreams } from "./plan-lost-memory.ts";
@@ -69,7 +70,7 @@ function returned(view: View, { name, peer }: ServerStanding, removedAt: string)
     kind: "wait",
     id: `returned:${name}`,
     target: { server: name, peer },
-    why: `${why}; this server version keeps it out for ${view.rules.keepsRemovedOutMs / 60_000} minutes`,
+    why: `${why}; this server version keeps it out for ${view.rules.keepsRemovedOutMs / 60_000} minutes, until ${until}`,
     risk: "replicas that are placed on it in the meantime are empty",
     verify: verifications.memberCurrent,
     safe: true,
@@ -142,7 +143,8 @@ function troublesOf(view: View, stream: StreamStanding): readonly PlanStep[] {
       ),
     ];
   }
-  if (isEvicting(view, stream)) return [];
+  // The stub of a lost stream is deleted, so it need not settle first.
+  if (isEvicting(view, stream) || (stream.moving && isGivenUp(view, stream))) return [];
   if (stream.moving) {
     const stuckAt = later(remembered?.movingSince, thresholds.stuckMs);
     if (elapsed(remembered?.movingSince) < thresholds.stuckMs) {

@@ -71,6 +71,16 @@ export function isSaved(view: View, stream: StreamStanding): boolean {
  * Waiting for this change would not help.
  */
 export function isEvicting(view: View, { kind, moving, dead, seen }: StreamStanding): boolean {
-  if (!view.rules.evictsDeadPeers || kind !== "below-quorum" || !moving || seen?.desired == null) return false;
-  return dead.every((name) => view.servers.get(name)?.kind === "gone");
+  if (!view.rules.evictsDeadPeers || !moving || seen?.desired == null) return false;
+  const isGone = (name: string): boolean => view.servers.get(name)?.kind === "gone";
+  // The meta leader may choose another dead server for the replica.
+  const isForDead = seen.desired.peers.some((name) => isGone(name) && view.servers.get(name)?.member);
+  return (kind === "below-quorum" || isForDead) && dead.every(isGone);
+}
+
+/** A stream without a leader and without messages has nothing to move. Its change need not end before a removal. */
+export function isMovingNothing({ leader, replicas, dead }: StreamStanding): boolean {
+  return (
+    leader === null && dead.length === 0 && replicas.length > 0 && replicas.every(({ state }) => state.lastSeq === 0)
+  );
 }

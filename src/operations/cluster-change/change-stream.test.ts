@@ -10,7 +10,7 @@ import { compareStreams } from "../../testing/compare-streams.ts";
 import { patienceMs } from "../../testing/eventually.ts";
 import { RecoveryCluster } from "../../testing/recovery-cluster.ts";
 import { ShippedSchemas } from "../../testing/shipped-schemas.ts";
-import { recoveryPlaces } from "../cluster-recovery/recovery-places.ts";
+import { recoveryPlaces } from "../cluster-ledger/recovery-places.ts";
 import type { ChangeOutcome } from "./change-outcome.ts";
 import { type ChangeStreamRequest, changeStream } from "./change-stream.ts";
 

@@ -11,10 +11,10 @@ import { defaultThresholds, noWords, type PlanRequest } from "../../cluster/plan
 import { isSeen, seenOr } from "../../cluster/unseen.ts";
 import { FileLock } from "../../files/file-lock.ts";
 import { mergeLedgerFile, readLedgerFile } from "../cluster-ledger/ledger-file.ts";
+import { recoveryPlaces } from "../cluster-ledger/recovery-places.ts";
 import { AuditLog } from "../cluster-recovery/audit-log.ts";
 import { ClusterObserver } from "../cluster-recovery/cluster-observer.ts";
 import { performStep } from "../cluster-recovery/perform-step.ts";
-import { recoveryPlaces } from "../cluster-recovery/recovery-places.ts";
 import type { RecoveryEvent, RecoveryRequest, StepRecord } from "../cluster-recovery/recovery-request.ts";
 import { type ChangeOutcome, changeFormat } from "./change-outcome.ts";
 

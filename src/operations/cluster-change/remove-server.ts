@@ -12,6 +12,7 @@ import { RelightError } from "../../errors.ts";
 import { FileLock } from "../../files/file-lock.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { mergeLedgerFile, readLedgerFile } from "../cluster-ledger/ledger-file.ts";
+import { recoveryPlaces } from "../cluster-ledger/recovery-places.ts";
 import { AuditLog } from "../cluster-recovery/audit-log.ts";
 import { ClusterObserver } from "../cluster-recovery/cluster-observer.ts";
 import { coversOfCluster } from "../cluster-recovery/covers-of-cluster.ts";
@@ -19,8 +20,8 @@ import { performStep } from "../cluster-recovery/perform-step.ts";
 import { proveCovers } from "../cluster-recovery/prove-covers.ts";
 import { readBackupCovers } from "../cluster-recovery/read-backup-covers.ts";
 import { recoverCluster } from "../cluster-recovery/recover-cluster.ts";
-import { recoveryPlaces } from "../cluster-recovery/recovery-places.ts";
 import type { RecoveryRequest } from "../cluster-recovery/recovery-request.ts";
+import { openSharedRecovery } from "../cluster-recovery/share-recovery.ts";
 import { type ChangeOutcome, changeFormat } from "./change-outcome.ts";
 import type { ChangeOptions } from "./change-stream.ts";
 
@@ -204,6 +205,7 @@ async function forceRemoval(
   await using _ = await FileLock.take(places.lock, { waitMs: 0, what: "this cluster's recovery" });
   const log = await AuditLog.open(request.audit ?? places.audit, randomUUID());
   await log.write({ event: "begun", evidence: [`the operator insists on ${step.id}`] });
+  const shared = await openSharedRecovery(request, places.newBackups, { onEvent });
   // `await` keeps the lock until the step has ended.
   return await performStep(step, {
     request: { system: request.system, account: request.account, ledger: request.ledger, tool: request.tool },
@@ -212,5 +214,6 @@ async function forceRemoval(
     observer,
     log,
     newBackups: places.newBackups,
+    shared,
   });
 }

@@ -83,7 +83,9 @@ export function mergeLedgerFile(
  * Refuses to mix two clusters in one ledger, because each would seem to have lost the other's streams. Compares the
  * servers' names. Clusters that were set up alike may share them, so it also compares when the streams were created.
  */
-export function refuseForeignLedger(path: string, { servers, streams }: Ledger, { later }: Picture): void {
+export function refuseForeignLedger(path: string, { servers: all, streams }: Ledger, { later }: Picture): void {
+  // A ledger that was taken over from a recovery may know only the servers that it removed.
+  const servers = all.filter(({ removedAt }) => removedAt == null);
   const seen = later.servers.filter(({ answers }) => isSeen(answers));
   if (servers.length > 0 && seen.length > 0) {
     const shared = seen.some(({ name, cluster }) =>

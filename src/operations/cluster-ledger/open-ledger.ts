@@ -3,6 +3,7 @@ import type { Ledger } from "../../cluster/ledger.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { findLedgerPath } from "./find-ledger-path.ts";
 import { readLedgerFile } from "./ledger-file.ts";
+import { RecoveryReports, takeOverRecovery } from "./recovery-reports.ts";
 import { takeOverLedger } from "./shared-ledger.ts";
 
 /** The ledger to use: a file path, false for none, or the cluster's default. */
@@ -18,7 +19,7 @@ export interface OpenedLedger {
 
 /**
  * Finds and reads the ledger of the cluster that `connection` leads to. An agent may have left a newer one in
- * `repository`. Throws USAGE, FILE_SYSTEM, and what reading the repository throws.
+ * `repository`, and a recovery its pending work. Throws USAGE, FILE_SYSTEM, and what reading the repository throws.
  */
 export async function openLedger(
   choice: LedgerChoice,
@@ -28,7 +29,10 @@ export async function openLedger(
   const cluster = connection?.info?.cluster;
   const path =
     typeof choice === "string" ? choice : choice === false || !cluster ? null : await findLedgerPath(cluster);
-  if (repository && cluster && path !== null) await takeOverLedger(repository, cluster, path);
+  if (repository && cluster && path !== null) {
+    await takeOverLedger(repository, cluster, path);
+    await takeOverRecovery(path, new RecoveryReports(repository, cluster));
+  }
   return { path, before: path === null ? undefined : await readLedgerFile(path) };
 }
 

@@ -1,4 +1,5 @@
 import type { Ledger } from "../../cluster/ledger.ts";
+import { pendingStreams } from "../../cluster/pending-work.ts";
 import { listReports, readReport, writeReport } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { changeLedgerFile, readLedgerFile } from "./ledger-file.ts";
@@ -14,16 +15,15 @@ export async function shareLedger(repository: Repository, ledger: Ledger): Promi
 }
 
 /**
- * Adopts another host's ledger of a cluster if it is newer than the local file. Restores that this host still owes are
- * kept. Throws the errors of the repository and of `changeLedgerFile`.
+ * Adopts another host's ledger of a cluster if it is newer than the local file. A file with pending work
+ * is kept. Throws the errors of the repository and of `changeLedgerFile`.
  */
 export async function takeOverLedger(repository: Repository, cluster: string, path: string): Promise<void> {
   const report = (await listReports(repository, clusterLedger)).at(-1);
   const shared = report && ((await readReport(repository, report)) as Ledger);
   if (!shared?.servers.some((server) => server.cluster === cluster)) return;
   const isBetter = (known: Ledger | undefined): boolean =>
-    (known?.updatedAt ?? "") < (shared.updatedAt ?? "") &&
-    !known?.streams.some(({ owed, restoringAt, deletedAt }) => owed || restoringAt || deletedAt);
+    known === undefined || ((known.updatedAt ?? "") < (shared.updatedAt ?? "") && pendingStreams(known).length === 0);
   if (isBetter(await readLedgerFile(path))) {
     await changeLedgerFile(path, (known) => (isBetter(known) ? shared : known));
   }

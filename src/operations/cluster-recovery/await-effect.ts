@@ -6,7 +6,7 @@ import { type View, viewOf } from "../../cluster/plan/view.ts";
 import { RelightError } from "../../errors.ts";
 import type { ClusterObserver } from "./cluster-observer.ts";
 import { judgeStep } from "./judge-step.ts";
-import { whatChanged } from "./what-changed.ts";
+import { isBack, whatChanged } from "./what-changed.ts";
 
 export interface AwaitedEffect {
   readonly step: PlanStep;
@@ -24,6 +24,8 @@ export interface AwaitedEffect {
  * then.
  */
 const struckMs = 20_000;
+/** The same if the server that is being removed answers again. Up to 2.14 it may be a member again at once. */
+const backMs = 5_000;
 /** The most missing effects that are listed. */
 const shown = 3;
 
@@ -65,7 +67,7 @@ export async function awaitEffect({
     }
     const stuckMs = Date.now() - lackedAt;
     const struck = whatChanged(before.request.picture.later, later).length > 0;
-    const patience = struck ? Math.min(struckMs, giveUpMs) : giveUpMs;
+    const patience = Math.min(giveUpMs, isBack(step, later) ? backMs : struck ? struckMs : giveUpMs);
     // Effects that come and go for this long are not progress. Copying a large stream may take hours, though.
     const tooLong = !copying && Date.now() - began > 10 * giveUpMs;
     if (lacks.length > 0 && (stuckMs > patience || tooLong)) {

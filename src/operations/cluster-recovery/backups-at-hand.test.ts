@@ -13,6 +13,7 @@ import {
   n3Gone,
   now,
   replicated,
+  type Situation,
   sketchRequest,
   three,
   unanswered,
@@ -71,6 +72,19 @@ describe("the backups of a recovery", () => {
         await rm(server.path(`repository/packs/${pack}`));
     }
     assert.equal((await removal()).spoiled.length, 1);
+  });
+
+  it("CP-116: show that a stream was created again and backed up since, until a person accepts that", async () => {
+    const found = await readBackupCovers([], repository);
+    const { covers: backups } = coversOfCluster(found, sketchRequest(emptied).picture.later);
+    const times = { "APP/ONE": "2999-01-01T00:00:00.000Z" };
+    const steps = (changes: Partial<Situation>): readonly string[] =>
+      planWithDoubts(sketchRequest({ ...emptied, backups, ...changes })).steps.map(({ id }) => id);
+    assert.deepEqual(steps({}), ["ask:missing:APP/ONE"]);
+    assert.deepEqual(steps({ words: { restore: ["APP/ONE"] } }), ["delete-stub:APP/ONE", "restore:APP/ONE"]);
+    assert.deepEqual(steps({ ledger: (ledger) => ({ ...ledger, accepted: times }) }), []);
+    const seenDeleted = steps({ ledger: (ledger) => ({ ...ledger, accepted: times, deletedOnRequest: times }) });
+    assert.deepEqual(seenDeleted, ["ask:missing:APP/ONE"]);
   });
 
   it("count only in their own domain", async () => {

@@ -1,71 +1,12 @@
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
-import type { Sample } from "../../cluster/picture.ts";
 import { assertSameStream } from "../../testing/compare-streams.ts";
-import type { KilledRecovery, KillPoint } from "../../testing/killed-recovery.ts";
+import type { KillPoint } from "../../testing/killed-recovery.ts";
 import { RecoveryCluster } from "../../testing/recovery-cluster.ts";
+import { type KilledRun, runKilled, Watcher } from "../../testing/run-killed.ts";
 import { isLong } from "../../testing/tested-versions.ts";
 import type { RecoveryOutcome } from "./recovery-request.ts";
-
-const entry = fileURLToPath(new URL("../../testing/killed-recovery.ts", import.meta.url));
-/** The age that a look needs to be the older one of a picture, in ms. */
-const oldEnoughMs = 12_500;
-
-/** Keeps observing a cluster, so that every new run has an older look at once. */
-class Watcher {
-  readonly #on: RecoveryCluster;
-  readonly #looks: Sample[] = [];
-  readonly #end = new AbortController();
-  readonly #looking: Promise<void>;
-
-  constructor(on: RecoveryCluster) {
-    this.#on = on;
-    this.#looking = this.#look();
-  }
-
-  async #look(): Promise<void> {
-    while (!this.#end.signal.aborted) {
-      this.#looks.push(await this.#on.look(this.#looks.at(-1)));
-      await sleep(1_000, undefined, { signal: this.#end.signal }).catch(() => {});
-    }
-  }
-
-  /** The file of the newest look that is old enough. */
-  async old(): Promise<string> {
-    for (;;) {
-      const look = this.#looks.findLast(({ takenAt }) => Date.now() - Date.parse(takenAt) >= oldEnoughMs);
-      if (look) {
-        writeFileSync(this.#on.at("earlier.json"), JSON.stringify(look));
-        return this.#on.at("earlier.json");
-      }
-      await sleep(200);
-    }
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    this.#end.abort();
-    await this.#looking;
-  }
-}
-
-interface Run {
-  readonly signal: string | null;
-  readonly stdout: string;
-  readonly stderr: string;
-}
-
-function run(told: KilledRecovery): Promise<Run> {
-  const args = ["--disable-warning=ExperimentalWarning", entry, JSON.stringify(told)];
-  return new Promise((resolve) => {
-    execFile(process.execPath, args, { maxBuffer: 1e8 }, (error, stdout, stderr) => {
-      resolve({ signal: error?.signal ?? null, stdout, stderr });
-    });
-  });
-}
 
 describe("a recovery that is killed (SIGKILL) at any moment", () => {
   for (const version of isLong ? ["2.15", "2.10.26"] : ["2.15"]) {
@@ -78,8 +19,8 @@ describe("a recovery that is killed (SIGKILL) at any moment", () => {
       await on.cluster.wipe(victim);
       await on.reconnect();
       await using watcher = new Watcher(on);
-      const recover = async (killAt: KillPoint): Promise<Run> =>
-        run({
+      const recover = async (killAt: KillPoint): Promise<KilledRun> =>
+        runKilled({
           url: on.cluster.servers.flatMap(({ running, url }) => (running ? [url] : [])).join(","),
           gone: [victim],
           ledger: on.at("ledger.json"),

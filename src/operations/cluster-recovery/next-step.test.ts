@@ -4,6 +4,7 @@ import type { ClusterPlan, PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { planCluster } from "../../cluster/plan/plan-cluster.ts";
 import {
   backup,
+  before,
   remembered,
   replicated,
   type Situation,
@@ -38,7 +39,7 @@ describe("the next step", () => {
   });
 
   it("does not exist in a plan without steps", () => {
-    const none = { step: null, together: [], wait: null, waits: [], left: [] };
+    const none = { step: null, together: [], isOverdue: false, wait: null, waits: [], left: [] };
     assert.deepEqual(nextStep(planOf({ servers: ["n1", "n2", "n3"] }), all), none);
   });
 
@@ -93,6 +94,33 @@ describe("the next step", () => {
       left.map(({ text }) => text),
       ["restore:APP/COPY was not begun, because restore:APP/ONE failed"],
     );
+  });
+
+  it("CA-19: restores a deleted stream although a step of its origin or its copy has failed", () => {
+    const deletedAt = before(5_000);
+    const error = { code: "TIMEOUT", message: "no answer", hint: "" } as const;
+    const next = (step: string, copy: Partial<Situation>, deleted: readonly string[]) => {
+      const memory = ["COPY", "ONE"].map((name) =>
+        remembered(name, ["n3"], {
+          origins: name === "COPY" ? ["ONE"] : [],
+          deletedAt: deleted.includes(`APP/${name}`) ? deletedAt : null,
+        }),
+      );
+      const plan = planOf({ servers: ["n1", "n2", "n3"], memory, backups: [backup("COPY"), backup("ONE")], ...copy });
+      const failed = new Map([[step.slice(step.indexOf(":") + 1), { step, error }]]);
+      return nextStep(plan, { ...all, failed, deleted: new Set(deleted) });
+    };
+    const stub = { streams: [replicated("COPY", ["+n3"], "n3", { lastSeq: 0 })] };
+    const origin = next("delete-stub:APP/COPY", stub, ["APP/ONE"]);
+    assert.deepEqual([id(origin.step), origin.isOverdue], ["restore:APP/ONE", true]);
+    assert.equal(id(next("restore:APP/ONE", {}, ["APP/ONE", "APP/COPY"]).step), "restore:APP/COPY");
+  });
+
+  it("CA-19: restores a deleted stream before another server is removed", () => {
+    const memory = [...(dead.memory ?? []), remembered("ONE", ["n9"], { deletedAt: before(5_000) })];
+    const plan = planOf({ ...dead, memory, backups: [backup("ONE")] });
+    assert.equal(id(nextStep(plan, all).step), "peer-remove:n3");
+    assert.equal(id(nextStep(plan, { ...all, deleted: new Set(["APP/ONE"]) }).step), "restore:APP/ONE");
   });
 
   it("CA-11: runs together with ready steps of the same kind, but members are changed one at a time", () => {

@@ -1,3 +1,4 @@
+import { removedCure } from "../../cluster/diagnosis/removed-and-back.ts";
 import { shortTextList } from "../../cluster/name-list.ts";
 import type { ClusterPlan, PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import type { LeftOver } from "./recovery-request.ts";
@@ -15,6 +16,8 @@ export interface Allowances {
   readonly failed?: ReadonlyMap<string, Failure>;
   /** Ids of the steps that the operator declined. */
   readonly declined: ReadonlySet<string>;
+  /** Keys of the streams that Relight has deleted and not restored yet. */
+  readonly deleted?: ReadonlySet<string>;
 }
 
 /** The next step of a plan, and why other ready steps are not carried out. Pure. */
@@ -22,6 +25,8 @@ export interface NextStep {
   readonly step: PlanStep | null;
   /** Steps that can run at the same time as `step`: the same kind, each for another stream. */
   readonly together: readonly PlanStep[];
+  /** `step` restores a deleted stream, although steps of others should have come first. */
+  readonly isOverdue: boolean;
   /** What to wait for if no step is ready: time or the cluster. */
   readonly wait: PlanStep | null;
   /** Everything that the plan waits for. `wait` is the first. */
@@ -54,6 +59,9 @@ export function nextStep(plan: ClusterPlan, allowances: Allowances): NextStep {
         const text = `${id} was not begun, because ${hangs} failed`;
         left.push({ step: id, text, cure: "Fix this and run the command again. It continues where it stopped." });
       }
+    } else if (id.startsWith("wait:returned:")) {
+      // Only a person knows whether the server is wanted, and a stream that needs it is down in the meantime.
+      left.push({ step: id, text: one.why, cure: `${removedCure} Or run the command again once it is a member.` });
     } else if (kind === "wait") {
       if (state === "waiting" || state === "ready") waits.push(one);
     } else if (state === "ready" && plan.outlook !== "hold") {
@@ -62,9 +70,37 @@ export function nextStep(plan: ClusterPlan, allowances: Allowances): NextStep {
       else left.push({ step: id, ...why });
     }
   }
-  const [step = null] = ready;
-  const together = step === null ? [] : ready.filter(({ kind }) => kind === step.kind).slice(1, atOnce[step.kind] ?? 1);
-  return { step, together, wait: waits[0] ?? null, waits, left };
+  // A deleted stream comes back before a step is risked whose failure would end the run.
+  const owed = overdueRestore(plan, allowances);
+  const step = (owed === null ? ready[0] : ready.find(({ kind }) => beforeOverdue.has(kind))) ?? owed;
+  const together = ready.filter((one) => one !== step && one.kind === step?.kind);
+  return {
+    step,
+    together: step === null ? [] : together.slice(0, (atOnce[step.kind] ?? 1) - 1),
+    isOverdue: step !== null && step.state !== "ready",
+    wait: waits[0] ?? null,
+    waits,
+    left,
+  };
+}
+
+/** Steps that a restore may be waiting for, and that change only their own stream. */
+const beforeOverdue: ReadonlySet<PlanStep["kind"]> = new Set(["back-up-first", "delete-stub", "restore"]);
+
+const isOfDeleted = ({ kind, target }: PlanStep, { deleted }: Allowances): boolean =>
+  kind === "restore" && (deleted?.has(streamOfStep(target) ?? "") ?? false);
+
+/** The order of restores keeps copies from filling up too early. That matters less than a stream that is not there. */
+function overdueRestore({ steps, outlook }: ClusterPlan, allowances: Allowances): PlanStep | null {
+  // The wait for a restore that was cut off takes seconds.
+  if (outlook === "hold" || steps.some(({ id }) => id.startsWith("wait:restore:"))) return null;
+  const overdue = steps.find((one) => {
+    const key = streamOfStep(one.target) ?? "";
+    if (!isOfDeleted(one, allowances) || one.blockers.length > 0 || allowances.failed?.has(key)) return false;
+    const isPossible = !one.after.some((id) => id === `delete-stub:${key}` || id.startsWith("add-node:"));
+    return isPossible && whyNot(one, allowances) === null;
+  });
+  return overdue ?? null;
 }
 
 /**

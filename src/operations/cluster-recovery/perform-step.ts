@@ -7,10 +7,12 @@ import type { BackupCover, PlanRequest } from "../../cluster/plan/plan-request.t
 import { viewOf } from "../../cluster/plan/view.ts";
 import { asRelightError, type ErrorCode, isRelightError, RelightError } from "../../errors.ts";
 import { changeLedgerFile } from "../cluster-ledger/ledger-file.ts";
+import type { SharedRecovery } from "../cluster-ledger/shared-recovery.ts";
 import type { RestoreTarget } from "../stream-restore/restore-plan.ts";
 import type { AuditLog } from "./audit-log.ts";
 import { awaitEffect } from "./await-effect.ts";
 import type { ClusterObserver } from "./cluster-observer.ts";
+import { needsConfirmation } from "./next-step.ts";
 import type { RecoveryOptions, RecoveryRequest, StepRecord } from "./recovery-request.ts";
 import { carryOut } from "./steps/carry-out.ts";
 
@@ -21,6 +23,8 @@ export interface StepExecution {
   readonly observer: ClusterObserver;
   readonly log: AuditLog;
   readonly newBackups: string;
+  /** Where the ledger's pending work is kept for other hosts. */
+  readonly shared?: SharedRecovery | undefined;
   /** The last sequence in the backup of each stream restored so far. Streams that copy from them need it. */
   readonly restored?: Map<string, number>;
   /**
@@ -53,7 +57,7 @@ const untouched: ReadonlySet<ErrorCode> = new Set([
  * Throws FILE_SYSTEM, LOCKED.
  */
 export async function performStep(step: PlanStep, execution: StepExecution): Promise<StepResult> {
-  const { request, options, planned, observer, log, newBackups, restored, target } = execution;
+  const { request, options, planned, observer, log, newBackups, restored, target, shared } = execution;
   const began = new Date();
   const seconds = (): number => (Date.now() - began.getTime()) / 1000;
   const evidence = [...step.evidence];
@@ -63,8 +67,16 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
   const undoNote = await noteBefore(request.ledger, step);
   let covers: readonly BackupCover[] = [];
   let error: RelightError | null = null;
+  let begun = false;
   let sent = false;
+  const share = (): Promise<void> | undefined =>
+    shared?.share().catch((thrown: unknown) => {
+      // A stream must not stay deleted because the repository fails.
+      if (needsConfirmation(step) || isRelightError(thrown, "LOCKED")) throw thrown;
+    });
   try {
+    await share();
+    begun = true;
     const view = viewOf(planned);
     const done = await carryOut({
       step,
@@ -76,7 +88,7 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
       target,
       tool: request.tool,
       liftInactiveThreshold: request.liftInactiveThreshold,
-      note: (change) => changeLedgerFile(request.ledger, change),
+      note: (change) => changeLedgerFile(request.ledger, change).then(share),
       signal: options.signal,
       say,
     });
@@ -92,8 +104,10 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
       : asRelightError(thrown);
     // The server refused the request, so the step did not take effect.
     const refused = step.kind === "restore" ? untouched.has(error.code) : !sent && !ambiguous.has(error.code);
-    if (refused) await changeLedgerFile(request.ledger, undoNote);
+    if (refused || !begun) await changeLedgerFile(request.ledger, undoNote);
   }
+  // The next step, or the end of the run, tries again and reports a failure.
+  await shared?.share().catch(() => {});
   const record: StepRecord = {
     id: step.id,
     kind: step.kind,
@@ -145,6 +159,10 @@ async function noteBefore(path: string, step: PlanStep): Promise<(ledger: Ledger
   const isNoted = ({ account, name }: LedgerStream): boolean => noted.has(streamKey(account, name));
   return (ledger) => ({
     ...ledger,
+    accepted: Object.fromEntries([
+      ...Object.entries(ledger.accepted ?? {}).filter(([key]) => !noted.has(key)),
+      ...Object.entries(before.accepted ?? {}).filter(([key]) => noted.has(key)),
+    ]),
     servers: ledger.servers.map(
       (one) => before.servers.find(({ name }) => name === one.name && name === server) ?? one,
     ),

@@ -15,13 +15,13 @@ import { RelightError } from "../../errors.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { mergeLedgerFile } from "../cluster-ledger/ledger-file.ts";
 import { checkLedger, type LedgerChoice, type OpenedLedger, openLedger } from "../cluster-ledger/open-ledger.ts";
+import { recoveryPlaces } from "../cluster-ledger/recovery-places.ts";
 import { checkNames } from "./check-names.ts";
 import { type ClusterSession, observersOf } from "./cluster-session.ts";
 import { coversOfCluster } from "./covers-of-cluster.ts";
 import { withEarlierBackups } from "./earlier-backups.ts";
 import { proveCovers } from "./prove-covers.ts";
 import { readBackupCovers, savedStreams } from "./read-backup-covers.ts";
-import { recoveryPlaces } from "./recovery-places.ts";
 
 /** The operator's request for a plan. */
 export interface PlanningRequest {

@@ -18,7 +18,7 @@ export interface RecoveryRequest {
   readonly accept?: readonly string[];
   /** Directories with backups from which lost streams may be restored. */
   readonly backups?: readonly string[];
-  /** A repository whose last backups count too. */
+  /** A repository whose last backups count too. It keeps the pending work, so that any host can finish it. */
   readonly repository?: Repository | undefined;
   /** Restore durable consumers without their `inactive_threshold`. */
   readonly liftInactiveThreshold?: boolean | undefined;
@@ -67,6 +67,8 @@ export type RecoveryEvent =
   | { readonly kind: "progress"; readonly step: PlanStep; readonly text: string; readonly seconds: number }
   /** The cluster lost something during or between steps, so it is observed again. */
   | { readonly kind: "changed"; readonly changes: readonly string[] }
+  /** The recovery goes on, but a person should know this. */
+  | { readonly kind: "warning"; readonly text: string }
   | { readonly kind: "step-ended"; readonly step: StepRecord };
 
 /** Evidence of a step that begins with this is shown in the result. */

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { streamKey } from "../../cluster/ledger.ts";
 import { defaultGapMs } from "../../cluster/observe/take-picture.ts";
 import type { ClusterPlan, PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { fewerReplicas } from "../../cluster/plan/fewer-replicas.ts";
@@ -7,12 +8,13 @@ import { planCluster } from "../../cluster/plan/plan-cluster.ts";
 import { defaultThresholds, type PlanRequest } from "../../cluster/plan/plan-request.ts";
 import { viewOf } from "../../cluster/plan/view.ts";
 import type { RelightError } from "../../errors.ts";
+import type { SharedRecovery } from "../cluster-ledger/shared-recovery.ts";
 import type { AuditLog } from "./audit-log.ts";
 import type { BackupsAtHand } from "./backups-at-hand.ts";
 import { ClusterObserver, committedGapMs } from "./cluster-observer.ts";
 import { Consent } from "./consent.ts";
 import { manualChecks } from "./manual-checks.ts";
-import { isForServer, leftOf, nextStep } from "./next-step.ts";
+import { type Allowances, isForServer, leftOf, nextStep } from "./next-step.ts";
 import { outcomeOf } from "./outcome-of.ts";
 import { Patience, patienceMs } from "./patience.ts";
 import { performStep } from "./perform-step.ts";
@@ -20,8 +22,9 @@ import { performTogether, type TargetOf } from "./perform-together.ts";
 import type { LeftOver, RecoveryOptions, RecoveryOutcome, RecoveryRequest, StepRecord } from "./recovery-request.ts";
 import { rememberLook } from "./remember-look.ts";
 import { sessionOf, sessionsByAccount } from "./sessions-by-account.ts";
+import { endSharedRecovery } from "./share-recovery.ts";
 import { isAnswer, Tally } from "./tally.ts";
-import { whatChanged } from "./what-changed.ts";
+import { isBack, whatChanged } from "./what-changed.ts";
 
 const defaultMaxWaitMs = 900_000;
 /**
@@ -33,6 +36,7 @@ interface RecoveryParts {
   readonly places: { readonly audit: string; readonly newBackups: string };
   readonly log: AuditLog;
   readonly backups: BackupsAtHand;
+  readonly shared: SharedRecovery | undefined;
 }
 
 /** One run of {@link recoverCluster}. */
@@ -50,6 +54,7 @@ export class Recovery {
   /** Leftovers that a person has to check although the next plan no longer mentions them. */
   readonly #asked = new Map<string, LeftOver>();
   readonly #backups: BackupsAtHand;
+  readonly #shared: SharedRecovery | undefined;
   /** By account: the names of restored streams, with the last sequence in their backup. */
   readonly #restored = new Map<string, Map<string, number>>();
   #gapMs = defaultGapMs;
@@ -60,12 +65,13 @@ export class Recovery {
   /** Streams with fewer replicas than configured, which the operator accepted. */
   #fewer: string | null = null;
 
-  constructor(request: RecoveryRequest, options: RecoveryOptions, { places, log, backups }: RecoveryParts) {
+  constructor(request: RecoveryRequest, options: RecoveryOptions, { places, log, backups, shared }: RecoveryParts) {
     this.#request = request;
     this.#options = options;
     this.#places = places;
     this.#log = log;
     this.#backups = backups;
+    this.#shared = shared;
     this.#consent = new Consent(request.confirm);
     this.#observer = new ClusterObserver({
       account: request.account?.api,
@@ -95,10 +101,7 @@ export class Recovery {
     for (;;) {
       this.#options.signal?.throwIfAborted();
       const { plan, planned } = await this.#replan();
-      const { done, failed } = this.#tally;
-      const accounts = sessionsByAccount(planned.picture.later, this.#request);
-      const allowances = { accounts, only: this.#request.only, done, failed, declined: this.#consent.declined };
-      const { step, together, wait, waits, left } = nextStep(plan, allowances);
+      const { step, together, isOverdue, wait, waits, left } = nextStep(plan, this.#allowances(planned));
       const verdict = this.#patience.judge(plan, planned.picture.later);
       if (verdict === "over" || (verdict === "wait" && Date.now() >= waitUntil)) {
         return this.#outcome("left", [...this.#patience.left(planned.picture.later, this.#steps.at(-1)?.id), ...left]);
@@ -110,6 +113,8 @@ export class Recovery {
         waited = await this.#wait(what, waited, Math.min(patienceMs, waitUntil - Date.now()));
         continue;
       }
+      // The step that holds a restore back may work at the second attempt.
+      if (isOverdue && this.#tally.again()) continue;
       if (step !== null) {
         waited = "";
         const forbidden = (await this.#request.forbid?.(plan, planned)) ?? null;
@@ -127,6 +132,8 @@ export class Recovery {
         this.#steps.push(...inOrderOf(batch, this.#steps.splice(before)));
         waitUntil += Date.now() - began;
         if (failures.some(({ error }) => error.code === "CANCELLED")) return this.#outcome("cancelled", left);
+        // Another host has taken over. What this run would do next is out of date.
+        for (const { error } of failures) if (error.code === "LOCKED") throw error;
         for (const { step: failed, error } of failures) {
           if (await this.#continuesAfter(failed, error, planned)) continue;
           return this.#outcome(error.code === "PLAN_OUTDATED" ? "left" : "failed", left);
@@ -141,6 +148,16 @@ export class Recovery {
       if (idle) return this.#outcome("left", [...left, ...waits.map(leftOf)]);
       waited = await this.#wait(wait, waited, giveUpMs);
     }
+  }
+
+  #allowances({ picture, ledger }: PlanRequest): Allowances {
+    const { done, failed } = this.#tally;
+    const deleted = ledger.streams.flatMap(({ account, name, deletedAt }) =>
+      deletedAt ? [streamKey(account, name)] : [],
+    );
+    const accounts = sessionsByAccount(picture.later, this.#request);
+    const { declined } = this.#consent;
+    return { accounts, only: this.#request.only, done, failed, declined, deleted: new Set(deleted) };
   }
 
   /**
@@ -161,7 +178,10 @@ export class Recovery {
 
   /** Whether the recovery continues after this step failed. */
   async #continuesAfter(step: PlanStep, error: RelightError, { picture }: PlanRequest): Promise<boolean> {
-    const changes = whatChanged(picture.later, await this.#observer.look());
+    const now = await this.#observer.look();
+    // If it was back before the request was sent, nothing has happened that is worth another look.
+    const back = error.code === "STEP_UNVERIFIED" && isBack(step, now) ? [`${step.target.server} answers again`] : [];
+    const changes = [...back, ...whatChanged(picture.later, now)];
     const verdict = this.#tally.fail(step, error, changes.length > 0);
     // The step may have taken effect after all. The next plan shows it.
     if (verdict === "look-again") {
@@ -245,6 +265,7 @@ export class Recovery {
       observer: this.#observer,
       log: this.#log,
       newBackups: this.#places.newBackups,
+      shared: this.#shared,
       restored: this.#restoredIn(step.target.account ?? ""),
     });
     this.#steps.push(record);
@@ -263,7 +284,8 @@ export class Recovery {
     return view === null ? [] : [...missingStreams(view), ...this.#backups.missedWithoutBackup(view)];
   }
 
-  #outcome(status: RecoveryOutcome["status"], found: readonly LeftOver[]): RecoveryOutcome {
+  async #outcome(status: RecoveryOutcome["status"], left: readonly LeftOver[]): Promise<RecoveryOutcome> {
+    const found = [...left, ...(await endSharedRecovery(this.#shared))];
     return outcomeOf(status, {
       missing: this.#missing(),
       released: [...this.#released].sort(),

@@ -25,15 +25,15 @@ export async function readRepositoryCovers(
   const covers: RepositoryCover[] = [];
   const refused: string[] = [];
   const { address } = repository.store;
-  const add = (entry: StreamEntry, record: StreamRecord, role: "single" | "superseded"): void => {
+  const add = (entry: StreamEntry, record: StreamRecord, role: "single" | "superseded", isListed = false): void => {
     const cover = coverOf(record, `${address} (${keyOf(entry)} of ${entry.takenAt})`);
     // A run that finds a stream unchanged writes no new record.
-    covers.push({ repository, entry, cover: { ...cover, takenAt: entry.takenAt, role } });
+    covers.push({ repository, entry, cover: { ...cover, takenAt: entry.takenAt, role, isListed } });
   };
   const read = async (entry: StreamEntry): Promise<void> => {
     try {
       const last = await repository.readRecord(entry.record);
-      add(entry, last, "single");
+      add(entry, last, "single", entry.vanishedAt === null);
       // A recovery does not undo a purge.
       for (const { record: place, packs } of last.before.filter(({ isContinued }) => !isContinued)) {
         const record = await repository.readRecord(place);

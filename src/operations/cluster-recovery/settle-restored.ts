@@ -1,13 +1,16 @@
-import { type Ledger, streamKey } from "../../cluster/ledger.ts";
+import { type Ledger, streamKey, withStream } from "../../cluster/ledger.ts";
 import { noteDone } from "../../cluster/note-done.ts";
+import { restoredUpTo } from "../../cluster/owed-restores.ts";
 import type { Sample } from "../../cluster/picture.ts";
+import { forDebt } from "../../cluster/plan/best-backup.ts";
 import type { BackupCover } from "../../cluster/plan/plan-request.ts";
+import { reusesSequences } from "../../cluster/stream-identity.ts";
 import { seenOr } from "../../cluster/unseen.ts";
 
 /**
  * Finds restores that were interrupted after the server had received everything: the stream has every message of the
- * backup, and newer ones. They are noted as done, so that they are not repeated. Also returns their keys, because a
- * person should check the consumers. Pure.
+ * backup, and newer ones. They are noted as done, so that they are not repeated. Also returns the keys of those whose
+ * backup does not list its consumers, because a person has to check them. Pure.
  */
 export function settleRestored(
   ledger: Ledger,
@@ -21,11 +24,17 @@ export function settleRestored(
       const known = ledger.streams.find((one) => one.account === account && one.name === name);
       const state = seenOr(told, null);
       if (known?.restoringAt == null || state === null || seenOr(leader, null) === null) continue;
-      const [cover] = covers
+      const { owed } = known;
+      const own = covers
         .filter((one) => one.stream === name && (one.account === null || one.account === account))
         .sort((a, b) => b.lastSeq - a.lastSeq);
-      const since = cover === undefined ? 0 : state.lastSeq - cover.lastSeq;
-      if (cover === undefined || since <= 0 || state.messages < cover.messages + since) continue;
+      // Backups go on during a recovery, so the one that reaches furthest may not be the one that was restored.
+      const cover = owed ? forDebt(own, owed) : own[0];
+      if (cover === undefined) continue;
+      const meanwhile = owed?.meanwhile ?? [];
+      const since = state.lastSeq - restoredUpTo({ lastSeq: cover.lastSeq, meanwhile });
+      const sent = meanwhile.reduce((sum, one) => sum + one.messages, cover.messages);
+      if (since <= 0 || state.messages < sent + since || reusesSequences(state, cover.trace)) continue;
       const replicas = "replicas" in config ? config.replicas : null;
       const target = { server: null, peer: null, account, stream: name, consumer: null };
       const given = {
@@ -40,7 +49,12 @@ export function settleRestored(
         fewerWillDo: null,
       };
       changed = noteDone(changed, { kind: "restore", target, arguments: given }, sample.takenAt);
-      settled.push(streamKey(account, name));
+      // The server creates the consumers last, so some may be missing.
+      changed = withStream(changed, streamKey(account, name), (one) => ({
+        ...one,
+        owedConsumers: [...(cover.consumers ?? []), ...(one.owedConsumers ?? [])],
+      }));
+      if (cover.consumers === null) settled.push(streamKey(account, name));
     }
   }
   return { ledger: changed, settled };

@@ -1,5 +1,6 @@
 import { streamKey } from "../../cluster/ledger.ts";
 import type { Sample } from "../../cluster/picture.ts";
+import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { isSeen, seenOr } from "../../cluster/unseen.ts";
 
 /** The most streams that are named. */
@@ -32,6 +33,12 @@ export function whatChanged(before: Sample, now: Sample): readonly string[] {
     changes.push(`streams that lost their leader: ${leaderless.slice(0, shown).join(", ")}${more}`);
   }
   return changes;
+}
+
+/** Whether the server that a step removes from the cluster answers again. */
+export function isBack({ kind, target }: PlanStep, { servers }: Sample): boolean {
+  const isRemoval = kind === "peer-remove" && target.stream === null;
+  return isRemoval && servers.some(({ name, answers }) => name === target.server && answers === true);
 }
 
 /** Accounts that listed their streams before, but no longer do. */

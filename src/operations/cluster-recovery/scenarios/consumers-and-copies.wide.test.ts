@@ -12,8 +12,8 @@ import { publishAll } from "../../../testing/publish.ts";
 import { fetchMessages } from "../../../testing/pull.ts";
 import type { StreamFacts } from "../../../testing/stream-info.ts";
 import { createConsumer } from "../../../testing/stream-setup.ts";
+import { recoveryPlaces } from "../../cluster-ledger/recovery-places.ts";
 import { restoreStreams } from "../../stream-restore/restore-streams.ts";
-import { recoveryPlaces } from "../recovery-places.ts";
 
 interface ConsumerFacts {
   readonly delivered: { readonly stream_seq: number };

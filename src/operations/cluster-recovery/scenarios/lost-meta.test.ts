@@ -7,8 +7,8 @@ import { assertRecovered, stepsDone } from "../../../testing/cluster-harness/rec
 import { RecoveryScene } from "../../../testing/cluster-harness/recovery-scene.ts";
 import { scenarioVersions } from "../../../testing/cluster-harness/scenario-versions.ts";
 import { readStream } from "../../../testing/read-stream.ts";
+import { recoveryPlaces } from "../../cluster-ledger/recovery-places.ts";
 import { restoreStreams } from "../../stream-restore/restore-streams.ts";
-import { recoveryPlaces } from "../recovery-places.ts";
 
 /** Loses the server of the R1, and another one that only has R3 replicas. */
 async function loseTwo(scene: RecoveryScene): Promise<{ readonly dead: readonly string[]; readonly left: string }> {

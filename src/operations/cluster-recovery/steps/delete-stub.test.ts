@@ -4,6 +4,7 @@ import { noteBegun } from "../../../cluster/note-done.ts";
 import { viewOf } from "../../../cluster/plan/view.ts";
 import { RelightError } from "../../../errors.ts";
 import { stepOf } from "../../../testing/check-plan.ts";
+import { eventually } from "../../../testing/eventually.ts";
 import { backup, now, remembered, replicated, sketchRequest, three } from "../../../testing/sketch-situation.ts";
 import { StoryServer } from "../../../testing/story-server.ts";
 import { createStream } from "../../../testing/stream-setup.ts";
@@ -51,6 +52,16 @@ describe("the deletion of a stub", () => {
     mock.method(api, "streamInfo", async () => ({ ...empty, cluster: { leader: "n1" } }), { times: 1 });
     await deleteStub(context);
     assert.deepEqual(saved(), [1]);
+  });
+
+  it("CA-15: leaves it to a mirror to copy its newer messages again, under the sequences of its origin", async () => {
+    await stub("ORIGIN");
+    const { context, saved } = await stub("COPY");
+    await api.deleteStream("COPY");
+    await createStream(server.nc, { name: "COPY", mirror: { name: "ORIGIN" } });
+    await eventually(async () => assert.equal((await api.streamInfo("COPY")).state.messages, 1));
+    await deleteStub(context);
+    assert.equal(saved(), undefined);
   });
 
   it("CA-15: keeps each message once if a run was killed after it saved them", async () => {

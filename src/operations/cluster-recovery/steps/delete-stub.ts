@@ -62,6 +62,8 @@ async function saveMessages(context: StepContext, info: StreamInfo): Promise<str
   // Messages that are in the backup too must not be restored twice.
   const isNewer = Date.parse(state.first_ts) > Date.parse(step.givesUp[0]?.backup?.takenAt ?? "");
   const saved = `the ${aside.messages} messages that it held were saved to ${aside.backup}`;
+  // A mirror must keep the sequences of its origin, and copies the newer messages from there.
+  if (info.config.mirror) return saved;
   if (newer !== "follow" || !isNewer) return `${warningMark}${saved}, and are not added to the restored stream`;
   await context.note((ledger) => withMeanwhile(ledger, step.target, aside));
   return saved;

@@ -31,7 +31,8 @@ export async function setAside(context: StepContext): Promise<SetAside> {
     });
     const { state } = await api.streamInfo(stream);
     const { messages, streamLastSequence: lastSeq } = manifest.content;
-    if (state.last_seq > lastSeq) {
+    // A mirror cannot be blocked. What it receives has been acknowledged by its origin.
+    if (state.last_seq > lastSeq && !config.mirror) {
       throw new RelightError("SOURCE_CHANGED", `"${stream}" received messages after it was backed up`, {
         hint: "Stop its publishers for a moment, then run the command again.",
       });

@@ -1,0 +1,25 @@
+import { streamKey } from "../ledger.ts";
+import { isSeen } from "../unseen.ts";
+import type { PlanStep } from "./cluster-plan.ts";
+import { ask } from "./simple-steps.ts";
+import type { View } from "./view.ts";
+
+/** Consumers that a restored stream had, and still lacks. The stream is not whole without them. */
+export function planOwedConsumers({ memory, standings }: View): readonly PlanStep[] {
+  return [...memory.values()].flatMap(({ account, name: stream, owedConsumers = [] }) => {
+    const key = streamKey(account, stream);
+    const standing = standings.get(key);
+    const there = standing?.seen?.consumers;
+    if (standing?.leader == null || there === undefined || !isSeen(there)) return [];
+    return owedConsumers
+      .filter(({ name }) => !there.some((one) => one.name === name))
+      .map(({ name, ackFloor }) =>
+        ask(
+          `consumer:${key} > ${name}`,
+          `consumer ${key} > ${name} had acknowledged up to ${ackFloor ?? "?"}, but the restored stream lacks it`,
+          `Create it again${ackFloor ? ` with opt_start_seq ${ackFloor + 1}` : ""}. If nobody needs it, pass --accept ${key}.`,
+          { target: { account, stream, consumer: name } },
+        ),
+      );
+  });
+}

@@ -1,0 +1,50 @@
+import { streamKey } from "../ledger.ts";
+import type { GivenUpStream } from "../owed-restores.ts";
+import { timeText } from "../time-text.ts";
+import { isUnseen } from "../unseen.ts";
+import { coverOf, givenUp } from "./cover.ts";
+import type { BackupCover } from "./plan-request.ts";
+import type { View } from "./view.ts";
+
+/** What the removal of a server means for an account that only a repository lists. */
+export interface SavedAccount {
+  /** Streams in the repository that no living server has. They must have been on a dead one. */
+  readonly givesUp: readonly GivenUpStream[];
+  readonly evidence: readonly string[];
+}
+
+/**
+ * Takes the streams of an account without a credential from its last backups, so that it does not hold up the recovery
+ * of the others. null: no repository has the account. Pure.
+ */
+export function savedAccount(view: View, account: string): SavedAccount | null {
+  const listed = listOf(view, account);
+  const takenAt = listed
+    .map((one) => one.takenAt)
+    .sort()
+    .at(-1);
+  if (takenAt === undefined) return null;
+  const unknown = [...new Set(listed.map(({ stream }) => stream))]
+    .filter((name) => !view.standings.has(streamKey(account, name)))
+    .map((name) => ({ name, cover: coverOf(view, account, name) }));
+  return {
+    givesUp: unknown.map(({ name, cover }) => givenUp(account, name, cover)),
+    evidence: [
+      `account ${account} has no credential here, so its streams are taken from the backups of ${timeText(takenAt)}; ` +
+        "a stream that they lack is lost if it was only on this server",
+      ...unknown.map(({ cover }) => cover.text),
+    ],
+  };
+}
+
+/**
+ * Whether the backups in a repository have to do for an account, because Relight has no credential of it. A fresher
+ * backup is only a precaution, and other accounts must not wait for it.
+ */
+export function isLeftToRepository(view: View, account: string): boolean {
+  const inventory = view.request.picture.later.accounts.find(({ name }) => name === account)?.inventory;
+  return isUnseen(inventory) && inventory.unseen === "no-account-credential" && listOf(view, account).length > 0;
+}
+
+const listOf = ({ request }: View, account: string): readonly BackupCover[] =>
+  request.backups.filter((one) => one.isListed && one.proven && one.account === account);
