@@ -1,2 +1,8 @@
+import type { StreamConfig } from "./api-types.ts";
+
 /** A limit of a stream's configuration as a number to compare with. Servers write 0 or -1 for "none". */
 export const limitOf = (value: unknown): number => (Number(value) > 0 ? Number(value) : Number.POSITIVE_INFINITY);
+
+/** Whether a new message can remove one that is not the oldest. */
+export const overwritesMessages = (config: StreamConfig): boolean =>
+  Number.isFinite(limitOf(config.max_msgs_per_subject)) || config.allow_rollup_hdrs === true;

@@ -16,7 +16,7 @@ export interface ComparedStream {
   readonly missing: readonly string[];
   readonly isUnchanged: boolean;
   /** The state does not confirm the backup, so all its messages have to be compared. */
-  readonly isInDoubt: boolean;
+  readonly disagrees: boolean;
 }
 
 /** Reading a stream of this size again costs no more than a long list of its gaps. */
@@ -34,14 +34,14 @@ export async function compareWithBackup(
   const isStill = known !== undefined && isSameStream(known, listed);
   const asked = isStill ? { info: listed, takenAt: started } : await seeStream(session, listed.config.name, now);
   const { consumers, missing } = await readConsumers(session, asked.info, known);
-  if (known === undefined) return { seen: asked, consumers, missing, isUnchanged: false, isInDoubt: false };
+  if (known === undefined) return { seen: asked, consumers, missing, isUnchanged: false, disagrees: false };
   const exact = await listedState(session, asked, now);
   const seen = exact ?? asked;
   const hasSameMessages = isSameStream(known, seen.info) && known.live.count === seen.info.state.messages;
   return {
     ...{ seen, consumers, missing },
     isUnchanged: hasSameMessages && (exact?.live.equals(known.live) ?? true) && isSame(known.consumers, consumers),
-    isInDoubt: stateDisagrees(known, seen.info, exact?.live) || (!exact && seen.info.state.bytes <= smallBytes),
+    disagrees: stateDisagrees(known, seen.info, exact?.live) || (!exact && seen.info.state.bytes <= smallBytes),
   };
 }
 

@@ -105,6 +105,31 @@ for (const version of testedVersions(["2.14"], "2.10", "2.15")) {
       await assertSame(story);
     });
 
+    it("reads no older messages of streams that only grow or lose messages", async () => {
+      await using story = await RepositoryStory.start(version);
+      const { nc } = story.server;
+      const configs = [{}, { storage: "memory" }, { max_msgs: 250 }, { max_msgs_per_subject: 1 }] as const;
+      for (const [at, config] of configs.entries())
+        await createStream(nc, { name: `S${at}`, subjects: [`${at}.>`], ...config });
+      const publish = (messages: readonly Outgoing[]): Promise<unknown> =>
+        publishAll(
+          nc,
+          messages.flatMap((one) => configs.map((_, at) => ({ ...one, subject: `${at}.${one.subject}` }))),
+        );
+      await publish(keys("old", 200));
+      const { snapshot: first } = await story.backUp();
+      for (const messages of [
+        [{ subject: "new", headers: [["Some", "header"]] }, { subject: "empty" }],
+        keys("old", 60),
+        [],
+      ] as const) {
+        await publish(messages);
+        const { snapshot } = await story.backUp();
+        const compared = [first, snapshot].map(({ streams }) => streams.map((entry) => entry.compared));
+        assert.deepEqual(compared[1], compared[0]);
+      }
+    });
+
     it("stores little of a bucket whose newest keys are always overwritten, and finds no fault in it", async () => {
       await using story = await RepositoryStory.start(version);
       const { nc } = story.server;

@@ -3,9 +3,8 @@ import { shortNameList } from "../../cluster/name-list.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { EntryBatcher } from "../../formats/archive/entry-batcher.ts";
 import { Kernels } from "../../formats/kernels/kernels.ts";
-import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { readBySubject } from "../../jetstream/capture/read-by-subject.ts";
-import { limitOf } from "../../jetstream/limit-of.ts";
+import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import { unlessTooLarge } from "../../jetstream/link-limit.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
 import { type ExactState, seeStream } from "./live-messages.ts";
@@ -26,10 +25,6 @@ const mostPasses = 12;
 const mostBatchPasses = 40;
 /** A reader that is slower than the publishers must stop somewhere: this long after its planned end. */
 const overtimeMs = 2_000;
-
-/** Whether a new message can remove one that is not the oldest. */
-export const overwritesMessages = (config: StreamConfig): boolean =>
-  Number.isFinite(limitOf(config.max_msgs_per_subject)) || config.allow_rollup_hdrs === true;
 
 /**
  * Reads on after the end of a reading, until no write is caught halfway. A key or an object that is overwritten all the

@@ -1,12 +1,13 @@
 import { RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { chooseMethods } from "../../jetstream/capture/choose-method.ts";
+import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import { unlessTooLarge } from "../../jetstream/link-limit.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
 import { sequenceDifference } from "../cluster-drill/sequence-difference.ts";
 import { readExactly, type SeenStream, undelivered } from "./live-messages.ts";
 import { readBySnapshot } from "./read-by-snapshot.ts";
-import { overwritesMessages, type ReadStream, readOn } from "./read-on.ts";
+import { type ReadStream, readOn } from "./read-on.ts";
 import type { StoreContext } from "./store-context.ts";
 import type { StreamSink } from "./stream-sink.ts";
 

@@ -47,6 +47,16 @@ function report(runs: readonly (readonly [number, number])[], last: number): Arc
 }
 
 describe("a backup is complete", () => {
+  it("but has a note, if a key was overwritten before the server copied it", () => {
+    const notesOf = (limits: object): string => {
+      const before = { ...info(100, 1, 100), config: { name: "S", ...limits } };
+      const evidence = { before, after: info(100, 1, 101), state: before.state, report: report([[1, 99]], 100) };
+      return judgeBackup(evidence).notes.join();
+    };
+    assert.match(notesOf({ max_msgs_per_subject: 1 }), /^1 message left .* keys or objects may be missing/);
+    assert.equal(notesOf({}), "");
+  });
+
   it("if it has exactly the messages of a stream that does not change", () => {
     const still = info(95, 1, 100);
     const whole = report(

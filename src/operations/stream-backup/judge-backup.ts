@@ -1,6 +1,8 @@
+import { countText } from "../../count-text.ts";
 import type { ArchiveReport } from "../../formats/archive/archive-inspector.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
+import { overwritesMessages } from "../../jetstream/limit-of.ts";
 
 export interface BackupEvidence {
   readonly before: StreamInfo;
@@ -66,6 +68,12 @@ export function judgeBackup(evidence: BackupEvidence): BackupVerdict {
   }
   if (upToStart > state.messages) {
     notes.push(`the archive holds ${upToStart - state.messages} messages that the server did not count at the start`);
+  }
+  if (upToStart < state.messages && arrived > 0 && overwritesMessages(before.config)) {
+    notes.push(
+      `${countText(state.messages - upToStart, "message")} left the stream before the server copied them, so keys or objects may be missing; ` +
+        "relight backup also reads their new values",
+    );
   }
   if (report.lastSequence < lastAtStart) {
     problems.push(`the archive ends at sequence ${report.lastSequence}, but the stream at ${lastAtStart}`);
