@@ -22,6 +22,7 @@ export function segmentFault(name: string): string | undefined {
   if (name === "") return "it is empty";
   if (name === "." || name === "..") return "it means a directory";
   if (/[/\\\0]/.test(name)) return "it would lead to another directory";
+  if (/[\t\r\n\f]/.test(name)) return "it contains a tab or a line break";
   if (Buffer.byteLength(name) > maxBytes) return `it is longer than ${maxBytes} bytes`;
   return undefined;
 }
