@@ -26,17 +26,20 @@ export function consumersOfMoment(
     later.delete(one.name);
     if (then && positionOf(then) === positionOf(one)) return [];
     const back = `is set back to ${takenAt}, when it had acknowledged up to ${one.ack_floor.stream_seq}`;
-    const since = then
-      ? `; the next backup has ${then.ack_floor.stream_seq}, so messages may be delivered again`
-      : between
-        ? "; it was deleted before the next backup"
-        : "; messages that it acknowledged later are delivered again";
-    return [said(one, "behind", back + since)];
+    return [said(one, "behind", `${back}; ${since(one, then, between !== undefined)}`)];
   });
   const created = [...later.values()]
     .filter((one) => one.config.durable_name && Date.parse(one.created) <= until.getTime())
     .map((one) => said(one, "missing", `is missing: it was created after the backup of ${takenAt}`));
   return [...setBack, ...created];
+}
+
+function since(one: ConsumerInfo, then: ConsumerInfo | undefined, hasLater: boolean): string {
+  if (!hasLater) return "messages that it acknowledged later are delivered again";
+  if (then === undefined) return "it was deleted before the next backup";
+  const floor = then.ack_floor.stream_seq;
+  const moved = floor === one.ack_floor.stream_seq ? "it had moved by the next backup" : `the next backup has ${floor}`;
+  return `${moved}, so messages may be delivered again`;
 }
 
 const positionOf = ({ delivered, ack_floor, num_ack_pending }: ConsumerInfo): string =>

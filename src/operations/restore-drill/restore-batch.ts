@@ -116,7 +116,7 @@ export async function restoreBatch(
 
 function notesOf({ plan, done }: StreamRestoreResult & { readonly status: "restored" }, route: MessageRoute): string[] {
   const told = route ? [...plan.warnings, ...done.outcome.notes] : [];
-  return [...plan.changes.map((change) => `restored with a change: ${change}`), ...told];
+  return [...plan.changes.map((change) => `in the drill, ${change}`), ...told];
 }
 
 /** Removes the lifetimes of messages, and what needs a cluster. `restoreStreams` lifts the lifetimes of consumers. */

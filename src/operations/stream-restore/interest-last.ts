@@ -14,7 +14,7 @@ const patienceMs = 10 * 60_000;
 /**
  * Returns the configuration to restore with. In a cluster, an interest stream has retention `limits` until {@link
  * setInterestRetention}, and its description marks it as incomplete. Otherwise a replica that knows only some consumers
- * deletes messages that the others still need (seen on 2.14 and 2.15).
+ * deletes messages that the others still need (seen on 2.14 and 2.15). `max_bytes` may have to wait in the same way.
  */
 export function configToSend({ api }: Session, prepared: PreparedRestore): StreamConfig {
   const { plan, facts } = prepared;
@@ -23,10 +23,15 @@ export function configToSend({ api }: Session, prepared: PreparedRestore): Strea
   const inSteps = api.connection.info?.cluster !== undefined || lateConsumers(prepared).length > 0;
   // 2.9 cannot change the retention, and no server changes a sealed stream.
   const changeable = versionRules(api.serverVersion).readsDeletes && config.sealed !== true;
-  if (!inSteps || !changeable || config.retention !== "interest" || facts.consumers.length === 0) return config;
+  const isInterestLast = inSteps && changeable && config.retention === "interest" && facts.consumers.length > 0;
+  if (!isInterestLast && !prepared.isMaxBytesLast) return config;
   // 2.10 restores a missing max_consumers as 0, which no update can change.
   const max_consumers = Number(config.max_consumers ?? 0) || -1;
-  return { ...config, max_consumers, retention: "limits", description: interimNames.description(nuid.next()) };
+  return {
+    ...{ ...config, max_consumers, description: interimNames.description(nuid.next()) },
+    ...(isInterestLast ? { retention: "limits" } : {}),
+    ...(prepared.isMaxBytesLast ? { max_bytes: -1 } : {}),
+  };
 }
 
 /** Sets the final configuration, once all replicas have all messages and consumers. */

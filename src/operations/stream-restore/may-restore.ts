@@ -8,6 +8,7 @@ import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { unpackedBytes } from "./choose-route.ts";
 import { findUnpublishable } from "./find-unpublishable.ts";
+import { setsMaxBytesLast } from "./max-bytes-last.ts";
 import { neededSubjects } from "./needed-subjects.ts";
 import { serverOf } from "./observe-target.ts";
 import { planWayBack } from "./plan-restore.ts";
@@ -38,7 +39,7 @@ export async function requireWayBack(session: Session, directory: string): Promi
   const { content } = stored.manifest;
   const facts = content.format === "v1" ? content : { ...content, decodedBytes: existing.state.bytes };
   const plan = planWayBack({ config, facts, expired: 0 }, target);
-  const back = { stored, config, facts, plan };
+  const back = { stored, config, facts, plan, isMaxBytesLast: setsMaxBytesLast(plan, facts, target) };
   if (plan.refusals.length > 0) throw refusal(back);
   await requirePermissions(session, back);
   const reason = (await findUnpublishable(stored, plan, target)) ?? (await askServer(session, back, existing));

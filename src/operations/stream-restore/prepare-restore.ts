@@ -12,6 +12,7 @@ import type { RunningProof } from "./end-gate.ts";
 import { findUnpublishable } from "./find-unpublishable.ts";
 import { foreseeFacts } from "./foresee-facts.ts";
 import type { ForeseenRestore } from "./foreseen-restore.ts";
+import { setsMaxBytesLast } from "./max-bytes-last.ts";
 import { planRestore } from "./plan-restore.ts";
 import type { StreamRestoreEvent } from "./restore-events.ts";
 import type { RestorePlan, RestoreSource, RestoreTarget, RestoreWishes } from "./restore-plan.ts";
@@ -20,6 +21,8 @@ import type { RestorePlan, RestoreSource, RestoreTarget, RestoreWishes } from ".
 export interface PreparedRestore extends ForeseenRestore {
   /** The transfer that {@link PrepareOptions.begin} started. */
   readonly early?: EarlyTransfer | undefined;
+  /** See {@link setsMaxBytesLast}. */
+  readonly isMaxBytesLast?: boolean | undefined;
 }
 
 export interface PrepareOptions {
@@ -103,11 +106,13 @@ export async function prepareRestore(
       });
   const plan = { ...planned, changes: [...(options.changes ?? []), ...planned.changes] };
   options.onEvent?.({ kind: "planned", plan });
+  const isMaxBytesLast = plan.action === "replace" && setsMaxBytesLast(plan, proven.facts, target);
   return {
     stored,
     config,
     facts: asSent(withUnarchived(proven.facts, stored.manifest), plan, options.setBack),
     plan,
     early,
+    isMaxBytesLast,
   };
 }

@@ -1,7 +1,6 @@
 import { readBackup } from "../../backups/read-backup.ts";
-import { isRelightError, RelightError } from "../../errors.ts";
-import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { setsMaxBytesLast } from "./max-bytes-last.ts";
 import { observeTarget } from "./observe-target.ts";
 import { type PreparedRestore, prepareRestore } from "./prepare-restore.ts";
 import type { Patience } from "./replicas-behind.ts";
@@ -34,30 +33,16 @@ export async function putBackStream(
 ): Promise<void> {
   const [stored] = await readBackup(directory);
   if (!stored) return;
-  const attempt = async (config?: StreamConfig): Promise<void> => {
-    const target = await observeTarget(session);
-    const prepared = await prepareRestore(stored, target, { wishes: { ifExists: "fail", config } });
-    // The stream is gone, so an estimate must not stop its return. Expired messages would be gone in any case.
-    const refusals = prepared.plan.refusals.filter(({ code }) => code !== "max-age" && !code.startsWith("account-"));
-    const plan = { ...prepared.plan, refusals, action: "create" as const };
-    if (refusals.length > 0) throw refusal({ ...prepared, plan });
-    await restore(
-      session,
-      { ...prepared, plan },
-      { tool, debts: undefined, restored: origins, patience: { leftMs: 0 } },
-    );
-  };
-  try {
-    await attempt();
-  } catch (error) {
-    const { config } = stored;
-    const isLimited = config !== undefined && (config.max_bytes ?? -1) > 0 && config.sealed !== true;
-    if (!isLimited || !isRelightError(error, "RESTORE_FAILED")) throw error;
-    // A server needs room for max_bytes and the archive together. In a cluster, no request shows whether it has that.
-    await attempt({ ...config, max_bytes: -1 }).catch(() => Promise.reject(error));
-    const { config: restored } = await session.api.streamInfo(config.name);
-    await session.api.updateStream({ ...restored, max_bytes: config.max_bytes as number }).catch(() => {
-      throw new RelightError("RESTORE_FAILED", `its messages are back, but not its max_bytes of ${config.max_bytes}`);
-    });
-  }
+  const target = await observeTarget(session);
+  const prepared = await prepareRestore(stored, target, { wishes: { ifExists: "fail" } });
+  // The stream is gone, so an estimate must not stop its return. Expired messages would be gone in any case.
+  const refusals = prepared.plan.refusals.filter(({ code }) => code !== "max-age" && !code.startsWith("account-"));
+  const plan = { ...prepared.plan, refusals, action: "create" as const };
+  if (refusals.length > 0) throw refusal({ ...prepared, plan });
+  const options = { tool, debts: undefined, restored: origins, patience: { leftMs: 0 } };
+  await restore(
+    session,
+    { ...prepared, plan, isMaxBytesLast: setsMaxBytesLast(plan, prepared.facts, target) },
+    options,
+  );
 }
