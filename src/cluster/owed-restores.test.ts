@@ -46,6 +46,12 @@ describe("a restore that is owed", () => {
     assert.deepEqual(planLines(after(0, { streams: [] })), ["restore:APP/ONE ready"]);
   });
 
+  it("CP-110: does not wait for the rescue of a stub that has another dead peer", () => {
+    const streams = [replicated("ONE", ["+n1", "-n3"], null, { lastSeq: 0 })];
+    const [first] = planLines(after(0, { version: "2.10.27", servers: withSpare, words: { gone: ["n3"] }, streams }));
+    assert.equal(first, "peer-remove:n3 ready");
+  });
+
   it("CP-117: includes the replicas, also if the restore is cut off and its one replica is seen", () => {
     const lost = after(0, { streams: [], memory: [{ ...owing(), replicas: 3 }] });
     const restore = stepOf(lost, "restore:APP/ONE");

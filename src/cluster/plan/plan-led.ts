@@ -3,6 +3,7 @@ import { keepsUp } from "../keeps-up.ts";
 import { isSeen } from "../unseen.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { lossBlocker } from "./cover.ts";
+import { isGivenUp } from "./find-losses.ts";
 import { MissingServers } from "./missing-servers.ts";
 import { backUpStep } from "./plan-back-up.ts";
 import { planBelowQuorum } from "./plan-below-quorum.ts";
@@ -88,7 +89,8 @@ class RemovalPreparation {
     const ofStream = Map.groupBy(troubles, ({ target }) => `${target.account}/${target.stream}`);
     for (const stream of view.streams) {
       const affected = stream.dead.filter((server) => gone.some(({ name }) => name === server));
-      if (affected.length === 0) continue;
+      // The stub of a stream that is restored anyway has nothing to rescue.
+      if (affected.length === 0 || (stream.remembered?.owed != null && isGivenUp(view, stream))) continue;
       for (const { id, kind } of ofStream.get(stream.key) ?? []) {
         // A replica that is behind does not matter if enough others are current.
         const minor =

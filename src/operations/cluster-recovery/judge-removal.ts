@@ -2,6 +2,7 @@ import type { StreamStanding } from "../../cluster/diagnosis/stream-standing.ts"
 import { keepsUp } from "../../cluster/keeps-up.ts";
 import { candidates } from "../../cluster/plan/candidates.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
+import { isGivenUp } from "../../cluster/plan/find-losses.ts";
 import type { View } from "../../cluster/plan/view.ts";
 import { isSeen, seenOr } from "../../cluster/unseen.ts";
 import { lessThanBefore } from "./less-than-before.ts";
@@ -20,7 +21,9 @@ export function judgeRemoval({ target }: PlanStep, before: View, now: View): rea
   const back = standing?.kind === "alive" || standing?.kind === "starting" || standing?.kind === "disabled";
   if (standing?.member) lacks.push(back ? `${server} is back and is a member again` : `${server} is still a member`);
   const given = new Set(
-    before.streams.filter(({ kind }) => kind === "lost" || kind === "unplaced").map(({ key }) => key),
+    before.streams
+      .filter((stream) => stream.kind === "lost" || stream.kind === "unplaced" || isGivenUp(before, stream))
+      .map(({ key }) => key),
   );
   const had = new Set(before.streams.filter(({ group }) => group?.includes(server)).map(({ key }) => key));
   for (const stream of now.streams) {
