@@ -52,6 +52,17 @@ describe("the work that is due", () => {
     assert.ok(due([entry("ORDERS", 0), entry("LOGS", 9)]).backups.includes("context app"));
   });
 
+  it("is one backup and a verification if the last ones are dated in the future", () => {
+    const streams = [entry("ORDERS", -600)];
+    const targets = { at: before(0), content: { ...settings.targets, accounts } };
+    const newest = { targets, verification: { at: before(-600), content: {} } } as RepositoryFacts["newest"];
+    const { backups, verification } = due(streams, { newest });
+    assert.deepEqual([backups, verification], [["context app", "context new"], true]);
+    const facts = { ...noFacts, streams, newest };
+    const tried = accounts.map((account) => ({ ...account, triedAt: before(1) }));
+    assert.deepEqual(dueWork(settings, tried, facts, overviewOf(facts, now)).backups, []);
+  });
+
   it("is no backup right after one that stored nothing", () => {
     const tried = accounts.map((account) => ({ ...account, triedAt: before(1) }));
     assert.deepEqual(dueWork(settings, tried, noFacts, overviewOf(noFacts, now)).backups, []);

@@ -22,6 +22,7 @@ it("RP-45: later commands tell of a loss until it is released", async () => {
   assert.equal(later.code, 0);
   assert.match(later.stdout, /^LOSS {4}\$G\/S lost data after /m);
   assert.deepEqual((await relight(16, ...backup, "--fail-until-released")).unreleased_losses, losses);
+  await relight(16, ...backup, "--fail-until-released", "--dry-run");
   await relight(0, ...backup, "--fail-until-released", "--exclude", "S");
   await story.forgetAll();
   for (const command of [["snapshots"], ["show", "latest"]]) {

@@ -25,7 +25,7 @@ export interface Suspect {
   readonly comparedAt: string | null;
 }
 
-type Reports = Pick<Catalogue, "store" | "readNote" | "writeNote">;
+type Reports = Pick<Catalogue, "store" | "readNote" | "writeNote" | "timeline">;
 
 const differenceKind = "difference";
 const suspectsKind = "suspects";
@@ -39,9 +39,11 @@ export async function markDifference(repository: Reports, difference: Difference
 /** Returns a function that gives the differences of a stream's backup. Throws the store's errors. */
 export async function readDifferences(repository: Reports): Promise<(entry: StreamEntry) => readonly Difference[]> {
   const byStream = Map.groupBy(await readAll<Difference>(repository, differenceKind), keyOf);
+  // A time from a clock that was ahead would mark all backups until then.
+  const right = (time: string): string => repository.timeline?.corrections.ofTime(time) ?? time;
   return ({ takenAt, lastSequence, ...entry }) =>
     (byStream.get(keyOf(entry)) ?? []).filter(
-      ({ from, until, first }) => from <= takenAt && takenAt <= until && first <= lastSequence,
+      ({ from, until, first }) => right(from) <= takenAt && takenAt <= right(until) && first <= lastSequence,
     );
 }
 

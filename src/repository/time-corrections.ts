@@ -76,6 +76,13 @@ export class TimeCorrections {
       takenAt: correct(entry.takenAt),
       vanishedAt: entry.vanishedAt && correct(entry.vanishedAt),
       beforeLosses: entry.beforeLosses?.map(correct),
+      ...(entry.compared && {
+        compared: {
+          ...entry.compared,
+          at: entry.compared.at && correct(entry.compared.at),
+          since: correct(entry.compared.since),
+        },
+      }),
     }));
     return { ...stored, started: correct(stored.started), finished, streams };
   }

@@ -157,6 +157,8 @@ describe("a repository whose clock is wrong for a while", () => {
     for (const one of [repository, target]) {
       await forgetSnapshots(one, { last: 1 });
       assert.deepEqual(await counts(one), [20, 10]);
+      const [entry] = (await statesOf(one, { snapshot: "latest" })).values();
+      assert.ok(Date.parse(entry?.entry.compared?.at ?? "") <= Date.now());
       const [kept] = (await planRelease(one, stream)).kept;
       assert.equal(await countAt(one, kept?.takenAt ?? ""), 20);
       await releaseStream(one, stream, { tool });

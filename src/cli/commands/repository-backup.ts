@@ -89,7 +89,7 @@ export function registerRepositoryBackup(parent: Command): void {
       };
       if (flags.dryRun) {
         const { planBackup } = await import("../../operations/repository-backup/plan-backup.ts");
-        return printBackupPlan(await planBackup(repository, sessions, selection), nameOf, json);
+        return printBackupPlan(await planBackup(repository, sessions, selection), nameOf, flags);
       }
       using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
       const { snapshot, results, failedAccounts, clockWarning, losses } = await backupToRepository(

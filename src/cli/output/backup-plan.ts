@@ -6,16 +6,27 @@ import { summaryJson } from "../../results/summary-json.ts";
 import { printJson } from "../run-command.ts";
 import { formatCount, plural } from "./format-values.ts";
 import { printText } from "./print-text.ts";
+import { printUnreleasedLosses } from "./unreleased-losses.ts";
 
 interface Named {
   readonly account: string;
   readonly stream: string;
 }
 
+interface PlanFlags {
+  readonly json?: boolean;
+  readonly failUntilReleased?: boolean;
+  readonly repository?: string | undefined;
+}
+
 /** Prints what a backup would do; returns the exit code that it would have. */
-export function printBackupPlan(plan: BackupPlan, nameOf: (stream: Named) => string, json: boolean): ExitCode {
-  const { results, unexpected, failedAccounts } = plan;
-  const exitCode = exitCodeOfRun(plan);
+export function printBackupPlan(
+  plan: BackupPlan,
+  nameOf: (stream: Named) => string,
+  { json, failUntilReleased, repository }: PlanFlags,
+): ExitCode {
+  const { results, unexpected, failedAccounts, losses } = plan;
+  const exitCode = exitCodeOfRun({ ...plan, hasLoss: Boolean(failUntilReleased) && losses.length > 0 });
   if (json) {
     for (const one of results) printJson({ type: "result", ...runResultJson(one) });
     printJson(summaryJson("backup", exitCode, { dry_run: true, streams: results.map(runResultJson), unexpected }));
@@ -31,6 +42,7 @@ export function printBackupPlan(plan: BackupPlan, nameOf: (stream: Named) => str
   }
   for (const { account, error } of failedAccounts) printText(`FAILED  ${account}: ${error.message}\n`);
   for (const one of unexpected) printText(`NOTE    ${nameOf(one)}: ${one.text}\n`);
+  printUnreleasedLosses(losses, repository);
   const planned = results.filter(({ status }) => status === "planned");
   const unchanged = planned.filter((one) => one.status === "planned" && one.how === "unchanged").length;
   printText(

@@ -3,6 +3,7 @@ import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
+import { type UnreleasedLoss, unreleasedLosses } from "../../repository/unreleased-losses.ts";
 import { noStreams } from "../account-backup/no-streams.ts";
 import { isNamed } from "../repository-restore/select-streams.ts";
 
@@ -34,10 +35,18 @@ export interface AccountStreams {
   readonly vanished: readonly StreamEntry[];
 }
 
-export const isSelected = (
-  one: Pick<StreamEntry, "account" | "stream">,
-  { streams, exclude }: BackupSelection,
-): boolean => (streams?.some((name) => isNamed(one, name)) ?? true) && !exclude?.some((name) => isNamed(one, name));
+const isSelected = (one: Pick<StreamEntry, "account" | "stream">, { streams, exclude }: BackupSelection): boolean =>
+  (streams?.some((name) => isNamed(one, name)) ?? true) && !exclude?.some((name) => isNamed(one, name));
+
+/** The losses of the selected streams that nobody has released, whichever run found them. Pure. */
+export function selectedLosses(
+  entries: readonly StreamEntry[],
+  accounts: readonly { readonly account: string }[],
+  selection: BackupSelection,
+): readonly UnreleasedLoss[] {
+  const names = new Set(accounts.map(({ account }) => account));
+  return unreleasedLosses(entries).filter((one) => names.has(one.account) && isSelected(one, selection));
+}
 
 /** Lists the streams. `known`: the last backups. Throws NO_STREAMS, and what listing the streams throws. */
 export async function accountStreams(

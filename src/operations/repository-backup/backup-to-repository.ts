@@ -6,9 +6,9 @@ import { keyOf } from "../../repository/latest-entries.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { Run } from "../../repository/run.ts";
 import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshot.ts";
-import { type UnreleasedLoss, unreleasedLosses } from "../../repository/unreleased-losses.ts";
+import type { UnreleasedLoss } from "../../repository/unreleased-losses.ts";
 import { damagedPacks } from "../repository-verify/verify-and-report.ts";
-import { type BackupSelection, isSelected } from "./account-streams.ts";
+import { type BackupSelection, selectedLosses } from "./account-streams.ts";
 import { defaultCompareWithinMs } from "./due-slice.ts";
 import { type FailedAccount, inEachAccount, missingStreams, nameAccounts, vanishedSince } from "./named-accounts.ts";
 import { PackUsage } from "./pack-usage.ts";
@@ -92,9 +92,7 @@ export async function backupToRepository(
     results,
     failedAccounts,
     clockWarning: run.clockWarning,
-    losses: unreleasedLosses(content.streams).filter(
-      (one) => accounts.some(({ account }) => account === one.account) && isSelected(one, options),
-    ),
+    losses: selectedLosses(content.streams, accounts, options),
   };
 }
 

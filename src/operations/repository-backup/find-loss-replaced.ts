@@ -80,7 +80,8 @@ function lostObjects(change: StreamChange, evicted: number, { rollups, unknown }
   for (const { subject } of rollups) successors.set(subject, (successors.get(subject) ?? 0) + 1);
   const isReplaced = ({ sequence, subject }: Rollup): boolean => {
     const left = gone.has(sequence) ? (successors.get(subject) ?? 0) : 0;
-    if (left > 0) successors.set(subject, left - 1);
+    // A backup that read on may have several versions of an object.
+    if (left > 0 && known.exactThrough === undefined) successors.set(subject, left - 1);
     return left > 0;
   };
   const touched = objects.filter(({ sequence }) => gone.countUpTo(sequence) > evicted);

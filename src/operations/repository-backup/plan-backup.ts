@@ -5,8 +5,9 @@ import type { Session } from "../../jetstream/session.ts";
 import { keyOf, latestEntries } from "../../repository/latest-entries.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshot.ts";
+import type { UnreleasedLoss } from "../../repository/unreleased-losses.ts";
 import { damagedPacks } from "../repository-verify/verify-and-report.ts";
-import { accountStreams, type BackupSelection, type FailedStream } from "./account-streams.ts";
+import { accountStreams, type BackupSelection, type FailedStream, selectedLosses } from "./account-streams.ts";
 import { compareWithBackup } from "./compare-with-backup.ts";
 import { otherStream } from "./continue-stream.ts";
 import { findLoss, type Loss, newBranch } from "./find-loss.ts";
@@ -41,6 +42,8 @@ export interface BackupPlan {
   readonly results: readonly (PlannedStream | FailedStream)[];
   readonly unexpected: readonly Unexpected[];
   readonly failedAccounts: readonly FailedAccount[];
+  /** Earlier losses that nobody has released. */
+  readonly losses: readonly UnreleasedLoss[];
 }
 
 /** Streams that are looked at in parallel. */
@@ -81,7 +84,8 @@ export async function planBackup(
     accounts,
     done.map(({ found }) => found),
   );
-  return { results: [...done.flatMap(({ planned }) => planned), ...nowhere], unexpected, failedAccounts };
+  const losses = selectedLosses([...known.values()], accounts, options);
+  return { results: [...done.flatMap(({ planned }) => planned), ...nowhere], unexpected, failedAccounts, losses };
 }
 
 interface StreamPlan extends Pick<PlannedStream, "how" | "newMessages"> {

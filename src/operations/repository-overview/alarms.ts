@@ -1,7 +1,7 @@
 import { spanText } from "../../cluster/span-text.ts";
 import { timeText } from "../../cluster/time-text.ts";
 import { newestTime } from "../../newest-time.ts";
-import { isInFuture } from "../../repository/clock-tolerance.ts";
+import { ageOf, isInFuture } from "../../repository/clock-tolerance.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import type { Alarm, AlarmChanges, RaisedAlarm } from "./alarm.ts";
 import { contentAlarms } from "./content-alarms.ts";
@@ -109,7 +109,7 @@ function neverBackedUp(facts: RepositoryFacts, targets: Targets, now: number): r
   const targetOf = targetFinder(targets);
   const failures = new Map(facts.unexpected.filter(({ code }) => code === "failed").map((one) => [keyOf(one), one]));
   return streamsWithoutBackup(facts)
-    .filter((one) => now - Date.parse(one.since) > targetOf(one).loseAtMostMs)
+    .filter((one) => ageOf(one.since, now) > targetOf(one).loseAtMostMs)
     .map(({ account, stream }) => {
       const key = keyOf({ account, stream });
       const failure = failures.get(key);
