@@ -121,6 +121,7 @@ export function messagesThere(state: StreamState): SequenceRanges {
   const all = SequenceRanges.from(state.messages === 0 ? [] : [[state.first_seq, state.last_seq]]);
   const deleted = [...((state.deleted ?? []) as readonly number[])].sort((a, b) => a - b);
   const gone = new SequenceRanges();
-  for (const sequence of deleted) gone.append(sequence);
+  // nats-server 2.10 can list a sequence twice.
+  for (const sequence of deleted) if (sequence > gone.last) gone.append(sequence);
   return all.difference(gone);
 }
