@@ -42,6 +42,8 @@ export function mergeLedger(ledger: Ledger, picture: Picture): Ledger {
       const known = streams.get(key);
       // Servers still list a deleted stream for a moment. Its entry stays, because a person may want it back.
       if (stream.answer.kind === "not-found" && known?.goneOnRequestAt != null) continue;
+      // A removed server that is back serves its old copy for a moment, until it learns that it has to delete it.
+      if (known?.owed != null && servers.get(seenOr(stream.leader, null) ?? "")?.removedAt != null) continue;
       streams.set(key, mergeStream(known, stream, sample));
     }
   }

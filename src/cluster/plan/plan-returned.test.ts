@@ -8,9 +8,11 @@ import {
   rememberingServer,
   replicated,
   type Situation,
+  sketchRequest,
   whole,
   withMeta,
 } from "../../testing/sketch-situation.ts";
+import { mergeLedger } from "../merge-ledger.ts";
 import type { Sample } from "../picture.ts";
 import { seenOr } from "../unseen.ts";
 
@@ -60,6 +62,23 @@ describe("the plan for removed servers that are back", () => {
         lines.join(),
       );
     }
+  });
+
+  it("CP-68: the old copy that it serves for a moment does not pay for an owed restore", () => {
+    const owed = { since: before(60_000), because: "n4 was removed", ...backup("ONE"), backup: "backups/APP/ONE" };
+    const owedAfter = (server: string): boolean => {
+      const stream = replicated("ONE", [`+${server}`], server);
+      const streams = [{ ...stream, state: { ...stream.state, firstTime: before(3_600_000) } }];
+      const memory = [remembered("ONE", ["n4"], { owed })];
+      const { ledger, picture } = sketchRequest({
+        servers: ["n1", "n2", "n3", "n4"],
+        streams,
+        memory,
+        ...comeBack(60_000),
+      });
+      return mergeLedger(ledger, picture).streams[0]?.owed != null;
+    };
+    assert.deepEqual([owedAfter("n4"), owedAfter("n1")], [true, false]);
   });
 
   it("CP-68, F35: a removed server that serves an old stream beside the new one blocks everything until it is stopped", () => {

@@ -24,7 +24,7 @@ export interface AwaitedEffect {
  * then.
  */
 const struckMs = 20_000;
-/** The same if the server that is being removed answers again. Up to 2.14 it may be a member again at once. */
+/** The same if the server that is being removed is back as a member. Older versions admit it again at once. */
 const backMs = 5_000;
 /** The most missing effects that are listed. */
 const shown = 3;
@@ -51,11 +51,8 @@ export async function awaitEffect({
     await sleep(Math.min(pollMs, 500), undefined, { signal });
     const later = await observer.look();
     const picture = { ...request.picture, earlier, later };
-    const {
-      lacks,
-      looks: needed,
-      copying,
-    } = judgeStep(step, before, viewOf({ ...request, picture, now: later.takenAt }));
+    const view = viewOf({ ...request, picture, now: later.takenAt });
+    const { lacks, looks: needed, copying } = judgeStep(step, before, view);
     earlier = later;
     row = lacks.length === 0 ? row + 1 : 0;
     if (row >= needed) return [`${text}: seen after ${((Date.now() - began) / 1000).toFixed(1)} s`];
@@ -67,7 +64,8 @@ export async function awaitEffect({
     }
     const stuckMs = Date.now() - lackedAt;
     const struck = whatChanged(before.request.picture.later, later).length > 0;
-    const patience = Math.min(giveUpMs, isBack(step, later) ? backMs : struck ? struckMs : giveUpMs);
+    const isMemberAgain = isBack(step, later) && view.servers.get(step.target.server ?? "")?.member;
+    const patience = Math.min(giveUpMs, isMemberAgain ? backMs : struck ? struckMs : giveUpMs);
     // Effects that come and go for this long are not progress. Copying a large stream may take hours, though.
     const tooLong = !copying && Date.now() - began > 10 * giveUpMs;
     if (lacks.length > 0 && (stuckMs > patience || tooLong)) {
