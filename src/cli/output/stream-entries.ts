@@ -5,7 +5,7 @@ import { unreleasedLossJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { printJson } from "../run-command.ts";
 import { formatCount } from "./format-values.ts";
-import { printText } from "./print-text.ts";
+import { printMessage, printText } from "./print-text.ts";
 import { renderTable } from "./table.ts";
 
 /** Prints which streams a snapshot has; returns the exit code. */
@@ -30,6 +30,9 @@ export function printEntries(command: "show" | "ls", states: readonly StreamStat
       for (const text of differences)
         printText(`DIFFERS ${account}/${stream}: this is not what the server had; ${text}\n`);
     }
+  }
+  if (states.some(({ until }) => until !== undefined)) {
+    printMessage("warning: these numbers are those of each stream's backup, not those of the time that you named\n");
   }
   return ExitCode.ok;
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
-import { readBackup } from "../../backups/read-backup.ts";
+import { readBackup, type StoredStream } from "../../backups/read-backup.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { parseServerVersion } from "../../jetstream/server-version.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -14,6 +14,7 @@ import { testedVersions } from "../../testing/tested-versions.ts";
 import { backupStream } from "../stream-backup/backup-stream.ts";
 import { unlimitedAccount } from "./account-limits.ts";
 import { factsOfState } from "./foresee-facts.ts";
+import { observeTarget } from "./observe-target.ts";
 import { planRestore } from "./plan-restore.ts";
 import type { RestorePlan, RestoreTarget, RestoreWishes } from "./restore-plan.ts";
 import { restoreStreams, type StreamRestoreResult } from "./restore-streams.ts";
@@ -127,6 +128,31 @@ for (const version of testedVersions(["2.12"], "2.14")) {
       const { result, left } = await replace(session, config, [messages(6), messages(2)], { losesArchive: true });
       assert.match(errorOf(result), /the original stream was put back/);
       assert.equal(left, 4);
+    });
+
+    it("counts the streams of one run together, and knows what cannot be published", async () => {
+      await using session = await open("FULL");
+      const stored: StoredStream[] = [];
+      for (const name of ["S", "T"]) {
+        await createStream(session.api.connection, { name, storage: "memory" });
+        await publishAll(session.api.connection, [{ subject: name, payload: "x".repeat(2 * kib) }]);
+        await backupStream(session, { stream: name, directory: story.path(name), tool });
+        await session.api.deleteStream(name);
+        stored.push(...(await readBackup(story.path(name))));
+      }
+      const refusalsWith = async (maxPayload: number): Promise<readonly unknown[]> => {
+        const target = { ...(await observeTarget(session)), maxPayload };
+        const results = await restoreStreams(session, {
+          stored,
+          target,
+          tool,
+          dryRun: true,
+          wishes: { ifExists: "fail" },
+        });
+        return results.map(({ plan }) => plan?.refusals[0]?.code);
+      };
+      assert.deepEqual(await refusalsWith(2 * kib), [undefined, "account-streams"]);
+      assert.deepEqual(await refusalsWith(kib), ["max-payload", "max-payload"]);
     });
 
     it("puts back a stream whose messages are about to expire", async () => {
