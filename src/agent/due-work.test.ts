@@ -55,7 +55,8 @@ describe("the work that is due", () => {
   it("is one backup and a verification if the last ones are dated in the future", () => {
     const streams = [entry("ORDERS", -600)];
     const targets = { at: before(0), content: { ...settings.targets, accounts } };
-    const newest = { targets, verification: { at: before(-600), content: {} } } as RepositoryFacts["newest"];
+    const content = { snapshots: 1, packs: 1, read: 0, messages: 0, damages: [] };
+    const newest = { targets, verification: { at: before(-600), content } };
     const { backups, verification } = due(streams, { newest });
     assert.deepEqual([backups, verification], [["context app", "context new"], true]);
     const facts = { ...noFacts, streams, newest };
