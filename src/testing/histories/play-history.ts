@@ -5,6 +5,7 @@ import type { NatsConnection } from "@nats-io/nats-core";
 import { askLeader, type LeaderContents } from "../ask-leader.ts";
 import { jsRequest } from "../js-request.ts";
 import type { NatsCli } from "../nats-cli.ts";
+import { versionAtLeast } from "../stream-info.ts";
 import { TcpProxy } from "../tcp-proxy.ts";
 import { Dice } from "../trials/dice.ts";
 import { Application, type Read } from "./application.ts";
@@ -156,8 +157,8 @@ class Player {
 
   async #judge(repository: HistoryRepository, snapshot: string, evidence: Evidence): Promise<void> {
     const { app, target } = this.#cast;
-    // On 2.10 a restore into memory has to publish the messages, which gives them new times.
-    const storage = this.#played.history.setting.version.startsWith("2.10") ? "file" : undefined;
+    // Before 2.12 a restore into memory has to publish the messages, which gives them new times.
+    const storage = versionAtLeast(this.#props.stage.target.version, "2.12.0") ? undefined : "file";
     const wishes = { ifExists: "fail", replicas: 1, storage } as const;
     await repository
       .restore(this.#props.stage.target.url, snapshot, wishes)
