@@ -2,6 +2,7 @@
 // plays random histories of streams on servers that crash, go back, lose files and lag, with slow links and writers that
 // never pause. Every backup is restored and compared with what the stream's leader had. A failed history prints its
 // steps and the command that repeats it. The last line is "N of N histories passed".
+import { monitorEventLoopDelay } from "node:perf_hooks";
 import { parseArgs } from "node:util";
 import { nameSetting } from "../src/testing/histories/history.ts";
 import { planHistory } from "../src/testing/histories/plan-history.ts";
@@ -50,6 +51,8 @@ function report(played: Played): void {
 
 // The client makes two errors in advance for each request, and their stack traces take a fifth of the processor time.
 Error.stackTraceLimit = 0;
+const stalls = monitorEventLoopDelay({ resolution: 100 });
+stalls.enable();
 const began = Date.now();
 const all = await inTemporaryDirectory(async (home) =>
   playHistories(histories, { natsCli: await NatsCli.find(home, console.error), onPlayed: report }),
@@ -57,6 +60,8 @@ const all = await inTemporaryDirectory(async (home) =>
 const failed = all.filter(({ faults }) => faults.length > 0).map(({ history }) => history.number);
 const judged = all.reduce((sum, played) => sum + played.judged, 0);
 console.log(`${judged} backups were restored and judged in ${Math.round((Date.now() - began) / 1000)} s`);
+// Servers give up on a restore or a snapshot after a few seconds of silence.
+if (stalls.max > 2e9) console.log(`this process stood still for up to ${Math.round(stalls.max / 1e9)} s at a time`);
 if (failed.length > 0) console.log(`failed: ${failed.join(",")}`);
 console.log(`${all.length - failed.length} of ${all.length} histories passed`);
 process.exitCode = failed.length === 0 ? 0 : 1;

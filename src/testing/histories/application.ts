@@ -70,6 +70,17 @@ export class Application {
     });
   }
 
+  /** Waits until all replicas have caught up and a server has a role. A damaged replica may never get that far. */
+  async arrange(server: string, role: "leader" | "follower"): Promise<boolean> {
+    for (const until = Date.now() + 15_000; Date.now() < until; await sleep(100)) {
+      const { name, isFollowed } = await this.leader();
+      if (!isFollowed) continue;
+      if ((name === server) === (role === "leader")) return true;
+      await this.request("LEADER.STEPDOWN").catch(() => {});
+    }
+    return false;
+  }
+
   /** `known`: an earlier read, after which nobody has written. It is reused unless the servers changed by themselves. */
   read(known?: Read): Promise<Read> {
     return patiently(async () => {

@@ -40,11 +40,12 @@ export async function playHistories(
 }
 
 /** The steps and the faults of a history. */
-export function tellPlayed({ history, story, faults }: Played): readonly string[] {
+export function tellPlayed({ history, story, faults, warnings = [] }: Played): readonly string[] {
   const { config, sizes } = history;
   return [
     `create: ${JSON.stringify(config)}, payloads of ${[...new Set(sizes)].join(" to ")} bytes`,
     ...story,
     ...faults.map((fault) => `! ${fault}`),
+    ...warnings,
   ];
 }

@@ -22,6 +22,8 @@ export interface Played {
   readonly story: readonly string[];
   /** Empty if the history passed. It ends at its first step with a fault. */
   readonly faults: readonly string[];
+  /** After a fault, the last warnings of the servers about this history. */
+  readonly warnings?: readonly string[];
   /** The number of backups that were restored and judged. */
   readonly judged: number;
 }
@@ -51,7 +53,7 @@ export async function playHistory(history: History, props: Props): Promise<Playe
     return { ...played, faults: [] };
   } catch (error) {
     const faults = error instanceof Fault ? error.message.split("\n") : [`the step could not be played: ${error}`];
-    return { ...played, faults };
+    return { ...played, faults, warnings: await stage.warningsAbout(account) };
   } finally {
     stage.leave();
   }
@@ -157,8 +159,9 @@ class Player {
 
   async #judge(repository: HistoryRepository, snapshot: string, evidence: Evidence): Promise<void> {
     const { app, target } = this.#cast;
-    // Before 2.12 a restore into memory has to publish the messages, which gives them new times.
-    const storage = versionAtLeast(this.#props.stage.target.version, "2.12.0") ? undefined : "file";
+    // Older servers change what is restored into memory, and Relight says so: the times, or the headers of batches.
+    const exactSince = evidence.kind === "batches" ? "2.15.0" : "2.12.0";
+    const storage = versionAtLeast(this.#props.stage.target.version, exactSince) ? undefined : "file";
     const wishes = { ifExists: "fail", replicas: 1, storage } as const;
     await repository
       .restore(this.#props.stage.target.url, snapshot, wishes)
@@ -205,13 +208,7 @@ class Player {
   async #kill({ role, loses, meanwhile, lagging }: Kill): Promise<void> {
     const { app } = this.#cast;
     const { stage } = this.#props;
-    await patiently(async () => {
-      const { name, isFollowed } = await app.leader();
-      assert.ok(isFollowed, "a replica does not catch up");
-      if (role === undefined || (name === stage.victim.name) === (role === "leader")) return;
-      await app.request("LEADER.STEPDOWN");
-      assert.fail(`${stage.victim.name} does not become the ${role}`);
-    });
+    if (role && !(await app.arrange(stage.victim.name, role))) this.#note("the replicas did not settle first");
     await stage.outage(async () => {
       if (loses) this.#note(await damageStore(stage.directoryOf(this.#account, app.stream), loses, this.#dice));
       // Without a meta leader, a backup has a reason to fail.

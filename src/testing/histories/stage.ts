@@ -1,3 +1,4 @@
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/nats-core";
@@ -74,6 +75,17 @@ export class Stage implements AsyncDisposable {
     this.#waiters.push({ whileDown, running });
     this.#killIfAllWait();
     return running.promise;
+  }
+
+  /** The last warnings and errors in the servers' logs that name an account. */
+  async warningsAbout(account: string): Promise<readonly string[]> {
+    const wanted = new RegExp(`\\[(?:WRN|ERR)\\].*\\b${account}\\b`);
+    const lines: string[] = [];
+    for (const { name, logPath } of this.#cluster?.servers ?? [this.victim]) {
+      const found = (await readFile(logPath, "utf8")).split("\n").filter((line) => wanted.test(line));
+      lines.push(...found.slice(-3).map((line) => `${name || "the server"} logged: ${line}`));
+    }
+    return lines;
   }
 
   /** Resolves when the victim has its normal speed again. */
