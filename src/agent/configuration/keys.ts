@@ -91,7 +91,7 @@ export const keys = {
       "lift max age": optional(
         of.truth,
         "true",
-        "Drill a restore with --lift-max-age. Otherwise a stream fails if messages have expired since its backup.",
+        "Drill a restore with --lift-max-age. Otherwise a stream fails if a tenth of its messages has expired since its backup.",
       ),
     }),
     "",

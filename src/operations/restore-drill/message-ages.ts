@@ -4,6 +4,9 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { checkAges } from "../stream-restore/plan-checks.ts";
 import { expiredBefore } from "../stream-restore/prepare-restore.ts";
 
+/** The oldest messages of a stream in steady use expire between any backup and its drill. */
+const usualShare = 0.1;
+
 /**
  * Finds what `max_age` would do to a restore now. The drill's own copy has no `max_age`, because it is compared only
  * later.
@@ -29,13 +32,16 @@ export class MessageAges {
     }
   }
 
-  /** What a restore would refuse or lose; empty if nothing. */
-  differences(): readonly string[] {
+  /** What a restore would refuse or lose. Only `differences` make a drill fail. */
+  findings(): { readonly differences: readonly string[]; readonly notes: readonly string[] } {
     const { all, soon, now } = this.#count;
     const cure = "--lift-max-age keeps them, in a restore and in a drill";
     const [finding] = checkAges(soon, all, this.#config, "at once");
-    if (typeof finding === "object") return [`a restore refuses it, because ${finding.text}; ${cure}`];
-    if (now === 0) return [];
-    return [`a restore loses ${now} of its ${countText(all, "message")}, which are older than max_age; ${cure}`];
+    if (typeof finding === "object") {
+      return { differences: [`a restore refuses it, because ${finding.text}; ${cure}`], notes: [] };
+    }
+    const text = `a restore loses ${now} of its ${countText(all, "message")}, which are older than max_age; ${cure}`;
+    const told = now === 0 ? [] : [text];
+    return now < usualShare * all ? { differences: [], notes: told } : { differences: told, notes: [] };
   }
 }

@@ -64,10 +64,13 @@ export async function restoreBatch(
       // Messages that are published again get a new time.
       const ages = liftMaxAge || route === "by-message" ? undefined : new MessageAges(planned.record.config);
       const start = performance.now();
-      const about = (notes: readonly string[] = []): Omit<RestoredStream, "error"> => ({
-        ...{ planned, route, notes, outline: outliner.finish(), differences: ages?.differences() ?? [] },
-        ...{ seconds: (performance.now() - start) / 1_000, mayDrop: 0 },
-      });
+      const about = (warnings: readonly string[] = []): Omit<RestoredStream, "error"> => {
+        const { differences = [], notes = [] } = ages?.findings() ?? {};
+        return {
+          ...{ planned, route, differences, notes: [...warnings, ...notes], outline: outliner.finish() },
+          ...{ seconds: (performance.now() - start) / 1_000, mayDrop: 0 },
+        };
+      };
       try {
         const { warnings } = await exportStream(repository, planned.state, path, {
           onMessages: (messages) => {
