@@ -1,3 +1,4 @@
+import { shellCommand } from "../../shell-command.ts";
 import { streamKey } from "../ledger.ts";
 import { isSeen } from "../unseen.ts";
 import type { PlanStep } from "./cluster-plan.ts";
@@ -17,7 +18,7 @@ export function planOwedConsumers({ memory, standings }: View): readonly PlanSte
         ask(
           `consumer:${key} > ${name}`,
           `consumer ${key} > ${name} had acknowledged up to ${ackFloor ?? "?"}, but the restored stream lacks it`,
-          `Create it again${ackFloor ? ` with opt_start_seq ${ackFloor + 1}` : ""}. If nobody needs it, pass --accept ${key}.`,
+          `Create it again${ackFloor ? ` with opt_start_seq ${ackFloor + 1}` : ""}. If nobody needs it, pass ${shellCommand`--accept ${key}`}.`,
           { target: { account, stream, consumer: name } },
         ),
       );
