@@ -5,6 +5,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { StreamConfig } from "../../../jetstream/api-types.ts";
 import { assertRecovered, showEvent, stepsDone } from "../../../testing/cluster-harness/recovery-outcome.ts";
 import { assertSameStream } from "../../../testing/compare-streams.ts";
+import { eventually } from "../../../testing/eventually.ts";
+import { publishOne } from "../../../testing/publish.ts";
 import { RecoveryCluster } from "../../../testing/recovery-cluster.ts";
 import { createStream } from "../../../testing/stream-setup.ts";
 
@@ -64,21 +66,26 @@ describe("a recovery during which more goes wrong", () => {
     assert.deepEqual(outcome.failed, ["restore:APP/ONE"], said);
     const done = outcome.steps.filter(({ state }) => state === "done").map(({ id }) => id);
     assert.ok(done.includes("restore:APP/TWO"), said);
-    assert.ok(!outcome.steps.some(({ id }) => id === "restore:APP/COPY"), said);
-    const [held, owed = "", ...more] = outcome.left.map(({ text }) => text);
-    assert.equal(held, "restore:APP/COPY was not begun, because restore:APP/ONE failed");
+    // The mirror was deleted, so it comes back although its origin is still missing.
+    assert.ok(done.includes("restore:APP/COPY"), said);
+    const [flow = "", owed = "", ...more] = outcome.left.map(({ text }) => text);
+    assert.match(flow, /^APP\/COPY mirrors APP\/ONE/);
     assert.match(owed, /^APP\/ONE: .* \(400 messages\) is still to be restored$/);
     assert.deepEqual(more, []);
 
     await on.session.api.deleteStream("RIVAL");
     await on.reconnect();
     const again = await on.recover({ gone: [victim] }, { backups, accept: ["APP/RIVAL"] });
-    assertRecovered(again);
-    assert.deepEqual(stepsDone(again), ["restore:APP/ONE", "restore:APP/COPY"]);
+    assert.deepEqual(
+      [stepsDone(again), again.left.map(({ step }) => step)],
+      [["restore:APP/ONE"], ["ask:flow:APP/COPY"]],
+    );
     const after = await on.contents("ORDERS", "TWO", "ONE", "COPY");
     for (const [index, stream] of before.entries()) {
       assertSameStream(stream, after[index] ?? assert.fail(), { rolledBackToAckFloor: stream.name !== "ORDERS" });
     }
+    await publishOne(on.nc, { subject: "one.a", payload: "later" });
+    await eventually(async () => assert.equal((await on.session.api.streamInfo("COPY")).state.last_seq, 401));
   });
 
   it("CA-09, 2.15: the meta leader dies when it is asked for a removal: the next leader is asked again", async () => {
