@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { shortNameList } from "../../cluster/name-list.ts";
+import { isRelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { EntryBatcher } from "../../formats/archive/entry-batcher.ts";
 import { Kernels } from "../../formats/kernels/kernels.ts";
@@ -92,7 +93,12 @@ async function readKeys(context: StoreContext, read: ReadStream): Promise<string
   if (end !== "behind") return undefined;
   const batcher = new EntryBatcher(Kernels.create(), (batch) => sink.messages(batch));
   const after = Math.max(through, sink.taken.last);
-  const hasAll = await readBySubject(session.api, info, { except, after, sink: batcher, signal });
+  const hasAll = await readBySubject(session.api, info, { except, after, sink: batcher, signal }).catch(
+    (error: unknown) => {
+      if (isRelightError(error, "PERMISSION_DENIED")) return false;
+      throw error;
+    },
+  );
   batcher.flush();
   return hasAll ? undefined : "keys may be missing, because they are overwritten faster than they can be read";
 }
