@@ -137,7 +137,11 @@ export class RestoreSender {
       }
       const early =
         "the server stopped receiving: it does so after 5 s without data, or when it cannot use the archive";
-      this.#fail(new RelightError("RESTORE_FAILED", `restore of "${name}": ${early}`, { context: { stream: name } }));
+      this.#fail(
+        new RelightError("RESTORE_FAILED", `restore of "${name}": ${early}`, {
+          context: { stream: name, noReceiver: true },
+        }),
+      );
       return;
     }
     const isFinal = this.#finishing && message.subject.endsWith(`.${this.#sent - 1}`);

@@ -67,7 +67,7 @@ for (const version of ["2.10", "2.15"]) {
 }
 
 describe("subjects that are not UTF-8, of a stream in memory", () => {
-  it("make the restore fail if messages must be published, instead of changing the subject", async () => {
+  it("make Relight refuse the restore if messages must be published, instead of changing the subject", async () => {
     await using story = await StoryServer.start("2.10");
     await createStream(story.nc, { name: "S", subjects: ["s.>", "other.>"], storage: "memory" });
     await publishRaw(story.server.port, subjects);
@@ -78,8 +78,8 @@ describe("subjects that are not UTF-8, of a stream in memory", () => {
       wishes: { ifExists: "fail" },
       tool,
     });
-    assert.equal(result?.status, "failed", JSON.stringify(result));
-    assert.ok(isRelightError(result.error, "RESTORE_FAILED"));
+    assert.equal(result?.status, "refused", JSON.stringify(result));
+    assert.ok(isRelightError(result.error, "RESTORE_REFUSED"));
     assert.match(result.error.message, /the subject of message 1 is not valid UTF-8/);
     assert.deepEqual(await story.session.api.streamNames(), [], "nothing is left");
   });

@@ -21,7 +21,7 @@ const { request } = JetStreamApi.prototype;
 // Busy clusters give these answers to one restore in hundreds. Here they are planted, and all requests are real.
 for (const version of testedVersions(["2.15"], "2.10", "2.14")) {
   describe(`a restore to a cluster of nats-server ${version} whose servers lag behind`, () => {
-    it("succeeds although its first answer is lost, and a server does not know the new stream yet", async (test) => {
+    it("succeeds although its first answer is lost, and servers do not know of a new or a deleted stream yet", async (test) => {
       await using story = await StoryCluster.start(version);
       const { session, directory } = story;
       const { connection: nc } = session.api;
@@ -50,6 +50,26 @@ for (const version of testedVersions(["2.15"], "2.10", "2.14")) {
       const [result] = await restoreStreams(session, { stored, wishes: { ifExists: "fail" }, tool });
       assert.ok(result?.status === "restored", result && "error" in result ? result.error : undefined);
       assert.ok(asked.has("STREAM.INFO.S"));
+      await assertSameStream(nc, original);
+
+      let stage: "exists" | "deleted" | "refused" = "exists";
+      async function deleting(this: JetStreamApi, ...args: Parameters<typeof request>): Promise<unknown> {
+        const [subject] = args;
+        if (subject === "STREAM.DELETE.S" && stage === "exists") stage = "deleted";
+        if (subject !== "STREAM.RESTORE.S" || stage !== "deleted") return await request.apply(this, args);
+        stage = "refused";
+        throw apiError(subject, { code: 400, err_code: ApiErrorCode.nameExistsCannotRestore });
+      }
+      test.mock.method(JetStreamApi.prototype, "request", deleting);
+      await nc.request("s.a", "after the backup", { timeout: 60_000 });
+      const replacing = {
+        stored,
+        wishes: { ifExists: "replace" },
+        safetyDirectory: `${directory}/.safety`,
+        tool,
+      } as const;
+      const [replaced] = await restoreStreams(session, replacing);
+      assert.deepEqual([replaced?.status, stage], ["restored", "refused"]);
       await assertSameStream(nc, original);
     });
   });

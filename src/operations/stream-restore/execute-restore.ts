@@ -22,6 +22,7 @@ import { refusal } from "./restore-refusal.ts";
 import { RestoredOrigins } from "./restored-origins.ts";
 import type { SafetyPlace } from "./safety-place.ts";
 import { sendArchive } from "./send-archive.ts";
+import { sendDespiteDeletion } from "./send-despite-deletion.ts";
 import { settleConfig } from "./settle-config.ts";
 import type { RestoreOutcome } from "./verify-restored.ts";
 import { wakeConsumers } from "./wake-consumers.ts";
@@ -130,7 +131,9 @@ async function transfer(session: Session, prepared: PreparedRestore, options: Ex
     if (early?.fits({ foreseen: prepared, conversion })) await early.finish(config);
     else {
       await early?.close();
-      await sendArchive(session, { ...own, stream: plan.stream, conversion, local, config }, options);
+      const send = (): Promise<void> =>
+        sendArchive(session, { ...own, stream: plan.stream, conversion, local, config }, options);
+      await sendDespiteDeletion(session, prepared, send);
     }
   } catch (error) {
     late = await proveAfterLostAnswer(session, prepared, error);
