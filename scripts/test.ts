@@ -1,14 +1,16 @@
-// npm test [-- parts of paths]: runs the formatter, linter, type check and build, then all tests, or those whose path
-// has one of the parts. --long (npm run test:long) adds the long loops of some tests, like RELIGHT_LONG=1. The last
-// line is plain text: "N passed, N failed", and ", N skipped" if some were.
+// npm test: runs the formatter, linter, type check and build, then all tests. With parts of paths as arguments, it runs
+// only those files, and prepares only what they need. --unit (npm run test:unit) takes the files that need no server.
+// --long (npm run test:long) adds the long loops of some tests, like RELIGHT_LONG=1. The last line is plain text:
+// "N passed, N failed", and ", N skipped" if some were.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { globSync, readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
-import { dirname, join, relative } from "node:path";
+import { basename, dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { prepareServers } from "./prepare-servers.ts";
 import { longLimits, runTestFile, type TestFileResult, testLimits } from "./run-test-file.ts";
+import { needsOf } from "./test-needs.ts";
 
 const versions = ["2.9", "2.10", "2.12", "2.14", "2.15"];
 /** Files that run at the same time. Cluster tests take longest and mostly wait, the others mostly compute. */
@@ -18,7 +20,8 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 process.chdir(root);
 // Every test file is a process, and every backup starts a worker. With this cache, none has to strip the types again.
 process.env.NODE_COMPILE_CACHE ??= join(root, "node_modules", ".cache", "node-compile");
-const filters = process.argv.slice(2).filter((argument) => argument !== "--long");
+const filters = process.argv.slice(2).filter((argument) => argument !== "--long" && argument !== "--unit");
+const unit = process.argv.includes("--unit");
 const long = process.argv.includes("--long");
 if (long) process.env.RELIGHT_LONG = "1";
 const limits = long ? longLimits : testLimits;
@@ -63,21 +66,40 @@ function report({ file, seconds, passed, skipped, failed, output }: TestFileResu
 
 const indent = (text: string): string => text.replace(/^/gm, "         ");
 
+/** These take longest. They start first, so that no core is idle at the end. */
+const longFiles = [
+  "install",
+  "cluster-apply",
+  "archive-commands",
+  "trials",
+  "first-meeting",
+  "killed-recovery",
+  "verify-cluster",
+  "archive-damage",
+  "plan-property",
+  "histories",
+];
+const rankOf = (file: string): number => (longFiles.includes(basename(file, ".test.ts")) ? 0 : 1);
+
 // `npm run test:cluster` runs the long cluster tests.
 const files = globSync("{src,scripts}/**/*.test.ts")
   .filter((file) => !file.endsWith(".wide.test.ts"))
   .filter((file) => filters.length === 0 || filters.some((filter) => file.includes(filter)))
-  .sort();
+  .filter((file) => !unit || !needsOf(file).servers)
+  .sort((a, b) => rankOf(a) - rankOf(b) || (a < b ? -1 : 1));
 if (files.length === 0) {
   console.error(`no test file matches ${filters.join(" ")}`);
   process.exit(2);
 }
 
-const preparing = prepareServers(versions, (text) => console.log(text));
-await step("format, lint and types", "check.ts");
-// Tests run the built program. Without a fresh build, their results would mislead.
-if (!(await step("build", "build.ts"))) finish();
-process.env.RELIGHT_IS_BUILT = "1";
+const needs = files.map(needsOf);
+const preparing = prepareServers(needs.some(({ servers }) => servers) ? versions : [], (text) => console.log(text));
+if (filters.length === 0 && !unit) await step("format, lint and types", "check.ts");
+if (needs.some(({ build }) => build)) {
+  // Tests run the built program. Without a fresh build, their results would mislead.
+  if (!(await step("build", "build.ts"))) finish();
+  process.env.RELIGHT_IS_BUILT = "1";
+}
 for (const failure of await preparing) {
   count.failed++;
   console.log(`FAILED ${failure}`);

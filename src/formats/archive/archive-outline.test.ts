@@ -55,12 +55,13 @@ describe("the outline of an archive", () => {
       assert.equal(outline(archive.subarray(0, end)).found, undefined);
   });
 
-  it("never takes much, whatever a length says", () => {
+  it("reads little more than the archive has, whatever a length says", () => {
     const archive = Buffer.from(packS2(tarOf(entries), { blockSize: 4096 }));
     for (let at = 10; at < archive.length; at += 1009) {
       const damaged = Buffer.from(archive);
       damaged[at] = 255;
-      outline(damaged);
+      const { read } = outline(damaged);
+      assert.ok(read < 1.1 * archive.length, `${read} of ${archive.length} bytes were read after damage at ${at}`);
     }
   });
 });

@@ -245,7 +245,7 @@ for (const version of testedVersions(["2.10", "2.14"], "2.9")) {
       }
     });
 
-    it("is read with some ten thousand messages per second", async (t) => {
+    it("is read whole if it has many messages", async (t) => {
       await createStream(story.nc, { name: "MANY", subjects: ["many.>"], storage: "memory" });
       const subjects = ["many.a", "many.b", "many.c"];
       await fillStream(story.nc, "MANY", { messages: many, size: 256, kind: "json", subjects });

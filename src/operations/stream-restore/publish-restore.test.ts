@@ -257,7 +257,7 @@ for (const version of testedVersions(["2.10", "2.14"], "2.9", "2.11", "2.12")) {
       await story.session.api.deleteStream("PLACE");
     });
 
-    it("is restored with some ten thousand messages per second", async (t) => {
+    it("is restored whole if it has many messages", async (t) => {
       await createStream(story.nc, { name: "MANY", subjects: ["many.>"], storage: "memory" });
       const subjects = ["many.a", "many.b", "many.c"];
       await fillStream(story.nc, "MANY", { messages: many, size: 256, kind: "json", subjects });
