@@ -69,7 +69,16 @@ for (const version of ["2.9", "2.10"]) {
       await scene.assertRestored("ONE");
       assert.deepEqual(stuck.steps, []);
       assert.equal(stuck.left[0]?.step, `ask:memory:${server.name}`);
-      assertRecovered(outcome);
+      // 2.9 often fills the deleted replica only in part. Relight must then say so.
+      const { accounts } = await scene.sample(() => true);
+      const replicas = accounts.flatMap(({ streams }) => streams).find(({ name }) => name === "LATER")?.replicas;
+      const isShort = Array.isArray(replicas) && replicas.some(({ state }) => state.messages < state.lastSeq);
+      if (version === "2.9" && isShort)
+        assert.deepEqual(
+          outcome.left.map(({ step }) => step),
+          ["ask:diverged:APP/LATER"],
+        );
+      else assertRecovered(outcome);
       assert.deepEqual(stepsDone(outcome), ["delete-stub:APP/ONE", "restore:APP/ONE"]);
     });
   });

@@ -6,6 +6,7 @@ import { writeFile } from "node:fs/promises";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { assertSameStream } from "../../../testing/compare-streams.ts";
+import { eventually } from "../../../testing/eventually.ts";
 import { RecoveryCluster } from "../../../testing/recovery-cluster.ts";
 import { runRelight } from "../../../testing/relight-process.ts";
 import { WatchProcess } from "../../../testing/watch-process.ts";
@@ -48,7 +49,8 @@ for (const version of ["2.10", "2.15"]) {
       assert.deepEqual(acts(), []);
       assert.ok(!existsSync(on.at("watch.audit.jsonl")), "nothing was begun");
       await on.reconnect();
-      const after = await on.contents("ORDERS", "ONE");
+      // Consumers may still be electing their leaders.
+      const after = await eventually(() => on.contents("ORDERS", "ONE"));
       for (const [index, stream] of before.entries()) assertSameStream(stream, after[index] ?? assert.fail());
     });
 
