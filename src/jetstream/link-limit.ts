@@ -15,9 +15,9 @@ const unlimited = Number.POSITIVE_INFINITY;
 
 /**
  * The size of the largest message that may come from the leader of a stream or a consumer, in bytes. A server closes a
- * leaf connection, for all of its users, if a message on it is larger than the server's `max_payload`. Routes and clients
- * have no such limit. A client cannot tell a gateway from a leaf connection, so every other cluster counts as limited.
- * Pure.
+ * leaf connection, for all of its users, if a message on it is larger than the server's `max_payload`. Routes and
+ * clients have no such limit. A client cannot tell a gateway from a leaf connection, so every other cluster counts as
+ * limited. Pure.
  */
 export function linkLimit(api: ApiAddress, { cluster }: Pick<StreamInfo, "cluster">): number {
   return isOurs(api, cluster) ? unlimited : Math.min(maxPayloadOf(api), defaultMaxPayload);

@@ -21,7 +21,7 @@ export interface KilledRecovery {
   readonly killAt: KillPoint;
 }
 
-/** When the process kills itself: before a request is sent, after its answer, or at an event of a step whose id begins so. Null: never. */
+/** When the process kills itself: before a request, after its answer, or at an event of a step. Null: never. */
 export type KillPoint =
   | { readonly request: string; readonly when: "before" | "after" }
   | { readonly event: RecoveryEvent["kind"]; readonly step: string; readonly text?: string }

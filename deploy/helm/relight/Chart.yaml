@@ -4,4 +4,3 @@ description: Keeps NATS JetStream backed up, verified and drilled
 type: application
 version: 0.1.0
 appVersion: 0.1.0
-home: https://github.com/relight-dr/relight

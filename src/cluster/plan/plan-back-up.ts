@@ -5,7 +5,7 @@ import { makeStep, verifications } from "./make-step.ts";
 import { isLeftToRepository } from "./saved-account.ts";
 import type { View } from "./view.ts";
 
-/** Backs up a stream that answers, before a step that it may not survive; null: there is a fresh backup, or none can be made. */
+/** Backs up a stream before a step that it may not survive. Null: it has a fresh backup, or none can be made. */
 export function backUpStep(view: View, stream: StreamStanding, why: string): PlanStep | null {
   if (isLeftToRepository(view, stream.account)) return null;
   const { thresholds, now } = view.request;

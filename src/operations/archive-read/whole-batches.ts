@@ -35,7 +35,7 @@ export async function withWholeBatches(
   };
 }
 
-/** The first sequence of the atomic batch that goes on after `last`; undefined if none does. Throws what reading throws. */
+/** The first sequence of the atomic batch that goes on after `last`, if there is one. Throws what reading throws. */
 export async function batchCutAfter(read: Read, last: number): Promise<number | undefined> {
   const next = await firstOf(read, { firstSequence: last + 1 });
   return next && (await startOfBatch(read, next))?.sequence;
