@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { readdir, rm, stat, truncate } from "node:fs/promises";
 import { join } from "node:path";
 import type { Dice } from "../trials/dice.ts";
@@ -6,6 +7,7 @@ import type { Kill } from "./history.ts";
 /** Takes from the files of a stream what a power failure or a bad disk would. The server must be down. */
 export async function damageStore(stream: string, loses: NonNullable<Kill["loses"]>, dice: Dice): Promise<string> {
   const directory = join(stream, "msgs");
+  if (!existsSync(directory)) return "the server has no replica yet";
   const blocks = (await readdir(directory))
     .filter((name) => /^\d+\.blk$/.test(name))
     .sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10));

@@ -31,7 +31,10 @@ export function planHistory(seed: number, number: number, wishes: Wishes = {}): 
   if (versionAtLeast(`${setting.version}.0`, "2.12.0")) kinds.push("batches", "batches");
   const kind = dice.pick(kinds);
   const inMemory = dice.chance(10);
-  const config = { ...dice.pick(configs[kind]), ...(inMemory && { storage: "memory" }) };
+  const picked = dice.pick(configs[kind]);
+  // 2.10 destroys a compressed block when it erases a message. It can then deliver neither the block nor a snapshot.
+  const isDestroyed = "compression" in picked && !versionAtLeast(`${setting.version}.0`, "2.11.0");
+  const config = { ...(isDestroyed ? {} : picked), ...(inMemory && { storage: "memory" }) };
   // A backup reads a small last segment again, which would hide most faults in streams of a few kilobytes.
   const largest = dice.pick([500, 5_000, 5_000, 8_000]);
   const sizes = [dice.chance(65) ? largest : 24, largest] as const;

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { cp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { NatsConnection } from "@nats-io/nats-core";
-import { isRelightError } from "../../errors.ts";
 import { askLeader, type LeaderContents } from "../ask-leader.ts";
 import { jsRequest } from "../js-request.ts";
 import type { NatsCli } from "../nats-cli.ts";
@@ -187,15 +186,7 @@ class Player {
     const { app, repository } = this.#cast;
     const { stage } = this.#props;
     if (by === "relight") {
-      const restore = (): Promise<unknown> =>
-        repository.restore(stage.server().url, this.#saved, { ifExists: "replace" });
-      const withoutSafety = async (error: unknown): Promise<unknown> => {
-        // 2.10 damages a compressed block when it erases a message. Relight rightly keeps what it cannot save.
-        if (!isRelightError(error, "SNAPSHOT_INCOMPLETE") || !stage.server().version.startsWith("2.10.")) throw error;
-        this.#note("the server cannot make the safety backup, so the stream is deleted first");
-        return await app.remove().then(restore);
-      };
-      await restore().catch(withoutSafety).catch(blame("it failed"));
+      await repository.restore(stage.server().url, this.#saved, { ifExists: "replace" }).catch(blame("it failed"));
     } else if (by === "nats") {
       await patiently(() => app.remove().then(() => this.#nats("restore", this.#saved)));
     } else {
