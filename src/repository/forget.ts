@@ -92,7 +92,7 @@ export async function forgetSnapshots(
   );
 }
 
-/** The store's time, or this host's if that is much earlier: a clock that is ahead would make every snapshot look old. */
+/** Returns the store's time, or this host's if that is much earlier. A clock that is ahead makes snapshots look old. */
 export async function earlierClock({ store }: Catalogue): Promise<Date> {
   const now = await store.now();
   return isInFuture(now, Date.now()) ? new Date() : now;

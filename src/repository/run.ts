@@ -37,7 +37,7 @@ export class Run implements AsyncDisposable {
   readonly survivors: PieceWriter;
   readonly records: PieceWriter;
 
-  /** By the store's clock, because the clocks of hosts may differ. It is after all snapshots, even if that clock is not. */
+  /** Usually by the store's clock. It is after every snapshot, even if that clock is behind. */
   readonly started: Date;
   /** What is wrong with the clocks, for people. */
   readonly clockWarning: string | undefined;

@@ -12,7 +12,10 @@ export interface SegmentOutline {
   readonly largest?: number;
   /** Three numbers for each slice: its first sequence after `first`, its seconds after `firstTime`, and its size. */
   readonly slices?: readonly number[];
-  /** A number for each rollup message: 512 × its distance from the one before, 256 for "all", and its subject's hash. */
+  /**
+   * One number for each rollup message. It is the sum of three parts: 512 × the distance from the rollup before, 256 if
+   * it rolls up "all", and the hash of its subject.
+   */
   readonly rollups?: readonly number[];
 }
 

@@ -36,8 +36,9 @@ export interface BackupCover {
   /** The backup was read to its end and is complete. */
   readonly proven: boolean;
   /**
-   * `single`: it says nothing about other streams, and their backups say nothing about it. `superseded`: its stream was
-   * created again and backed up since, so only a person can ask for it. Absent: it is part of a backup of a whole account.
+   * `single`: it says nothing about other streams, and their backups say nothing about it.
+   * `superseded`: its stream was created again and backed up since, so only a person can ask for it.
+   * Absent: it is part of a backup of a whole account.
    */
   readonly role?: "single" | "superseded";
   /** The stream was there when a repository last backed up its account. Together these backups list the account. */
