@@ -6,9 +6,9 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { connect } from "@nats-io/transport-node";
+import { LocalServer } from "../src/drill/servers/local-server.ts";
 import { JetStreamApi } from "../src/jetstream/jetstream-api.ts";
-import { LocalServer } from "../src/local/local-server.ts";
-import { fillStream } from "../src/testing/fill.ts";
+import { fillStream } from "../test/support/fill.ts";
 import { type Measured, measure, onPath, report } from "./measure-command.ts";
 
 const { values } = parseArgs({

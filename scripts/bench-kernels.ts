@@ -4,7 +4,7 @@ import { EntryRows, Kernels, RecordRows } from "../src/formats/kernels/kernels.t
 import { S2Decoder } from "../src/formats/s2/s2-decoder.ts";
 import { S2Encoder } from "../src/formats/s2/s2-encoder.ts";
 import { Window } from "../src/formats/window.ts";
-import { entryBytes, jsonLike, randomBytes, recordBytes, sampleBytes } from "../src/testing/kernel-samples.ts";
+import { entryBytes, jsonLike, randomBytes, recordBytes, sampleBytes } from "../test/support/kernel-samples.ts";
 
 const mebibyte = 1024 * 1024;
 

@@ -3,9 +3,9 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
-import { LocalServer } from "../src/local/local-server.ts";
-import { fillStream } from "../src/testing/fill.ts";
-import { createConsumer, createStream } from "../src/testing/stream-setup.ts";
+import { LocalServer } from "../src/drill/servers/local-server.ts";
+import { fillStream } from "../test/support/fill.ts";
+import { createConsumer, createStream } from "../test/support/stream-setup.ts";
 import { measure, report } from "./measure-command.ts";
 
 const keys = 800_000;

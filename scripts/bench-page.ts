@@ -7,10 +7,10 @@ import { parseArgs } from "node:util";
 import { gzipSync } from "node:zlib";
 import { Run } from "../src/repository/run.ts";
 import type { StreamEntry } from "../src/repository/snapshot.ts";
-import { fillAccount, smallStream } from "../src/testing/fill-account.ts";
-import { openBrowser } from "../src/testing/page/open-browser.ts";
-import { startRelight } from "../src/testing/relight-process.ts";
-import { RepositoryStory } from "../src/testing/repository-story.ts";
+import { fillAccount, smallStream } from "../test/support/fill-account.ts";
+import { openBrowser } from "../test/support/page/open-browser.ts";
+import { startRelight } from "../test/support/relight-process.ts";
+import { RepositoryStory } from "../test/support/repository-story.ts";
 import { buildIfStale } from "./build-if-stale.ts";
 
 const { values } = parseArgs({ options: { streams: { type: "string", default: "10000" } } });

@@ -4,8 +4,8 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "@nats-io/transport-node";
-import { LocalServer } from "../src/local/local-server.ts";
-import { fillAccount } from "../src/testing/fill-account.ts";
+import { LocalServer } from "../src/drill/servers/local-server.ts";
+import { fillAccount } from "../test/support/fill-account.ts";
 import { type Measured, measure, report } from "./measure-command.ts";
 
 /** `relight`: the command with its first arguments. `natsCli`: undefined if it is not installed. */

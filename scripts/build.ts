@@ -21,11 +21,11 @@ const old = join(root, `dist.old-${process.pid}`);
  */
 async function bundle(): Promise<void> {
   const workers = [
-    "backups/check/check-worker.ts",
-    "operations/account-backup/place-worker.ts",
-    "operations/archive-convert/convert-worker.ts",
-    "operations/archive-edit/edit-worker.ts",
-    "operations/archive-edit/pack-worker.ts",
+    "archive/check/check-worker.ts",
+    "backup/account/place-worker.ts",
+    "archive/convert/convert-worker.ts",
+    "archive/edit/edit-worker.ts",
+    "archive/edit/pack-worker.ts",
     "repository/compress-worker.ts",
   ];
   for (const [splitting, paths] of [
@@ -55,7 +55,7 @@ async function bundle(): Promise<void> {
 
 /** Bundles the page that the browser shows. */
 async function bundlePage(): Promise<void> {
-  const source = join(root, "src", "ui");
+  const source = join(root, "src", "web", "ui");
   await build({
     entryPoints: { page: join(source, "main.tsx"), "page.style": join(source, "style", "page.css") },
     outdir: join(fresh, "ui"),

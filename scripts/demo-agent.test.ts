@@ -6,9 +6,9 @@ import { connect } from "node:net";
 import { dirname, join } from "node:path";
 import { it } from "node:test";
 import { fileURLToPath } from "node:url";
-import { eventually } from "../src/testing/eventually.ts";
-import { inTemporaryDirectory } from "../src/testing/temporary-directory.ts";
-import type { OverviewDocument } from "../src/web/api.ts";
+import type { OverviewDocument } from "../src/web/server/api.ts";
+import { eventually } from "../test/support/eventually.ts";
+import { inTemporaryDirectory } from "../test/support/temporary-directory.ts";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 

@@ -8,13 +8,13 @@ import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
-import { findServer } from "../src/local/find-server.ts";
-import { LocalServer } from "../src/local/local-server.ts";
+import { findServer } from "../src/drill/servers/find-server.ts";
+import { LocalServer } from "../src/drill/servers/local-server.ts";
 import { Repository } from "../src/repository/repository.ts";
 import { DiskStore } from "../src/repository/store/disk-store.ts";
-import { fillStream } from "../src/testing/fill.ts";
-import { JsonRecords } from "../src/testing/json-records.ts";
-import { createStream } from "../src/testing/stream-setup.ts";
+import { fillStream } from "../test/support/fill.ts";
+import { JsonRecords } from "../test/support/json-records.ts";
+import { createStream } from "../test/support/stream-setup.ts";
 import { buildIfStale } from "./build-if-stale.ts";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));

@@ -9,7 +9,7 @@ import { Metrics } from "../src/agent/http/metrics.ts";
 import { lesser } from "../src/agent/notifications/messages.ts";
 import { RepositoryView } from "../src/agent/repository-view.ts";
 import { Repository } from "../src/repository/repository.ts";
-import { MemoryStore } from "../src/testing/memory-store.ts";
+import { MemoryStore } from "../test/support/memory-store.ts";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 

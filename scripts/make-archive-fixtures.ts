@@ -12,8 +12,8 @@ import { fileURLToPath } from "node:url";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { connect } from "@nats-io/transport-node";
 import { snapshotStream } from "../src/jetstream/snapshot.ts";
-import { type FixtureStream, fixtureStreams } from "../src/testing/archive-fixtures.ts";
-import { jsRequest } from "../src/testing/js-request.ts";
+import { type FixtureStream, fixtureStreams } from "../test/support/archive-fixtures.ts";
+import { jsRequest } from "../test/support/js-request.ts";
 
 const target = join(dirname(dirname(fileURLToPath(import.meta.url))), "src", "formats", "testdata");
 

@@ -4,9 +4,9 @@ import { mkdirSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Page } from "playwright-core";
-import { openBrowser } from "../src/testing/page/open-browser.ts";
-import { empty, locked, many, safe, shop, unreadable } from "../src/testing/page/scenes.ts";
-import { type Answers, StandInServer } from "../src/testing/page/stand-in-server.ts";
+import { openBrowser } from "../test/support/page/open-browser.ts";
+import { empty, locked, many, safe, shop, unreadable } from "../test/support/page/scenes.ts";
+import { type Answers, StandInServer } from "../test/support/page/stand-in-server.ts";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const stream = "#/streams/APP/ORDERS";

@@ -1,5 +1,5 @@
+import { findServer } from "../src/drill/servers/find-server.ts";
 import { isRelightError } from "../src/errors.ts";
-import { findServer } from "../src/local/find-server.ts";
 
 /** Try the quick sources first: building a server takes both cores for half a minute, and tests need many versions. */
 const quickFirst = { RELIGHT_SERVER_SOURCES: "release,pypi,go" };

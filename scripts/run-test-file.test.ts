@@ -4,7 +4,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { describe, it } from "node:test";
-import { inTemporaryDirectory } from "../src/testing/temporary-directory.ts";
+import { inTemporaryDirectory } from "../test/support/temporary-directory.ts";
 import { type TestFileResult, type TestLimits, testLimits } from "./run-test-file.ts";
 
 /** Runs a test file with this content, in a process that does not know that it is part of a test. */

@@ -7,9 +7,9 @@ import { createServer } from "node:net";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { findServer } from "../src/drill/servers/find-server.ts";
+import { startServer } from "../src/drill/servers/local-server.ts";
 import { isRelightError } from "../src/errors.ts";
-import { findServer } from "../src/local/find-server.ts";
-import { startServer } from "../src/local/local-server.ts";
 
 const usualPort = 4222;
 

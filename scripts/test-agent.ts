@@ -3,7 +3,7 @@
 // must restore to each captured moment, and no alarm may be missing or false. By default it takes a minute, plus the
 // time for the restores.
 import { parseArgs } from "node:util";
-import { playAgentTrial } from "../src/testing/agent-trial/play-agent-trial.ts";
+import { playAgentTrial } from "../test/support/agent-trial/play-agent-trial.ts";
 
 const { values } = parseArgs({
   options: {

@@ -7,18 +7,18 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { connect } from "@nats-io/transport-node";
-import { LocalServer } from "../src/local/local-server.ts";
+import { LocalServer } from "../src/drill/servers/local-server.ts";
 import {
   type BackedUpAccount,
   type BackedUpStream,
   backUpAccount,
   deleteAccount,
-} from "../src/testing/matrix/backed-up-account.ts";
-import { differencesOf } from "../src/testing/matrix/restored-account.ts";
-import { NatsCli } from "../src/testing/nats-cli.ts";
-import { openTestSession } from "../src/testing/open-test-session.ts";
-import { runRelight } from "../src/testing/relight-process.ts";
-import { type CreatedKind, createStreamKinds, kindsFor } from "../src/testing/stream-kinds.ts";
+} from "../test/support/matrix/backed-up-account.ts";
+import { differencesOf } from "../test/support/matrix/restored-account.ts";
+import { NatsCli } from "../test/support/nats-cli.ts";
+import { openTestSession } from "../test/support/open-test-session.ts";
+import { runRelight } from "../test/support/relight-process.ts";
+import { type CreatedKind, createStreamKinds, kindsFor } from "../test/support/stream-kinds.ts";
 
 const home = await mkdtemp(join(tmpdir(), "relight-cli-"));
 after(() => rm(home, { recursive: true, force: true }));

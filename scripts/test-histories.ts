@@ -4,12 +4,12 @@
 // steps and the command that repeats it. The last line is "N of N histories passed".
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { parseArgs } from "node:util";
-import { nameSetting } from "../src/testing/histories/history.ts";
-import { planHistory } from "../src/testing/histories/plan-history.ts";
-import { playHistories, tellPlayed } from "../src/testing/histories/play-histories.ts";
-import type { Played } from "../src/testing/histories/play-history.ts";
-import { NatsCli } from "../src/testing/nats-cli.ts";
-import { inTemporaryDirectory } from "../src/testing/temporary-directory.ts";
+import { nameSetting } from "../test/support/histories/history.ts";
+import { planHistory } from "../test/support/histories/plan-history.ts";
+import { playHistories, tellPlayed } from "../test/support/histories/play-histories.ts";
+import type { Played } from "../test/support/histories/play-history.ts";
+import { NatsCli } from "../test/support/nats-cli.ts";
+import { inTemporaryDirectory } from "../test/support/temporary-directory.ts";
 import { prepareServers } from "./prepare-servers.ts";
 
 const { values } = parseArgs({

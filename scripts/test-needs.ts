@@ -8,8 +8,8 @@ export interface TestNeeds {
 }
 
 /** Tests find their servers through this file, and their commands through the other. */
-const findsServers = "src/local/find-server.ts";
-const startsCommands = "src/testing/relight-process.ts";
+const findsServers = "src/drill/servers/find-server.ts";
+const startsCommands = "test/support/relight-process.ts";
 /** Code that names a part of the built program. */
 const namesBuild = /["/]dist["/]|bin\/relight|"bin"/;
 

@@ -5,8 +5,8 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { planRound } from "../src/testing/trials/plan-round.ts";
-import { playRound } from "../src/testing/trials/play-round.ts";
+import { planRound } from "../test/support/trials/plan-round.ts";
+import { playRound } from "../test/support/trials/play-round.ts";
 
 const { values } = parseArgs({
   options: {

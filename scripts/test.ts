@@ -82,7 +82,7 @@ const longFiles = [
 const rankOf = (file: string): number => (longFiles.includes(basename(file, ".test.ts")) ? 0 : 1);
 
 // `npm run test:cluster` runs the long cluster tests.
-const files = globSync("{src,scripts}/**/*.test.ts")
+const files = globSync("{src,test,scripts}/**/*.test.ts")
   .filter((file) => !file.endsWith(".wide.test.ts"))
   .filter((file) => filters.length === 0 || filters.some((filter) => file.includes(filter)))
   .filter((file) => !unit || !needsOf(file).servers)

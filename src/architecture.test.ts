@@ -6,70 +6,28 @@ import { fileURLToPath } from "node:url";
 
 const src = fileURLToPath(new URL(".", import.meta.url));
 
-const foundations = [
-  "count-text",
-  "errors",
-  "format-bytes",
-  "format-seconds",
-  "group-digits",
-  "in-parallel",
-  "newest-time",
-  "shell-command",
-  "visible-text",
-];
-
-/** What each part of src/ may import, besides itself and the foundations, which are below everything. */
-const below: Readonly<Record<string, readonly string[]>> = {
-  "count-text": [],
-  errors: [],
-  "format-bytes": [],
-  "format-seconds": [],
-  "group-digits": [],
-  "in-parallel": [],
-  "newest-time": [],
-  "shell-command": [],
-  "visible-text": [],
-  formats: [],
-  files: [],
-  workers: ["formats"],
-  local: [],
-  jetstream: ["formats"],
-  backups: ["formats", "files", "workers", "jetstream"],
-  repository: ["formats", "files", "workers", "jetstream", "backups"],
-  cluster: ["formats", "jetstream", "repository"],
-  operations: ["formats", "files", "workers", "jetstream", "backups", "repository", "cluster", "local"],
-  results: ["formats", "files", "workers", "jetstream", "backups", "repository", "cluster", "local", "operations"],
-  agent: ["formats", "files", "jetstream", "backups", "repository", "cluster", "operations", "results"],
-  web: ["formats", "files", "jetstream", "repository", "cluster", "operations", "results", "agent"],
-  ui: ["web"],
-  cli: [
-    "formats",
-    "files",
-    "workers",
-    "jetstream",
-    "backups",
-    "repository",
-    "cluster",
-    "operations",
-    "results",
-    "agent",
-    "web",
-    "local",
-  ],
-  testing: [
-    "formats",
-    "files",
-    "workers",
-    "jetstream",
-    "backups",
-    "repository",
-    "cluster",
-    "operations",
-    "results",
-    "agent",
-    "web",
-    "local",
-  ],
+/**
+ * The folders inside each folder, from the top down: one may import only those after it. The files that lie directly in
+ * a folder have no place in its list. What they import counts for the folders that use them.
+ */
+const order: Readonly<Record<string, string>> = {
+  "": "cli web agent results library drill cluster maintenance restore backup source archive repository jetstream formats system",
+  agent: "notifications http configuration",
+  archive: "edit read convert salvage check",
+  backup: "import repository account stream",
+  cli: "correction completion commands options output",
+  cluster: "status watch change apply doctor verify plan diagnose observe ledger state",
+  "cluster/apply": "steps",
+  drill: "restore cluster servers",
+  formats: "salvage edit directory archive natsarc filestore tar s2 subjects json kernels",
+  jetstream: "capture connection wire",
+  maintenance: "check overview release copy verify inspect",
+  repository: "store",
+  restore: "update extract replace pending publish send plan",
+  system: "workers files",
+  web: "ui server",
+  "web/server": "changes documents access http",
+  "web/ui": "overview stream cluster drills parts",
 };
 
 interface Import {
@@ -80,7 +38,7 @@ interface Import {
 }
 
 const files = globSync("**/*.{ts,tsx}", { cwd: src }).map((file) => file.replaceAll("\\", "/"));
-const isTest = (file: string): boolean => file.endsWith(".test.ts") || file.startsWith("testing/");
+const isTest = (file: string): boolean => file.endsWith(".test.ts") || file.startsWith("../test/");
 
 function importsOf(file: string, text = readFileSync(join(src, file), "utf8")): readonly Import[] {
   // Static imports and exports, dynamic imports, and workers: new URL("./worker.ts", import.meta.url).
@@ -98,10 +56,32 @@ function importsOf(file: string, text = readFileSync(join(src, file), "utf8")): 
   );
 }
 
-/** The part of src/ that a file belongs to: its first directory, or its name. */
-function partOf(file: string): string {
-  const [first = ""] = file.split("/");
-  return first.replace(/(?:\.test)?\.ts$/, "");
+/** The folder inside `parent` that holds the file: "" if it lies directly in `parent`, undefined if outside. */
+function folderIn(parent: string, file: string): string | undefined {
+  const prefix = parent === "" ? "" : `${parent}/`;
+  if (!file.startsWith(prefix) || file.startsWith("../")) return undefined;
+  const [first = "", ...rest] = file.slice(prefix.length).split("/");
+  return rest.length > 0 ? first : "";
+}
+
+/** The imports that run up the order of a folder. */
+function upwards(imports: readonly Import[]): readonly Import[] {
+  const byFile = Map.groupBy(imports, ({ from }) => from);
+  return Object.entries(order).flatMap(([parent, names]) => {
+    const rankOf = (file: string): number => names.split(" ").indexOf(folderIn(parent, file) ?? "");
+    return [...byFile.keys()]
+      .filter((file) => rankOf(file) >= 0)
+      .flatMap((from) => {
+        const reached = new Set([from]);
+        for (const file of reached) {
+          if (file !== from && folderIn(parent, file) !== "") continue;
+          for (const { to, own } of byFile.get(file) ?? []) if (own) reached.add(to);
+        }
+        return [...reached]
+          .filter((to) => rankOf(to) >= 0 && rankOf(to) < rankOf(from))
+          .map((to) => ({ from, to, own: true }));
+      });
+  });
 }
 
 const list = (faults: readonly Import[]): string => faults.map(({ from, to }) => `\n  ${from} imports ${to}`).join("");
@@ -137,17 +117,32 @@ new Worker(new URL("./g-worker.ts", import.meta.url));`;
     assert.ok(product.length > 100, `only ${product.length} imports were seen`);
   });
 
-  it("knows every part of src/", () => {
-    const unknown = files.map(partOf).filter((part) => !(part in below) && part !== "architecture");
-    assert.deepEqual([...new Set(unknown)], []);
+  it("knows the place of every folder", () => {
+    const folders = new Set(files.filter((file) => !isTest(file)).map((file) => dirname(file)));
+    const placed = Object.entries(order).flatMap(([parent, names]) =>
+      names.split(" ").map((name) => join(parent, name)),
+    );
+    assert.deepEqual(
+      [...folders].filter((folder) => folder !== "." && !placed.includes(join(folder))),
+      [],
+    );
+  });
+
+  it("sees an import that runs upwards, also inside a folder and through a shared file", () => {
+    const planted = [
+      { from: "formats/a.ts", to: "jetstream/b.ts", own: true },
+      { from: "restore/plan/c.ts", to: "restore/d.ts", own: true },
+      { from: "restore/d.ts", to: "restore/send/e.ts", own: true },
+      { from: "restore/send/e.ts", to: "restore/plan/f.ts", own: true },
+    ];
+    assert.deepEqual(
+      upwards(planted).map(({ from, to }) => `${from} ${to}`),
+      ["formats/a.ts jetstream/b.ts", "restore/plan/c.ts restore/send/e.ts"],
+    );
   });
 
   it("has dependencies downwards only", () => {
-    const faults = imports.filter(({ from, to, own }) => {
-      if (!own || isTest(from)) return false;
-      const part = partOf(from);
-      return partOf(to) !== part && !foundations.includes(partOf(to)) && !below[part]?.includes(partOf(to));
-    });
+    const faults = upwards(product);
     assert.equal(faults.length, 0, `not downwards:${list(faults)}`);
   });
 
@@ -163,17 +158,17 @@ new Worker(new URL("./g-worker.ts", import.meta.url));`;
     assert.deepEqual([...next.keys()], [], "in a circle, or above one");
   });
 
-  it("does not use its testing parts in the product", () => {
+  it("does not use tests in the product", () => {
     const faults = product.filter(({ to, own }) => own && isTest(to));
     assert.equal(faults.length, 0, `tests are used:${list(faults)}`);
   });
 
   it("has formats that run in a browser: nothing of Node in them", () => {
-    const faults = product.filter(({ from, to, own }) => partOf(from) === "formats" && !own && to.startsWith("node:"));
+    const faults = product.filter(({ from, to, own }) => from.startsWith("formats/") && !own && to.startsWith("node:"));
     assert.equal(faults.length, 0, `Node is used:${list(faults)}`);
     const globals = files.filter(
       (file) =>
-        partOf(file) === "formats" &&
+        file.startsWith("formats/") &&
         !isTest(file) &&
         /(?<![\w.])(?:Buffer\.|process\.|__dirname|require\()/.test(
           withoutComments(readFileSync(join(src, file), "utf8")),

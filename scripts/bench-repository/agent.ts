@@ -2,9 +2,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "@nats-io/transport-node";
-import { LocalServer } from "../../src/local/local-server.ts";
-import { AgentProcess } from "../../src/testing/agent-process.ts";
-import { fillAccount, smallStream } from "../../src/testing/fill-account.ts";
+import { LocalServer } from "../../src/drill/servers/local-server.ts";
+import { AgentProcess } from "../../test/support/agent-process.ts";
+import { fillAccount, smallStream } from "../../test/support/fill-account.ts";
 import type { BenchCase } from "./bench.ts";
 
 /** An hour, unless RELIGHT_MINUTES says otherwise. */

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { connect } from "@nats-io/transport-node";
-import { LocalServer } from "../../src/local/local-server.ts";
-import { fillAccount, smallStream } from "../../src/testing/fill-account.ts";
+import { LocalServer } from "../../src/drill/servers/local-server.ts";
+import { fillAccount, smallStream } from "../../test/support/fill-account.ts";
 import { type BenchCase, sizeOf } from "./bench.ts";
 
 const mebibytes = 256;

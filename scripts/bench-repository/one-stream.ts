@@ -1,9 +1,9 @@
 import { join } from "node:path";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
-import { LocalServer } from "../../src/local/local-server.ts";
-import { fillStream } from "../../src/testing/fill.ts";
-import { publishAll } from "../../src/testing/publish.ts";
-import { createStream } from "../../src/testing/stream-setup.ts";
+import { LocalServer } from "../../src/drill/servers/local-server.ts";
+import { fillStream } from "../../test/support/fill.ts";
+import { publishAll } from "../../test/support/publish.ts";
+import { createStream } from "../../test/support/stream-setup.ts";
 import { measure, median, onPath } from "../measure-command.ts";
 import { type Bench, type BenchCase, sizeOf } from "./bench.ts";
 

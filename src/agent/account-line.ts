@@ -1,7 +1,7 @@
-import { backupObstacles } from "../cluster/backup-obstacles.ts";
+import { accountName } from "../backup/repository/account-name.ts";
+import { backupObstacles } from "../cluster/observe/backup-obstacles.ts";
 import type { StreamList } from "../jetstream/jetstream-api.ts";
 import type { Session } from "../jetstream/session.ts";
-import { accountName } from "../operations/repository-backup/account-name.ts";
 import type { AccountSettings } from "./configuration/settings.ts";
 import { openAccount } from "./open-account.ts";
 

@@ -1,14 +1,14 @@
-import { asRelightError, RelightError } from "../errors.ts";
-import { inParallel } from "../in-parallel.ts";
 import {
   backupToRepository,
   type FailedAccount,
   type RepositoryBackup,
-} from "../operations/repository-backup/backup-to-repository.ts";
-import type { RepositoryFacts } from "../operations/repository-overview/facts.ts";
-import { coverage, type Targets } from "../operations/repository-overview/targets.ts";
+} from "../backup/repository/backup-to-repository.ts";
+import { asRelightError, RelightError } from "../errors.ts";
+import { inParallel } from "../in-parallel.ts";
+import type { RepositoryFacts } from "../maintenance/overview/facts.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
+import { coverage, type Targets } from "../repository/targets.ts";
 import type { AccountLine, AccountLook } from "./account-line.ts";
 import { chooseStreams } from "./choose-streams.ts";
 

@@ -1,5 +1,5 @@
-import { coverage, type Targets } from "../operations/repository-overview/targets.ts";
 import { keyOf } from "../repository/latest-entries.ts";
+import { coverage, type Targets } from "../repository/targets.ts";
 import type { AccountLook } from "./account-line.ts";
 
 /** The first backup of larger streams has a run of its own, as all streams of a run are safe only when it ends. */

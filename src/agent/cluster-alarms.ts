@@ -1,5 +1,5 @@
 import type { WatchedThing } from "../cluster/watch/watched-things.ts";
-import type { Alarm } from "../operations/repository-overview/alarm.ts";
+import type { Alarm } from "../maintenance/overview/alarm.ts";
 
 /** A restart or an election takes less time than this, and raises no alarm. */
 const passingMs = 60_000;

@@ -1,7 +1,7 @@
 import { countText } from "../count-text.ts";
 import { asRelightError, RelightError } from "../errors.ts";
-import { copySnapshots } from "../operations/repository-copy/copy-snapshots.ts";
-import { copyReport, reportOf } from "../operations/repository-overview/facts.ts";
+import { copySnapshots } from "../maintenance/copy/copy-snapshots.ts";
+import { copyReport, reportOf } from "../maintenance/overview/facts.ts";
 import { ageOf } from "../repository/clock-tolerance.ts";
 import type { Repository } from "../repository/repository.ts";
 import { retryIfForgotten } from "../repository/retry-if-forgotten.ts";

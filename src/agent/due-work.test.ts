@@ -6,8 +6,8 @@ import {
   noFacts,
   type Reported,
   type RepositoryFacts,
-} from "../operations/repository-overview/facts.ts";
-import { overviewOf } from "../operations/repository-overview/overview.ts";
+} from "../maintenance/overview/facts.ts";
+import { overviewOf } from "../maintenance/overview/overview.ts";
 import type { StreamEntry } from "../repository/snapshot.ts";
 import { readSettings } from "./configuration/settings.ts";
 import { type DueWork, dueWork } from "./due-work.ts";

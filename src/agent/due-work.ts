@@ -1,6 +1,6 @@
 import { crc32 } from "node:zlib";
-import { copyReport, type RepositoryFacts, type StreamDrills } from "../operations/repository-overview/facts.ts";
-import type { RepositoryOverview, StreamOverview } from "../operations/repository-overview/overview.ts";
+import { copyReport, type RepositoryFacts, type StreamDrills } from "../maintenance/overview/facts.ts";
+import type { RepositoryOverview, StreamOverview } from "../maintenance/overview/overview.ts";
 import { isInFuture } from "../repository/clock-tolerance.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import type { AgentSettings } from "./configuration/settings.ts";

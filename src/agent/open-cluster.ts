@@ -1,7 +1,7 @@
+import type { ClusterSession } from "../cluster/apply/cluster-session.ts";
 import { connect } from "../jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../jetstream/connection/resolve-connection-settings.ts";
 import { orAnnouncedServers } from "../jetstream/connection/with-announced-servers.ts";
-import type { ClusterSession } from "../operations/cluster-recovery/cluster-session.ts";
 import { type AgentSettings, accountEnvironment } from "./configuration/settings.ts";
 import { openAccount } from "./open-account.ts";
 

@@ -1,8 +1,8 @@
 import { asRelightError, RelightError } from "../errors.ts";
-import type { Alarm } from "../operations/repository-overview/alarm.ts";
-import { alarmsOf } from "../operations/repository-overview/alarms.ts";
-import { FactReader, noFacts, type RepositoryFacts } from "../operations/repository-overview/facts.ts";
-import { overviewOf, type RepositoryOverview } from "../operations/repository-overview/overview.ts";
+import type { Alarm } from "../maintenance/overview/alarm.ts";
+import { alarmsOf } from "../maintenance/overview/alarms.ts";
+import { FactReader, noFacts, type RepositoryFacts } from "../maintenance/overview/facts.ts";
+import { overviewOf, type RepositoryOverview } from "../maintenance/overview/overview.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { Snapshot } from "../repository/snapshot.ts";

@@ -1,9 +1,9 @@
 import { setTimeout as wait } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { asRelightError, isRelightError } from "../errors.ts";
-import { GarbageNudge } from "../files/garbage-nudge.ts";
-import { reportOf } from "../operations/repository-overview/facts.ts";
-import { strictestLossMs, type Targets } from "../operations/repository-overview/targets.ts";
+import { reportOf } from "../maintenance/overview/facts.ts";
+import { strictestLossMs, type Targets } from "../repository/targets.ts";
+import { GarbageNudge } from "../system/files/garbage-nudge.ts";
 import { Backups } from "./backups.ts";
 import { ClusterWatch } from "./cluster-watch.ts";
 import { Copies } from "./copies.ts";

@@ -1,14 +1,14 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
+import { accountName } from "../backup/repository/account-name.ts";
 import { lookAsSystem } from "../cluster/observe/system-view.ts";
-import { isSeen } from "../cluster/unseen.ts";
+import { isSeen } from "../cluster/state/unseen.ts";
 import { countText } from "../count-text.ts";
 import { asRelightError, RelightError } from "../errors.ts";
 import { connect } from "../jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../jetstream/connection/resolve-connection-settings.ts";
-import { accountName } from "../operations/repository-backup/account-name.ts";
-import { coverage, streamMatcher } from "../operations/repository-overview/targets.ts";
 import type { Repository } from "../repository/repository.ts";
+import { coverage, streamMatcher } from "../repository/targets.ts";
 import type { AgentHost } from "./agent-host.ts";
 import { type AgentSettings, accountEnvironment, type RepositorySettings } from "./configuration/settings.ts";
 import { openCopy } from "./copies.ts";

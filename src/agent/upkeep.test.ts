@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { RepositoryStory } from "../../test/support/repository-story.ts";
+import { createStream } from "../../test/support/stream-setup.ts";
 import { RelightError } from "../errors.ts";
-import { FactReader } from "../operations/repository-overview/facts.ts";
-import { RepositoryStory } from "../testing/repository-story.ts";
-import { createStream } from "../testing/stream-setup.ts";
+import { FactReader } from "../maintenance/overview/facts.ts";
 import { readSettings } from "./configuration/settings.ts";
 import { inPartsIfNeeded, retain, type UpkeepContext, verify } from "./upkeep.ts";
 

@@ -1,12 +1,12 @@
-import { shortNameList } from "../cluster/name-list.ts";
 import { countText } from "../count-text.ts";
 import { asRelightError } from "../errors.ts";
-import { type AgentReports, type RepositoryFacts, reportOf } from "../operations/repository-overview/facts.ts";
-import { verifyAndReport } from "../operations/repository-verify/verify-and-report.ts";
+import { type AgentReports, type RepositoryFacts, reportOf } from "../maintenance/overview/facts.ts";
+import { shortNameList } from "../name-list.ts";
 import { type ForgetPolicy, forgetSnapshots } from "../repository/forget.ts";
 import { defaultGraceMs, pruneRepository } from "../repository/prune.ts";
 import { listReports } from "../repository/reports.ts";
 import type { Repository } from "../repository/repository.ts";
+import { verifyAndReport } from "../repository/verify-and-report.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 
 /** Older reports are deleted, except the newest one of each kind. */
@@ -91,7 +91,7 @@ async function drillTogether(
   { repository, settings, tool, signal }: UpkeepContext,
   streams: readonly string[],
 ): Promise<string> {
-  const { drillRestore } = await import("../operations/restore-drill/drill-restore.ts");
+  const { drillRestore } = await import("../drill/restore/drill-restore.ts");
   const drilled = await drillRestore(repository, {
     ...{ snapshot: "latest", streams, tool, signal },
     liftMaxAge: settings.drillLiftsMaxAge,

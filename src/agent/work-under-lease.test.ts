@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { ModelTime } from "../../test/support/model-time.ts";
+import { isLong } from "../../test/support/tested-versions.ts";
 import { isRelightError, RelightError } from "../errors.ts";
 import { Lease } from "../repository/lease.ts";
 import type { Store, StoredObject } from "../repository/store/store.ts";
-import { ModelTime } from "../testing/model-time.ts";
-import { isLong } from "../testing/tested-versions.ts";
 import { workUnderLease } from "./work-under-lease.ts";
 
 const lives = isLong ? 5_000 : 100;

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { describe, it } from "node:test";
-import { publishAll } from "../testing/publish.ts";
-import { type RelightRun, runRelight } from "../testing/relight-process.ts";
-import { StoryServer } from "../testing/story-server.ts";
-import { createStream } from "../testing/stream-setup.ts";
+import { publishAll } from "../../test/support/publish.ts";
+import { type RelightRun, runRelight } from "../../test/support/relight-process.ts";
+import { StoryServer } from "../../test/support/story-server.ts";
+import { createStream } from "../../test/support/stream-setup.ts";
 
 describe("account restore --update-streams", () => {
   for (const layout of ["config", "directories"]) {

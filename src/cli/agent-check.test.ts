@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { describe, it } from "node:test";
-import { LocalServer } from "../local/local-server.ts";
-import { openTestSession } from "../testing/open-test-session.ts";
-import { type RelightRun, runRelight } from "../testing/relight-process.ts";
-import { RepositoryStory } from "../testing/repository-story.ts";
-import { createStream } from "../testing/stream-setup.ts";
+import { openTestSession } from "../../test/support/open-test-session.ts";
+import { type RelightRun, runRelight } from "../../test/support/relight-process.ts";
+import { RepositoryStory } from "../../test/support/repository-story.ts";
+import { createStream } from "../../test/support/stream-setup.ts";
+import { LocalServer } from "../drill/servers/local-server.ts";
 
 describe("relight agent --check", () => {
   it("tries what the file names, and says what does not work", async () => {

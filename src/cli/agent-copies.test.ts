@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { freePorts } from "../local/free-ports.ts";
+import { AgentProcess } from "../../test/support/agent-process.ts";
+import { eventually } from "../../test/support/eventually.ts";
+import { RepositoryStory } from "../../test/support/repository-story.ts";
+import { createStream } from "../../test/support/stream-setup.ts";
+import { freePorts } from "../drill/servers/free-ports.ts";
 import { Repository } from "../repository/repository.ts";
 import { DiskStore } from "../repository/store/disk-store.ts";
-import { AgentProcess } from "../testing/agent-process.ts";
-import { eventually } from "../testing/eventually.ts";
-import { RepositoryStory } from "../testing/repository-story.ts";
-import { createStream } from "../testing/stream-setup.ts";
 
 describe("relight agent with further repositories", () => {
   it("copies the backups to each, and tells once of one that fails, and of its end", async () => {

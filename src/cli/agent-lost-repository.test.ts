@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { it } from "node:test";
-import { AgentProcess } from "../testing/agent-process.ts";
-import { eventually } from "../testing/eventually.ts";
-import { RepositoryStory } from "../testing/repository-story.ts";
+import { AgentProcess } from "../../test/support/agent-process.ts";
+import { eventually } from "../../test/support/eventually.ts";
+import { RepositoryStory } from "../../test/support/repository-story.ts";
 
 it("an agent whose repository is gone puts nothing in its place, and goes on when it is back", async () => {
   await using story = await RepositoryStory.start("2.15", { encrypted: false });

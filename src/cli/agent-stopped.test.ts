@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readdirSync } from "node:fs";
 import { describe, it } from "node:test";
+import { AgentProcess } from "../../test/support/agent-process.ts";
+import { eventually } from "../../test/support/eventually.ts";
+import { StoryServer } from "../../test/support/story-server.ts";
 import { Repository } from "../repository/repository.ts";
 import { DiskStore } from "../repository/store/disk-store.ts";
-import { AgentProcess } from "../testing/agent-process.ts";
-import { eventually } from "../testing/eventually.ts";
-import { StoryServer } from "../testing/story-server.ts";
 
 const common = ["repository: repository", "listen: 0", "drill: {every: never}"];
 

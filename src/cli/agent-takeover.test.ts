@@ -1,7 +1,7 @@
 import { describe, it } from "node:test";
-import { AgentProcess } from "../testing/agent-process.ts";
-import { RepositoryStory } from "../testing/repository-story.ts";
-import { createStream } from "../testing/stream-setup.ts";
+import { AgentProcess } from "../../test/support/agent-process.ts";
+import { RepositoryStory } from "../../test/support/repository-story.ts";
+import { createStream } from "../../test/support/stream-setup.ts";
 
 describe("several agents on one repository", () => {
   it("RP-70: one works at a time, and another one takes over from one that sleeps or was killed", async () => {

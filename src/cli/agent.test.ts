@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { describe, it } from "node:test";
-import { freePorts } from "../local/free-ports.ts";
-import { AgentProcess } from "../testing/agent-process.ts";
-import { eventually } from "../testing/eventually.ts";
-import { startHooks } from "../testing/hook-server.ts";
-import { RepositoryStory } from "../testing/repository-story.ts";
-import { ShippedSchemas } from "../testing/shipped-schemas.ts";
-import { createStream } from "../testing/stream-setup.ts";
-import type { OverviewDocument } from "../web/api.ts";
+import { AgentProcess } from "../../test/support/agent-process.ts";
+import { eventually } from "../../test/support/eventually.ts";
+import { startHooks } from "../../test/support/hook-server.ts";
+import { RepositoryStory } from "../../test/support/repository-story.ts";
+import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
+import { createStream } from "../../test/support/stream-setup.ts";
+import { freePorts } from "../drill/servers/free-ports.ts";
+import type { OverviewDocument } from "../web/server/api.ts";
 
 const config = { name: "ORDERS", subjects: ["ORDERS.>"] };
 

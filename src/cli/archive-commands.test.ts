@@ -4,13 +4,13 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { archiveFixture } from "../testing/fixtures.ts";
-import { archiveV2, type TestEntryV2 } from "../testing/natsarc-writer.ts";
-import { inspectArchive, readMessages } from "../testing/read-messages.ts";
-import { type RelightRun, runRelight } from "../testing/relight-process.ts";
-import { ShippedSchemas } from "../testing/shipped-schemas.ts";
-import { packS2 } from "../testing/test-archive.ts";
-import { writeBackup } from "../testing/write-backup.ts";
+import { archiveFixture } from "../../test/support/fixtures.ts";
+import { archiveV2, type TestEntryV2 } from "../../test/support/natsarc-writer.ts";
+import { inspectArchive, readMessages } from "../../test/support/read-messages.ts";
+import { type RelightRun, runRelight } from "../../test/support/relight-process.ts";
+import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
+import { packS2 } from "../../test/support/test-archive.ts";
+import { writeBackup } from "../../test/support/write-backup.ts";
 
 const schemas = new ShippedSchemas();
 type Json = { readonly [key: string]: unknown };

@@ -3,17 +3,17 @@ import { mkdtemp, readdir, readFile, rm, truncate, writeFile } from "node:fs/pro
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { backupAccount } from "../operations/account-backup/backup-account.ts";
-import { backupConfiguration } from "../operations/account-backup/backup-configuration.ts";
-import { assertSameStream, type Tolerances } from "../testing/compare-streams.ts";
-import { consumersWritten } from "../testing/consumers-written.ts";
-import { fillStream } from "../testing/fill.ts";
-import { answer, fetchMessages } from "../testing/pull.ts";
-import { readStream, type StreamContents } from "../testing/read-stream.ts";
-import { type RelightRun, runRelight } from "../testing/relight-process.ts";
-import { ShippedSchemas } from "../testing/shipped-schemas.ts";
-import { StoryServer } from "../testing/story-server.ts";
-import { createConsumer, createStream, deleteMessage } from "../testing/stream-setup.ts";
+import { assertSameStream, type Tolerances } from "../../test/support/compare-streams.ts";
+import { consumersWritten } from "../../test/support/consumers-written.ts";
+import { fillStream } from "../../test/support/fill.ts";
+import { answer, fetchMessages } from "../../test/support/pull.ts";
+import { readStream, type StreamContents } from "../../test/support/read-stream.ts";
+import { type RelightRun, runRelight } from "../../test/support/relight-process.ts";
+import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
+import { StoryServer } from "../../test/support/story-server.ts";
+import { createConsumer, createStream, deleteMessage } from "../../test/support/stream-setup.ts";
+import { backupAccount } from "../backup/account/backup-account.ts";
+import { backupConfiguration } from "../backup/account/backup-configuration.ts";
 
 type Json = { readonly [key: string]: unknown };
 const schemas = new ShippedSchemas();

@@ -12,11 +12,11 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { archiveFixture } from "../testing/fixtures.ts";
-import { readMessages } from "../testing/read-messages.ts";
-import { type RelightRun, runRelight } from "../testing/relight-process.ts";
-import { ShippedSchemas } from "../testing/shipped-schemas.ts";
-import { writeBackup } from "../testing/write-backup.ts";
+import { archiveFixture } from "../../test/support/fixtures.ts";
+import { readMessages } from "../../test/support/read-messages.ts";
+import { type RelightRun, runRelight } from "../../test/support/relight-process.ts";
+import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
+import { writeBackup } from "../../test/support/write-backup.ts";
 
 const schemas = new ShippedSchemas();
 

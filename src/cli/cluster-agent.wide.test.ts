@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { describe, it } from "node:test";
-import { readLedgerFile } from "../operations/cluster-ledger/ledger-file.ts";
-import { takeOverLedger } from "../operations/cluster-ledger/shared-ledger.ts";
+import { AgentProcess } from "../../test/support/agent-process.ts";
+import { eventually } from "../../test/support/eventually.ts";
+import { RecoveryCluster } from "../../test/support/recovery-cluster.ts";
+import { runRelight } from "../../test/support/relight-process.ts";
+import { readLedgerFile } from "../cluster/ledger/ledger-file.ts";
+import { takeOverLedger } from "../cluster/ledger/shared-ledger.ts";
 import { Repository } from "../repository/repository.ts";
 import { DiskStore } from "../repository/store/disk-store.ts";
-import { AgentProcess } from "../testing/agent-process.ts";
-import { eventually } from "../testing/eventually.ts";
-import { RecoveryCluster } from "../testing/recovery-cluster.ts";
-import { runRelight } from "../testing/relight-process.ts";
 
 const common = ["repository: repository", "listen: 0", "drill: {every: never}"];
 

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { assertSameStream } from "../../test/support/compare-streams.ts";
+import { RecoveryCluster } from "../../test/support/recovery-cluster.ts";
+import { type RelightRun, runRelight } from "../../test/support/relight-process.ts";
+import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
+import type { RecoveryOutcome } from "../cluster/apply/recovery-request.ts";
 import type { ClusterPlan } from "../cluster/plan/cluster-plan.ts";
-import type { RecoveryOutcome } from "../operations/cluster-recovery/recovery-request.ts";
-import { assertSameStream } from "../testing/compare-streams.ts";
-import { RecoveryCluster } from "../testing/recovery-cluster.ts";
-import { type RelightRun, runRelight } from "../testing/relight-process.ts";
-import { ShippedSchemas } from "../testing/shipped-schemas.ts";
 
 const schemas = new ShippedSchemas();
 

@@ -3,11 +3,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { LocalCluster } from "../local/local-cluster.ts";
-import { openTestSession } from "../testing/open-test-session.ts";
-import { type RelightRun, runRelight } from "../testing/relight-process.ts";
-import { ShippedSchemas } from "../testing/shipped-schemas.ts";
-import { createConsumer, createStream } from "../testing/stream-setup.ts";
+import { openTestSession } from "../../test/support/open-test-session.ts";
+import { type RelightRun, runRelight } from "../../test/support/relight-process.ts";
+import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
+import { createConsumer, createStream } from "../../test/support/stream-setup.ts";
+import { LocalCluster } from "../drill/servers/local-cluster.ts";
 
 interface Document {
   readonly light: string;

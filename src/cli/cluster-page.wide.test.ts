@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { backupToRepository } from "../operations/repository-backup/backup-to-repository.ts";
+import { assertSameStream } from "../../test/support/compare-streams.ts";
+import { eventually } from "../../test/support/eventually.ts";
+import { PageClient } from "../../test/support/page-client.ts";
+import { RecoveryCluster } from "../../test/support/recovery-cluster.ts";
+import { backupToRepository } from "../backup/repository/backup-to-repository.ts";
 import { Repository } from "../repository/repository.ts";
 import { DiskStore } from "../repository/store/disk-store.ts";
-import { assertSameStream } from "../testing/compare-streams.ts";
-import { eventually } from "../testing/eventually.ts";
-import { PageClient } from "../testing/page-client.ts";
-import { RecoveryCluster } from "../testing/recovery-cluster.ts";
-import type { ClusterDocument, JobDocument } from "../web/api.ts";
+import type { ClusterDocument, JobDocument } from "../web/server/api.ts";
 
 describe("a recovery on the page", () => {
   it("gives up a server whose name was typed, and brings its streams back from the repository", async () => {

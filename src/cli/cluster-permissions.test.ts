@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import { LocalCluster } from "../local/local-cluster.ts";
-import { documentedPermissions, inbox, restricted } from "../testing/documented-permissions.ts";
-import { openTestSession } from "../testing/open-test-session.ts";
-import { publishAll } from "../testing/publish.ts";
-import { runRelight } from "../testing/relight-process.ts";
-import { createConsumer, createStream } from "../testing/stream-setup.ts";
+import { documentedPermissions, inbox, restricted } from "../../test/support/documented-permissions.ts";
+import { openTestSession } from "../../test/support/open-test-session.ts";
+import { publishAll } from "../../test/support/publish.ts";
+import { runRelight } from "../../test/support/relight-process.ts";
+import { createConsumer, createStream } from "../../test/support/stream-setup.ts";
+import { LocalCluster } from "../drill/servers/local-cluster.ts";
 
 const rows = documentedPermissions(2);
 const withoutOne = process.env.RELIGHT_LONG === "1";

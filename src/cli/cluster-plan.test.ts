@@ -12,17 +12,17 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import type { Ledger } from "../cluster/ledger.ts";
+import { eventually } from "../../test/support/eventually.ts";
+import { openTestSession } from "../../test/support/open-test-session.ts";
+import { publishAll } from "../../test/support/publish.ts";
+import { type RelightRun, runRelight } from "../../test/support/relight-process.ts";
+import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
+import { createStream } from "../../test/support/stream-setup.ts";
+import { testedVersions } from "../../test/support/tested-versions.ts";
 import type { ClusterPlan } from "../cluster/plan/cluster-plan.ts";
-import { LocalCluster } from "../local/local-cluster.ts";
-import { LocalServer } from "../local/local-server.ts";
-import { eventually } from "../testing/eventually.ts";
-import { openTestSession } from "../testing/open-test-session.ts";
-import { publishAll } from "../testing/publish.ts";
-import { type RelightRun, runRelight } from "../testing/relight-process.ts";
-import { ShippedSchemas } from "../testing/shipped-schemas.ts";
-import { createStream } from "../testing/stream-setup.ts";
-import { testedVersions } from "../testing/tested-versions.ts";
+import type { Ledger } from "../cluster/state/ledger.ts";
+import { LocalCluster } from "../drill/servers/local-cluster.ts";
+import { LocalServer } from "../drill/servers/local-server.ts";
 
 const schemas = new ShippedSchemas();
 const asSystem = ["--system-user", "sys", "--system-password", "sys"];

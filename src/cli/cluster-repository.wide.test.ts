@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { describe, it } from "node:test";
-import { assertSameStream } from "../testing/compare-streams.ts";
-import { RecoveryCluster } from "../testing/recovery-cluster.ts";
-import { runRelight } from "../testing/relight-process.ts";
-import { createConsumer } from "../testing/stream-setup.ts";
+import { assertSameStream } from "../../test/support/compare-streams.ts";
+import { RecoveryCluster } from "../../test/support/recovery-cluster.ts";
+import { runRelight } from "../../test/support/relight-process.ts";
+import { createConsumer } from "../../test/support/stream-setup.ts";
 
 describe("a cluster whose backups are in a repository", () => {
   for (const forced of [false, true]) {

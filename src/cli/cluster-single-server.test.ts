@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { LocalServer } from "../local/local-server.ts";
-import { openTestSession } from "../testing/open-test-session.ts";
-import { runRelight } from "../testing/relight-process.ts";
-import { createConsumer, createStream } from "../testing/stream-setup.ts";
-import { inTemporaryDirectory } from "../testing/temporary-directory.ts";
+import { openTestSession } from "../../test/support/open-test-session.ts";
+import { runRelight } from "../../test/support/relight-process.ts";
+import { createConsumer, createStream } from "../../test/support/stream-setup.ts";
+import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
+import { LocalServer } from "../drill/servers/local-server.ts";
 
 describe("relight cluster on a single server", () => {
   for (const version of ["2.9", "2.15"]) {

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { copyFileSync, existsSync, readFileSync } from "node:fs";
 import { describe, it } from "node:test";
-import { assertSameStream } from "../testing/compare-streams.ts";
-import { RecoveryCluster } from "../testing/recovery-cluster.ts";
-import { runRelight } from "../testing/relight-process.ts";
-import { ShippedSchemas } from "../testing/shipped-schemas.ts";
-import { WatchProcess } from "../testing/watch-process.ts";
+import { assertSameStream } from "../../test/support/compare-streams.ts";
+import { RecoveryCluster } from "../../test/support/recovery-cluster.ts";
+import { runRelight } from "../../test/support/relight-process.ts";
+import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
+import { WatchProcess } from "../../test/support/watch-process.ts";
 
 const schemas = new ShippedSchemas();
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Command } from "commander";
-import { documentedPages } from "../testing/documented-pages.ts";
-import { readProjectFile } from "../testing/documented-rules.ts";
+import { documentedPages } from "../../test/support/documented-pages.ts";
+import { readProjectFile } from "../../test/support/documented-rules.ts";
 import { buildProgram, everyCommand } from "./build-program.ts";
 
 const program = buildProgram();

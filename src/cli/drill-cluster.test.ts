@@ -7,10 +7,10 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { serversIn } from "../testing/servers-in.ts";
-import { ShippedSchemas } from "../testing/shipped-schemas.ts";
+import { serversIn } from "../../test/support/servers-in.ts";
+import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
 
-const entry = fileURLToPath(new URL("../testing/relight-from-source.ts", import.meta.url));
+const entry = fileURLToPath(new URL("../../test/support/relight-from-source.ts", import.meta.url));
 
 interface Report {
   readonly ok: boolean;

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { mkdir, readdir, writeFile } from "node:fs/promises";
 import { after, before, describe, it } from "node:test";
-import { eventually } from "../testing/eventually.ts";
-import { runRelight, startRelight, summaryOf } from "../testing/relight-process.ts";
-import { serversIn } from "../testing/servers-in.ts";
-import { ShippedSchemas } from "../testing/shipped-schemas.ts";
-import { StoryServer } from "../testing/story-server.ts";
+import { eventually } from "../../test/support/eventually.ts";
+import { runRelight, startRelight, summaryOf } from "../../test/support/relight-process.ts";
+import { serversIn } from "../../test/support/servers-in.ts";
+import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
+import { StoryServer } from "../../test/support/story-server.ts";
 
 describe("relight drill restore", () => {
   let story: StoryServer;

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { existsSync, readdirSync } from "node:fs";
 import { mkdir, rename } from "node:fs/promises";
 import { after, before, describe, it } from "node:test";
-import { type RelightRun, runRelight, summaryOf } from "../testing/relight-process.ts";
-import { StoryServer } from "../testing/story-server.ts";
+import { type RelightRun, runRelight, summaryOf } from "../../test/support/relight-process.ts";
+import { StoryServer } from "../../test/support/story-server.ts";
 
 describe("an account without streams, which can mean wrong credentials", () => {
   let story: StoryServer;

@@ -3,14 +3,14 @@ import { mkdtempSync, readFileSync, rmSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { fillStream } from "../../test/support/fill.ts";
+import { openTestSession } from "../../test/support/open-test-session.ts";
+import { fetchMessages } from "../../test/support/pull.ts";
+import { type RelightRun, runRelight } from "../../test/support/relight-process.ts";
+import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
+import { createConsumer, createStream, deleteMessage } from "../../test/support/stream-setup.ts";
+import { LocalServer } from "../drill/servers/local-server.ts";
 import type { Session } from "../jetstream/session.ts";
-import { LocalServer } from "../local/local-server.ts";
-import { fillStream } from "../testing/fill.ts";
-import { openTestSession } from "../testing/open-test-session.ts";
-import { fetchMessages } from "../testing/pull.ts";
-import { type RelightRun, runRelight } from "../testing/relight-process.ts";
-import { ShippedSchemas } from "../testing/shipped-schemas.ts";
-import { createConsumer, createStream, deleteMessage } from "../testing/stream-setup.ts";
 
 type Line = { readonly type?: string; readonly [key: string]: unknown };
 

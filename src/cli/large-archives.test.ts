@@ -3,13 +3,13 @@ import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
+import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
+import { writeBackup } from "../../test/support/write-backup.ts";
+import { runProgram } from "../drill/servers/run-program.ts";
 import { archiveName } from "../formats/directory/backup-json.ts";
 import { PendingColumns } from "../formats/filestore/pending-columns.ts";
 import type { Message } from "../formats/message-batches.ts";
 import { writeArchive } from "../formats/write-archive.ts";
-import { runProgram } from "../local/run-program.ts";
-import { inTemporaryDirectory } from "../testing/temporary-directory.ts";
-import { writeBackup } from "../testing/write-backup.ts";
 
 const keys = 300_000;
 const second = 1_000_000_000n;
@@ -62,7 +62,7 @@ describe("an archive with very many keys, and a consumer that waits for all of t
   it("is listed, described and checked in little memory", () =>
     inTemporaryDirectory(async (directory) => {
       const path = await writeLargeBackup(join(directory, "large"));
-      const relight = source("../testing/relight-from-source.ts");
+      const relight = source("../../test/support/relight-from-source.ts");
 
       const first = await withLittleHeap(relight, "archive", "ls", path, "--limit", "2", "--json");
       const listed = first

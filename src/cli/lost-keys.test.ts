@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { describe, it } from "node:test";
+import { runRelight } from "../../test/support/relight-process.ts";
+import { StoryServer } from "../../test/support/story-server.ts";
 import { newKeyPair } from "../repository/keys.ts";
-import { runRelight } from "../testing/relight-process.ts";
-import { StoryServer } from "../testing/story-server.ts";
 
 describe("a repository whose key is lost", () => {
   it("F62: says which keys it takes, and a second key opens it", async () => {

@@ -1,7 +1,7 @@
 import { writeSync } from "node:fs";
 import { type Command, CommanderError } from "commander";
 import { asRelightError, ExitCode, RelightError } from "../errors.ts";
-import { unpaid, unpaidText } from "../operations/debts/unpaid.ts";
+import { unpaid, unpaidText } from "../restore/pending/unpaid.ts";
 import { failureJson } from "../results/summary-json.ts";
 import { buildProgram, everyCommand } from "./build-program.ts";
 import { askedHelp, correctCommand } from "./correction/correct-command.ts";

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
-import { freePorts } from "../local/free-ports.ts";
-import { assertSameStream } from "../testing/compare-streams.ts";
-import { eventually } from "../testing/eventually.ts";
-import { startHooks } from "../testing/hook-server.ts";
-import { readStream, type StreamContents } from "../testing/read-stream.ts";
-import { pasteIntoShell, type RelightRun, runRelight, startRelight } from "../testing/relight-process.ts";
-import { RepositoryStory } from "../testing/repository-story.ts";
-import { createConsumer, createStream, purgeStream } from "../testing/stream-setup.ts";
-import { testedVersions } from "../testing/tested-versions.ts";
+import { assertSameStream } from "../../test/support/compare-streams.ts";
+import { eventually } from "../../test/support/eventually.ts";
+import { startHooks } from "../../test/support/hook-server.ts";
+import { readStream, type StreamContents } from "../../test/support/read-stream.ts";
+import { pasteIntoShell, type RelightRun, runRelight, startRelight } from "../../test/support/relight-process.ts";
+import { RepositoryStory } from "../../test/support/repository-story.ts";
+import { createConsumer, createStream, purgeStream } from "../../test/support/stream-setup.ts";
+import { testedVersions } from "../../test/support/tested-versions.ts";
+import { freePorts } from "../drill/servers/free-ports.ts";
 
 const escapes = "\x1b[31mred\x1b]0;title\x07\x7f\u009b\u202e";
 const shown = String.raw`\x1b[31mred\x1b]0;title\x07\x7f\x9b\u202e`;

@@ -1,5 +1,6 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import type { Command } from "commander";
+import type { ClusterSession } from "../cluster/apply/cluster-session.ts";
 import { isRelightError, RelightError } from "../errors.ts";
 import { connect } from "../jetstream/connection/connect.ts";
 import type { ConnectionSettings } from "../jetstream/connection/connection-settings.ts";
@@ -9,7 +10,6 @@ import { resolveSystemSettings } from "../jetstream/connection/resolve-system-se
 import { openSettingsSession } from "../jetstream/connection/settings-session.ts";
 import { orAnnouncedServers } from "../jetstream/connection/with-announced-servers.ts";
 import type { Session } from "../jetstream/session.ts";
-import type { ClusterSession } from "../operations/cluster-recovery/cluster-session.ts";
 import { accountFlags } from "./options/account-options.ts";
 import { connectionFlags } from "./options/connection-options.ts";
 import { systemFlags } from "./options/system-options.ts";

@@ -1,4 +1,4 @@
-import type { ReadBackupOptions, StoredStream } from "../backups/read-backup.ts";
+import type { ReadBackupOptions, StoredStream } from "../archive/read-backup.ts";
 import { ExitCode, RelightError } from "../errors.ts";
 import type { SalvageReport } from "../formats/salvage/salvage-report.ts";
 import { isIncomplete } from "../results/salvage-json.ts";
@@ -14,7 +14,7 @@ export interface OneBackup extends AsyncDisposable {
 
 /** Finds the one stream that a path holds. Throws USAGE when there are several, and what {@link readBackup} throws. */
 export async function readOneBackup(path: string, options: ReadBackupOptions = {}): Promise<StoredStream> {
-  const { readBackup } = await import("../backups/read-backup.ts");
+  const { readBackup } = await import("../archive/read-backup.ts");
   const found = await readBackup(path, options);
   const [only] = found;
   if (only && found.length === 1) return only;
@@ -33,7 +33,7 @@ export async function openOneBackup(path: string, salvage: boolean, signal: Abor
   if (!salvage) {
     return { stored: source, salvage: undefined, exitCode: ExitCode.ok, [Symbol.asyncDispose]: async () => {} };
   }
-  const { openSalvaged } = await import("../operations/archive-salvage/salvage-stored.ts");
+  const { openSalvaged } = await import("../archive/salvage/salvage-stored.ts");
   const opened = await openSalvaged(source, signal);
   return { ...opened, exitCode: isIncomplete(opened.salvage) ? ExitCode.incomplete : ExitCode.ok };
 }

@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import type { Session } from "../jetstream/session.ts";
-import { LocalServer } from "../local/local-server.ts";
 import {
   type DocumentedPermission,
   documentedPermissions,
   inbox,
   restricted,
-} from "../testing/documented-permissions.ts";
-import { fillStream } from "../testing/fill.ts";
-import { openTestSession } from "../testing/open-test-session.ts";
-import { runRelight } from "../testing/relight-process.ts";
-import { createConsumer, createStream } from "../testing/stream-setup.ts";
+} from "../../test/support/documented-permissions.ts";
+import { fillStream } from "../../test/support/fill.ts";
+import { openTestSession } from "../../test/support/open-test-session.ts";
+import { runRelight } from "../../test/support/relight-process.ts";
+import { createConsumer, createStream } from "../../test/support/stream-setup.ts";
+import { LocalServer } from "../drill/servers/local-server.ts";
+import type { Session } from "../jetstream/session.ts";
 
 const rows = documentedPermissions(1);
 /** The long suite tests a user without each single subject. The short one tests only those for transferring data. */

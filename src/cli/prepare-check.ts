@@ -3,5 +3,5 @@
  * keep the process alive when connecting fails.
  */
 export function prepareCheck(): void {
-  void import("../backups/check/archive-check.ts").then(({ ArchiveCheck }) => ArchiveCheck.prepare());
+  void import("../archive/check/archive-check.ts").then(({ ArchiveCheck }) => ArchiveCheck.prepare());
 }

@@ -1,8 +1,8 @@
-import type { ArchivedMessage } from "../operations/archive-read/archived-message.ts";
-import type { BucketObject } from "../operations/archive-read/bucket-content.ts";
-import type { BucketKey } from "../operations/archive-read/key-list.ts";
-import type { MessageSource, ReadOptions } from "../operations/archive-read/message-source.ts";
-import type { WantedValue } from "../operations/archive-read/stored-value.ts";
+import type { ArchivedMessage } from "../archive/read/archived-message.ts";
+import type { BucketObject } from "../archive/read/bucket-content.ts";
+import type { BucketKey } from "../archive/read/key-list.ts";
+import type { MessageSource, ReadOptions } from "../archive/read/message-source.ts";
+import type { WantedValue } from "../archive/read/stored-value.ts";
 import { bucketEntryJson, messageJson } from "../results/message-json.ts";
 import { visibleJson } from "../visible-text.ts";
 import { type SelectFlags, selectionOf } from "./options/edit-options.ts";
@@ -38,7 +38,7 @@ export async function printMessages(
 ): Promise<number> {
   const { json = false, base64 = false, limit = Number.POSITIVE_INFINITY } = flags;
   const { text, heading = "", fields = {}, signal } = options;
-  const { withWholeBatches } = await import("../operations/archive-read/whole-batches.ts");
+  const { withWholeBatches } = await import("../archive/read/whole-batches.ts");
   const { select, note } = await withWholeBatches(source, selectionOf(flags), signal);
   if (note) printWarnings(warningsOf(source.name, [note]));
   const printed = options.bucket ? await printBucket(source, flags, { ...options, select }) : undefined;
@@ -64,7 +64,7 @@ export async function printValue(
     signal,
   }: Pick<PrintOptions, "fields" | "signal"> & { readonly json?: boolean | undefined },
 ): Promise<void> {
-  const { findValue, objectContent } = await import("../operations/archive-read/stored-value.ts");
+  const { findValue, objectContent } = await import("../archive/read/stored-value.ts");
   const message = await findValue(source, wanted, signal);
   if (json) await writeStdout(`${visibleJson({ ...fields, ...messageJson(message, false) })}\n`);
   else if ("name" in wanted && message.subject.startsWith("$O.")) {
@@ -85,7 +85,7 @@ async function printBucket(
   flags: MessageFlags,
   { heading, fields = {}, signal, select }: PrintOptions & ReadOptions,
 ): Promise<number | undefined> {
-  const { bucketKind, mirrorNote } = await import("../operations/archive-read/bucket-content.ts");
+  const { bucketKind, mirrorNote } = await import("../archive/read/bucket-content.ts");
   const { config } = source;
   const kind = config && bucketKind(config);
   if (!kind) return undefined;
@@ -99,7 +99,7 @@ async function printBucket(
       yield entry;
     }
   }
-  const { readKeys, readObjects } = await import("../operations/archive-read/read-bucket.ts");
+  const { readKeys, readObjects } = await import("../archive/read/read-bucket.ts");
   const selected = { select, signal };
   if (kind === "key-value") {
     const keys = counted((await readKeys(source, config, selected)).keys(flags.limit));
@@ -121,8 +121,8 @@ async function eachMessage(
   options: ReadOptions,
   visit: (message: ArchivedMessage) => boolean | Promise<boolean>,
 ): Promise<void> {
-  const { copiedMessages } = await import("../operations/archive-read/message-source.ts");
-  const { brokenObjectWarnings, objectListFor } = await import("../operations/archive-read/broken-objects.ts");
+  const { copiedMessages } = await import("../archive/read/message-source.ts");
+  const { brokenObjectWarnings, objectListFor } = await import("../archive/read/broken-objects.ts");
   // Whoever filters by subject or content does not expect whole objects.
   const {
     firstSequence: _first,

@@ -1,8 +1,8 @@
 import { readFile } from "node:fs/promises";
 import type { ClusterPlan } from "../cluster/plan/cluster-plan.ts";
 import { RelightError } from "../errors.ts";
-import { fileSystemError } from "../files/file-system-error.ts";
 import { savedText } from "../formats/json/read-edited-json.ts";
+import { fileSystemError } from "../system/files/file-system-error.ts";
 
 /** Reads a plan that `cluster plan --json` printed. Throws USAGE for anything else, and FILE_SYSTEM. */
 export async function readPlanFile(path: string): Promise<ClusterPlan> {

@@ -1,20 +1,20 @@
 import assert from "node:assert/strict";
 import { cp, readFile } from "node:fs/promises";
 import { describe, it } from "node:test";
-import { mergeLedger } from "../cluster/merge-ledger.ts";
-import { planCluster } from "../cluster/plan/plan-cluster.ts";
-import { readLedgerFile } from "../operations/cluster-ledger/ledger-file.ts";
-import { openRepository } from "../operations/repository-library/index.ts";
-import { publishOne } from "../testing/publish.ts";
+import { publishOne } from "../../test/support/publish.ts";
 import {
   readSampleStream,
   releasedSample,
   type SampleSnapshots,
   type SampleStream,
-} from "../testing/released-samples.ts";
-import { runRelight } from "../testing/relight-process.ts";
-import { sketchRequest, three } from "../testing/sketch-situation.ts";
-import { StoryServer } from "../testing/story-server.ts";
+} from "../../test/support/released-samples.ts";
+import { runRelight } from "../../test/support/relight-process.ts";
+import { sketchRequest, three } from "../../test/support/sketch-situation.ts";
+import { StoryServer } from "../../test/support/story-server.ts";
+import { readLedgerFile } from "../cluster/ledger/ledger-file.ts";
+import { planCluster } from "../cluster/plan/plan-cluster.ts";
+import { mergeLedger } from "../cluster/state/merge-ledger.ts";
+import { openRepository } from "../library/index.ts";
 
 const readJson = async <Value>(name: string): Promise<Value> =>
   JSON.parse(await readFile(releasedSample(name), "utf8"));

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { readBackup } from "../backups/read-backup.ts";
-import { backupStream } from "../operations/stream-backup/backup-stream.ts";
-import { restoreStreams } from "../operations/stream-restore/restore-streams.ts";
-import { StoryServer } from "../testing/story-server.ts";
-import { createStream } from "../testing/stream-setup.ts";
+import { StoryServer } from "../../test/support/story-server.ts";
+import { createStream } from "../../test/support/stream-setup.ts";
+import { readBackup } from "../archive/read-backup.ts";
+import { backupStream } from "../backup/stream/backup-stream.ts";
+import { restoreStreams } from "../restore/restore-streams.ts";
 import { reportDebts } from "./report-debts.ts";
 
 it("a terminal shows the way back before a stream is replaced", async ({ mock }) => {

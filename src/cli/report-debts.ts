@@ -1,13 +1,13 @@
 import type { JetStreamApi } from "../jetstream/jetstream-api.ts";
-import type { Debt } from "../operations/debts/debt.ts";
-import type { DebtNotes, DebtNotesOptions, FoundDebt } from "../operations/debts/debt-notes.ts";
+import type { Debt } from "../restore/pending/debt.ts";
+import type { DebtNotes, DebtNotesOptions, FoundDebt } from "../restore/pending/debt-notes.ts";
 import { printMessage } from "./output/print-text.ts";
 import { terminalText } from "./output/terminal-text.ts";
 
 /** Looks for streams that killed restores have not brought back to an account, and reports them on stderr. */
 export async function reportDebts(api: JetStreamApi, options: DebtNotesOptions = {}): Promise<DebtNotes> {
-  const { DebtNotes } = await import("../operations/debts/debt-notes.ts");
-  const { defaultDebtsDirectory } = await import("../operations/debts/debt-files.ts");
+  const { DebtNotes } = await import("../restore/pending/debt-notes.ts");
+  const { defaultDebtsDirectory } = await import("../restore/pending/debt-files.ts");
   const notes = await DebtNotes.open(api, { registry: defaultDebtsDirectory(), onOwe: announce, ...options });
   for (const text of new Set(notes.found.map(debtText))) printMessage(text);
   return notes;

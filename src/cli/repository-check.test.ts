@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { readdir, writeFile } from "node:fs/promises";
 import { after, before, describe, it } from "node:test";
-import { inbox, restricted } from "../testing/documented-permissions.ts";
-import { runRelight, summaryOf } from "../testing/relight-process.ts";
-import { ShippedSchemas } from "../testing/shipped-schemas.ts";
-import { StoryServer } from "../testing/story-server.ts";
+import { inbox, restricted } from "../../test/support/documented-permissions.ts";
+import { runRelight, summaryOf } from "../../test/support/relight-process.ts";
+import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
+import { StoryServer } from "../../test/support/story-server.ts";
 
 interface Check {
   readonly name: string;

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { checkedJson } from "../testing/checked-json.ts";
-import { runRelight } from "../testing/relight-process.ts";
-import { RepositoryStory } from "../testing/repository-story.ts";
+import { checkedJson } from "../../test/support/checked-json.ts";
+import { runRelight } from "../../test/support/relight-process.ts";
+import { RepositoryStory } from "../../test/support/repository-story.ts";
 
 const schemaOf = (command: string | undefined): string => (command === "restore" ? "stream-restore" : "repository");
 

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { describe, it } from "node:test";
+import { checkedJson } from "../../test/support/checked-json.ts";
+import { StoryServer } from "../../test/support/story-server.ts";
 import { inParallel } from "../in-parallel.ts";
 import { newKeyPair } from "../repository/keys.ts";
 import { DiskStore } from "../repository/store/disk-store.ts";
-import { checkedJson } from "../testing/checked-json.ts";
-import { StoryServer } from "../testing/story-server.ts";
 import { buildProgram, everyCommand } from "./build-program.ts";
 import { commandPath } from "./command-path.ts";
 

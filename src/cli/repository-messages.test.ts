@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { publishAll } from "../testing/publish.ts";
-import { runRelight } from "../testing/relight-process.ts";
-import { ShippedSchemas } from "../testing/shipped-schemas.ts";
-import { objectName, openShop, orders, user } from "../testing/shop.ts";
+import { publishAll } from "../../test/support/publish.ts";
+import { runRelight } from "../../test/support/relight-process.ts";
+import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
+import { objectName, openShop, orders, user } from "../../test/support/shop.ts";
 
 const schemas = new ShippedSchemas();
 type Line = Readonly<Record<string, unknown>>;

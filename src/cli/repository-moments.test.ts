@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import { openRepository } from "../operations/repository-library/index.ts";
-import { restoreStates } from "../operations/repository-restore/restore-states.ts";
-import { selectStreams } from "../operations/repository-restore/select-streams.ts";
-import type { RestoreWishes } from "../operations/stream-restore/restore-plan.ts";
-import { checkedJson } from "../testing/checked-json.ts";
-import { publishOne } from "../testing/publish.ts";
-import { answer, fetchMessages } from "../testing/pull.ts";
-import { runRelight } from "../testing/relight-process.ts";
-import { RepositoryStory } from "../testing/repository-story.ts";
-import { createConsumer, createStream } from "../testing/stream-setup.ts";
-import { messagesDocument } from "../web/documents/messages-document.ts";
+import { checkedJson } from "../../test/support/checked-json.ts";
+import { publishOne } from "../../test/support/publish.ts";
+import { answer, fetchMessages } from "../../test/support/pull.ts";
+import { runRelight } from "../../test/support/relight-process.ts";
+import { RepositoryStory } from "../../test/support/repository-story.ts";
+import { createConsumer, createStream } from "../../test/support/stream-setup.ts";
+import { openRepository } from "../library/index.ts";
+import type { RestoreWishes } from "../restore/plan/restore-plan.ts";
+import { restoreStates } from "../restore/restore-states.ts";
+import { selectStreams } from "../source/select-streams.ts";
+import { messagesDocument } from "../web/server/documents/messages-document.ts";
 
 describe("RP-41: what is not exact at a time between two backups", () => {
   let story: RepositoryStory;

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { describe, it } from "node:test";
-import { publishAll } from "../testing/publish.ts";
-import { readStream } from "../testing/read-stream.ts";
-import { runRelight } from "../testing/relight-process.ts";
-import { openShop, orders } from "../testing/shop.ts";
+import { publishAll } from "../../test/support/publish.ts";
+import { readStream } from "../../test/support/read-stream.ts";
+import { runRelight } from "../../test/support/relight-process.ts";
+import { openShop, orders } from "../../test/support/shop.ts";
 
 describe("relight restore takes only the messages that are wanted", () => {
   for (const version of ["2.15", "2.10"]) {

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { readdir } from "node:fs/promises";
 import { dirname } from "node:path";
 import { describe, it } from "node:test";
-import { isSafetyName } from "../backups/safety-name.ts";
-import { runRelight } from "../testing/relight-process.ts";
-import { RepositoryStory } from "../testing/repository-story.ts";
+import { runRelight } from "../../test/support/relight-process.ts";
+import { RepositoryStory } from "../../test/support/repository-story.ts";
+import { isSafetyName } from "../archive/safety-name.ts";
 
 describe("relight restore --if-exists replace", () => {
   it("puts no safety backup into the repository, even if it runs there", async () => {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { describe, it } from "node:test";
-import { checkedJson } from "../testing/checked-json.ts";
-import { StoryServer } from "../testing/story-server.ts";
+import { checkedJson } from "../../test/support/checked-json.ts";
+import { StoryServer } from "../../test/support/story-server.ts";
 
 describe("the commands that move and keep what a repository has", () => {
   it("print JSON as schemas/repository.json has it", async () => {

@@ -1,10 +1,10 @@
 import type { Command } from "commander";
+import type { ClusterSession } from "../cluster/apply/cluster-session.ts";
+import type { ChangeOutcome } from "../cluster/change/change-outcome.ts";
+import type { ChangeOptions } from "../cluster/change/change-stream.ts";
+import type { LedgerChoice } from "../cluster/ledger/open-ledger.ts";
 import type { PlanStep } from "../cluster/plan/cluster-plan.ts";
 import { RelightError } from "../errors.ts";
-import type { ChangeOutcome } from "../operations/cluster-change/change-outcome.ts";
-import type { ChangeOptions } from "../operations/cluster-change/change-stream.ts";
-import type { LedgerChoice } from "../operations/cluster-ledger/open-ledger.ts";
-import type { ClusterSession } from "../operations/cluster-recovery/cluster-session.ts";
 import { shellCommand } from "../shell-command.ts";
 import { addLedgerOptions } from "./options/ledger-options.ts";
 import { runCommand } from "./run-command.ts";
@@ -79,7 +79,7 @@ export async function runChange<Connection>(
   };
   await runCommand(command, { validate }, async ({ signal }) => {
     const { openClusterSession } = await import("./open-cluster-session.ts");
-    const { checkLedger, openLedger } = await import("../operations/cluster-ledger/open-ledger.ts");
+    const { checkLedger, openLedger } = await import("../cluster/ledger/open-ledger.ts");
     const { confirmStep } = await import("./confirm.ts");
     const { changeExitCode, reportChange } = await import("./output/change-report.ts");
     const { RecoveryProgress } = await import("./output/recovery-progress.ts");

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { asRelightError, ExitCode, RelightError } from "../errors.ts";
-import { unpaid } from "../operations/debts/unpaid.ts";
+import { unpaid } from "../restore/pending/unpaid.ts";
 import { failureJson } from "../results/summary-json.ts";
 import { visibleJson } from "../visible-text.ts";
 import { commandPath } from "./command-path.ts";

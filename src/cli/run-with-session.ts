@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { ExitCode } from "../errors.ts";
 import type { Session } from "../jetstream/session.ts";
-import type { DebtNotes, DebtNotesOptions } from "../operations/debts/debt-notes.ts";
+import type { DebtNotes, DebtNotesOptions } from "../restore/pending/debt-notes.ts";
 import { connectionFlags } from "./options/connection-options.ts";
 import { type CommandSettings, runCommand } from "./run-command.ts";
 

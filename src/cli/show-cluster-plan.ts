@@ -11,9 +11,9 @@ import { printJson, runCommand } from "./run-command.ts";
 /** Plans a recovery and prints the plan: `cluster plan`, and `cluster apply --dry-run`. */
 export async function showClusterPlan(command: Command, flags: RecoveryFlags): Promise<void> {
   await runCommand(command, {}, async ({ signal }) => {
-    const { planRecovery } = await import("../operations/cluster-recovery/plan-recovery.ts");
+    const { planRecovery } = await import("../cluster/apply/plan-recovery.ts");
     const { openClusterSession } = await import("./open-cluster-session.ts");
-    const { tellNewLedger } = await import("../operations/cluster-look/cluster-memory.ts");
+    const { tellNewLedger } = await import("../cluster/status/cluster-memory.ts");
     const { plan, picture, ledger, file } = await planRecovery({
       connect: () => openClusterSession(command, signal),
       ledger: flags.ledger,
@@ -28,7 +28,7 @@ export async function showClusterPlan(command: Command, flags: RecoveryFlags): P
     if (flags.json) printJson(plan);
     else {
       const { renderClusterPlan } = await import("./output/cluster-plan.ts");
-      const { whatIsUnseen } = await import("../cluster/what-is-unseen.ts");
+      const { whatIsUnseen } = await import("../cluster/state/what-is-unseen.ts");
       const { situationLine } = await import("./output/situation-line.ts");
       printText(
         renderClusterPlan(plan, {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { checkedJson } from "../testing/checked-json.ts";
-import { runRelight } from "../testing/relight-process.ts";
-import { RepositoryStory } from "../testing/repository-story.ts";
-import { createStream } from "../testing/stream-setup.ts";
+import { checkedJson } from "../../test/support/checked-json.ts";
+import { runRelight } from "../../test/support/relight-process.ts";
+import { RepositoryStory } from "../../test/support/repository-story.ts";
+import { createStream } from "../../test/support/stream-setup.ts";
 
 it("RP-45: later commands tell of a loss until it is released", async () => {
   await using story = await RepositoryStory.start("2.15", { encrypted: false });

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { runRelight, summaryOf } from "../../test/support/relight-process.ts";
+import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
+import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
 import { Repository } from "../repository/repository.ts";
 import { DiskStore } from "../repository/store/disk-store.ts";
-import { runRelight, summaryOf } from "../testing/relight-process.ts";
-import { ShippedSchemas } from "../testing/shipped-schemas.ts";
-import { inTemporaryDirectory } from "../testing/temporary-directory.ts";
-import { noteChange } from "../web/changes/change-log.ts";
+import { noteChange } from "../web/server/changes/change-log.ts";
 
 describe("relight web", () => {
   it("lets nobody in from other hosts without users, and shows who changed what", async () => {

@@ -3,7 +3,7 @@ import { before, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { type Context, createContext, runInContext } from "node:vm";
 import { build } from "esbuild";
-import { archiveFixture } from "../testing/fixtures.ts";
+import { archiveFixture } from "../../test/support/fixtures.ts";
 
 /** What a page does with the library, in which nothing is there but what browsers have. */
 const page = `

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { describe } from "node:test";
-import { type DocumentedRule, itHoldsRules, readProjectFile } from "../testing/documented-rules.ts";
+import { type DocumentedRule, itHoldsRules, readProjectFile } from "../../test/support/documented-rules.ts";
 
 interface Places {
   /** The folder of the tests below "Writing". */
@@ -21,7 +21,7 @@ function rulesIn(page: string, folder: string, { writing = folder, usual }: Plac
     const [, id, row] = /^\| ((?:S2|V1|V2|SV|BD|RP)-\d+) \|(.*)\|$/.exec(line) ?? [];
     if (id === undefined || row === undefined) continue;
     const named = [...row.matchAll(/`([^`]+\.test\.ts)`/g)].map(([, path]) => path as string);
-    if (named.length > 0) above = named.map((path) => (path.startsWith("src/") ? path : join(at, path)));
+    if (named.length > 0) above = named.map((path) => (/^(?:src|test)\//.test(path) ? path : join(at, path)));
     rules.push({ id, tests: usual !== undefined && named.length === 0 ? [usual] : above });
   }
   return rules;
@@ -34,7 +34,7 @@ const pages: readonly (readonly [page: string, rules: readonly DocumentedRule[]]
   ["salvage.md", rulesIn("docs/formats/salvage.md", "src/formats/salvage")],
   [
     "backup-directory.md",
-    rulesIn("docs/backup-directory.md", "src", { usual: "src/operations/backup-directory.test.ts" }),
+    rulesIn("docs/backup-directory.md", "src", { usual: "test/stories/backup-directory.test.ts" }),
   ],
   ["repository.md", rulesIn("docs/repository.md", "src/repository")],
 ];

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { LocalServer } from "../local/local-server.ts";
-import { openTestSession } from "../testing/open-test-session.ts";
+import { openTestSession } from "../../test/support/open-test-session.ts";
+import { LocalServer } from "../drill/servers/local-server.ts";
 import { adaptConsumer, withFields } from "./adapt-consumer.ts";
 
 const second = 1_000_000_000;

@@ -5,16 +5,16 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/nats-core";
-import { LocalServer } from "../local/local-server.ts";
+import { compareStreams } from "../../test/support/compare-streams.ts";
+import { describeDifferences } from "../../test/support/difference.ts";
+import { ExampleProject, readExamples } from "../../test/support/documented-examples.ts";
+import { fillStream } from "../../test/support/fill.ts";
+import { openTestSession } from "../../test/support/open-test-session.ts";
+import { readStream, type StreamContents } from "../../test/support/read-stream.ts";
+import { createConsumer, createStream } from "../../test/support/stream-setup.ts";
+import { LocalServer } from "../drill/servers/local-server.ts";
 import { Repository } from "../repository/repository.ts";
 import { DiskStore } from "../repository/store/disk-store.ts";
-import { compareStreams } from "../testing/compare-streams.ts";
-import { describeDifferences } from "../testing/difference.ts";
-import { ExampleProject, readExamples } from "../testing/documented-examples.ts";
-import { fillStream } from "../testing/fill.ts";
-import { openTestSession } from "../testing/open-test-session.ts";
-import { readStream, type StreamContents } from "../testing/read-stream.ts";
-import { createConsumer, createStream } from "../testing/stream-setup.ts";
 
 const examples = readExamples("docs/library.md");
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, describe, it } from "node:test";
 import { headers } from "@nats-io/nats-core";
-import { eventually } from "../testing/eventually.ts";
-import { type LeafPair, startLeafPair } from "../testing/leaf-pair.ts";
-import { isLong } from "../testing/tested-versions.ts";
+import { eventually } from "../../test/support/eventually.ts";
+import { type LeafPair, startLeafPair } from "../../test/support/leaf-pair.ts";
+import { isLong } from "../../test/support/tested-versions.ts";
 import type { StreamConfig, StreamInfo } from "./api-types.ts";
 import { captureStream } from "./capture/capture-stream.ts";
 import { findMessage } from "./capture/find-message.ts";

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
+import { clusterVersions, wideClusterTests } from "../../test/support/cluster-versions.ts";
+import { eventually } from "../../test/support/eventually.ts";
+import { openTestSession } from "../../test/support/open-test-session.ts";
+import { createConsumer, createStream } from "../../test/support/stream-setup.ts";
+import { LocalCluster } from "../drill/servers/local-cluster.ts";
 import { inParallel } from "../in-parallel.ts";
-import { LocalCluster } from "../local/local-cluster.ts";
-import { clusterVersions, wideClusterTests } from "../testing/cluster-versions.ts";
-import { eventually } from "../testing/eventually.ts";
-import { openTestSession } from "../testing/open-test-session.ts";
-import { createConsumer, createStream } from "../testing/stream-setup.ts";
 import type { JetStreamApi } from "./jetstream-api.ts";
 
 /** More than a page of a server's list, which has 256. */

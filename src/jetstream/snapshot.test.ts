@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
+import { eventually } from "../../test/support/eventually.ts";
+import { fillStream } from "../../test/support/fill.ts";
+import { testedVersions } from "../../test/support/tested-versions.ts";
+import { LocalServer } from "../drill/servers/local-server.ts";
 import { isRelightError, type RelightError } from "../errors.ts";
-import { LocalServer } from "../local/local-server.ts";
-import { eventually } from "../testing/eventually.ts";
-import { fillStream } from "../testing/fill.ts";
-import { testedVersions } from "../testing/tested-versions.ts";
 import { JetStreamApi, restoreStream, type StreamConfig, snapshotStream } from "./index.ts";
 
 const config: StreamConfig = { name: "S", subjects: ["s.>"], storage: "file" };

@@ -1,6 +1,6 @@
 /** The worker that compresses segments. */
-import { copyBytes } from "../workers/copy-bytes.ts";
-import { serveOrders } from "../workers/worker-task.ts";
+import { copyBytes } from "../system/workers/copy-bytes.ts";
+import { serveOrders } from "../system/workers/worker-task.ts";
 import { compressNow } from "./compress-now.ts";
 import { freeMemory } from "./free-memory.ts";
 

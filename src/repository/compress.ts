@@ -1,8 +1,8 @@
 import { availableParallelism } from "node:os";
 import { promisify } from "node:util";
 import { zstdCompress, zstdDecompress, zstdDecompressSync } from "node:zlib";
-import { WorkerPool } from "../workers/worker-pool.ts";
-import { type TaskError, thrownBy } from "../workers/worker-task.ts";
+import { WorkerPool } from "../system/workers/worker-pool.ts";
+import { type TaskError, thrownBy } from "../system/workers/worker-task.ts";
 import { checkSame, chunkFor, chunkForAll, compressNow, zstdParams } from "./compress-now.ts";
 import type { CompressAnswer } from "./compress-worker.ts";
 

@@ -2,18 +2,18 @@ import assert from "node:assert/strict";
 import { readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { describe, it } from "node:test";
-import { readBackup } from "../backups/read-backup.ts";
+import { StoryServer } from "../../test/support/story-server.ts";
+import { readBackup } from "../archive/read-backup.ts";
+import { backupToRepository } from "../backup/repository/backup-to-repository.ts";
 import { isRelightError } from "../errors.ts";
-import { backupToRepository } from "../operations/repository-backup/backup-to-repository.ts";
-import { entriesOf } from "../operations/repository-restore/choose-state.ts";
-import { exportStream } from "../operations/repository-restore/export-stream.ts";
-import { verifyRepository } from "../operations/repository-verify/verify-repository.ts";
-import { StoryServer } from "../testing/story-server.ts";
+import { entriesOf } from "../source/choose-state.ts";
+import { exportStream } from "../source/export-stream.ts";
 import { newKeyPair } from "./keys.ts";
 import { isDamage } from "./read-snapshots.ts";
 import { writeReport } from "./reports.ts";
 import { Repository } from "./repository.ts";
 import { DiskStore } from "./store/disk-store.ts";
+import { verifyRepository } from "./verify-repository.ts";
 
 const tool = "relight test";
 

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { fillStream } from "../../test/support/fill.ts";
+import { RepositoryStory } from "../../test/support/repository-story.ts";
+import { createStream } from "../../test/support/stream-setup.ts";
+import { isLong } from "../../test/support/tested-versions.ts";
+import { watchedStore } from "../../test/support/watched-store.ts";
+import { backupToRepository } from "../backup/repository/backup-to-repository.ts";
 import { isRelightError, RelightError } from "../errors.ts";
-import { backupToRepository } from "../operations/repository-backup/backup-to-repository.ts";
-import { fillStream } from "../testing/fill.ts";
-import { RepositoryStory } from "../testing/repository-story.ts";
-import { createStream } from "../testing/stream-setup.ts";
-import { isLong } from "../testing/tested-versions.ts";
-import { watchedStore } from "../testing/watched-store.ts";
 import type { Store } from "./store/store.ts";
 
 /** The first two packs are stored only after `stall`. */

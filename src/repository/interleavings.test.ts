@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { ModelCatalogue, ModelWorld } from "../../test/support/model-catalogue.ts";
+import { isLong } from "../../test/support/tested-versions.ts";
 import { isRelightError } from "../errors.ts";
-import { ModelCatalogue, ModelWorld } from "../testing/model-catalogue.ts";
-import { isLong } from "../testing/tested-versions.ts";
 import { forgetSnapshots } from "./forget.ts";
 import { pruneRepository } from "./prune.ts";
 import { Run } from "./run.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
+import { watchedStore } from "../../test/support/watched-store.ts";
 import { isRelightError } from "../errors.ts";
-import { inTemporaryDirectory } from "../testing/temporary-directory.ts";
-import { watchedStore } from "../testing/watched-store.ts";
 import { newKeyPair } from "./keys.ts";
 import type { PackWriter, PiecePlace } from "./pack-writer.ts";
 import { refuseLosingKeys } from "./refuse-losing-keys.ts";

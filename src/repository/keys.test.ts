@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Decrypter } from "age-encryption";
+import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
 import { isRelightError } from "../errors.ts";
-import { inTemporaryDirectory } from "../testing/temporary-directory.ts";
 import { keyKind, lockKeys, newKeyPair, unlockKeys } from "./keys.ts";
 import { Repository } from "./repository.ts";
 import { DiskStore } from "./store/disk-store.ts";

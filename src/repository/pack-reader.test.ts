@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { describe, it } from "node:test";
-import { inTemporaryDirectory } from "../testing/temporary-directory.ts";
-import { watchedStore } from "../testing/watched-store.ts";
+import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
+import { watchedStore } from "../../test/support/watched-store.ts";
 import { newKeyPair } from "./keys.ts";
 import { PackReader } from "./pack-reader.ts";
 import { PackWriter, type PiecePlace } from "./pack-writer.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { inTemporaryDirectory } from "../testing/temporary-directory.ts";
+import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
 import { forgetSnapshots } from "./forget.ts";
 import { newKeyPair } from "./keys.ts";
 import { pruneRepository } from "./prune.ts";

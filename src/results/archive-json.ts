@@ -1,8 +1,8 @@
-import type { StoredStream } from "../backups/read-backup.ts";
+import type { ArchiveOverview } from "../archive/read/archive-overview.ts";
+import type { ArchiveVerdict } from "../archive/read/verify-archive.ts";
+import type { StoredStream } from "../archive/read-backup.ts";
 import { isoTime } from "../formats/directory/archive-facts.ts";
 import type { StreamConfig } from "../jetstream/api-types.ts";
-import type { ArchiveOverview } from "../operations/archive-read/archive-overview.ts";
-import type { ArchiveVerdict } from "../operations/archive-read/verify-archive.ts";
 import { visibleJson } from "../visible-text.ts";
 import { salvageJson } from "./salvage-json.ts";
 

@@ -1,5 +1,5 @@
-import type { AccountBackupResult } from "../operations/account-backup/backup-account.ts";
-import type { ConfigurationBackupResult } from "../operations/account-backup/backup-configuration.ts";
+import type { AccountBackupResult } from "../backup/account/backup-account.ts";
+import type { ConfigurationBackupResult } from "../backup/account/backup-configuration.ts";
 import { errorJson } from "./error-json.ts";
 
 /** A stream of an account's backup, in a directory of its own. */

@@ -1,5 +1,5 @@
-import type { ClusterStatus } from "../cluster/cluster-status.ts";
-import type { Picture } from "../cluster/picture.ts";
+import type { ClusterStatus } from "../cluster/diagnose/cluster-status.ts";
+import type { Picture } from "../cluster/state/picture.ts";
 
 /** The state of a cluster, with the picture that it was judged from. */
 export function clusterStatusJson(status: ClusterStatus, picture: Picture): object {

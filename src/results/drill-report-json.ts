@@ -1,5 +1,5 @@
+import type { DrillReport } from "../drill/cluster/drill-report.ts";
 import { ExitCode } from "../errors.ts";
-import type { DrillReport } from "../operations/cluster-drill/drill-report.ts";
 import { summaryJson } from "./summary-json.ts";
 
 /** What a drill lost and got back. */

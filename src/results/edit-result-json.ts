@@ -1,5 +1,5 @@
-import type { ConvertedStream } from "../operations/archive-edit/convert-account.ts";
-import type { EditResult } from "../operations/archive-edit/edit-archive.ts";
+import type { ConvertedStream } from "../archive/edit/convert-account.ts";
+import type { EditResult } from "../archive/edit/edit-archive.ts";
 import { errorJson } from "./error-json.ts";
 import { salvageJson } from "./salvage-json.ts";
 

@@ -1,5 +1,5 @@
+import type { FailedAccount } from "../backup/repository/named-accounts.ts";
 import { ExitCode, type RelightError } from "../errors.ts";
-import type { FailedAccount } from "../operations/repository-backup/named-accounts.ts";
 import type { Unexpected } from "../repository/snapshot.ts";
 
 /**

@@ -1,4 +1,4 @@
-import type { ExtractedStream } from "../operations/archive-extract/extract-streams.ts";
+import type { ExtractedStream } from "../restore/extract/extract-streams.ts";
 import { errorJson } from "./error-json.ts";
 
 /** A stream that was put into a server's store, or why it was not. */

@@ -1,9 +1,9 @@
-import type { StreamInRun } from "../operations/repository-backup/backup-to-repository.ts";
-import type { PlannedStream } from "../operations/repository-backup/plan-backup.ts";
-import type { CopiedSnapshot } from "../operations/repository-copy/copy-snapshots.ts";
-import type { ImportedSet } from "../operations/repository-import/import-backups.ts";
-import type { ReleasePlan } from "../operations/repository-release/release-stream.ts";
-import type { LiveStream } from "../operations/repository-verify/compare-live.ts";
+import type { ImportedSet } from "../backup/import/import-backups.ts";
+import type { StreamInRun } from "../backup/repository/backup-to-repository.ts";
+import type { PlannedStream } from "../backup/repository/plan-backup.ts";
+import type { CopiedSnapshot } from "../maintenance/copy/copy-snapshots.ts";
+import type { ReleasePlan } from "../maintenance/release/release-stream.ts";
+import type { LiveStream } from "../maintenance/verify/compare-live.ts";
 import type { UnreleasedLoss } from "../repository/unreleased-losses.ts";
 import { errorJson } from "./error-json.ts";
 

@@ -1,6 +1,6 @@
 import { ExitCode } from "../errors.ts";
-import type { DrillHistory, PastDrill } from "../operations/restore-drill/last-drills.ts";
-import type { DrilledStream, RestoreDrillReport } from "../operations/restore-drill/restore-drill-report.ts";
+import type { DrillHistory, PastDrill } from "../maintenance/overview/last-drills.ts";
+import type { DrilledStream, RestoreDrillReport } from "../maintenance/overview/restore-drill-report.ts";
 import { summaryJson } from "./summary-json.ts";
 
 /** What a drill restored, and what differed. */

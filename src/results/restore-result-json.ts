@@ -1,7 +1,7 @@
 import type { RelightError } from "../errors.ts";
-import type { ConfigurationRestoreResult } from "../operations/account-restore/restore-configuration.ts";
-import type { StreamRestoreResult } from "../operations/stream-restore/restore-streams.ts";
-import type { UpdateResult } from "../operations/stream-update/update-streams.ts";
+import type { StreamRestoreResult } from "../restore/restore-streams.ts";
+import type { ConfigurationRestoreResult } from "../restore/update/restore-configuration.ts";
+import type { UpdateResult } from "../restore/update/update-streams.ts";
 import { errorJson } from "./error-json.ts";
 
 /** A stream that was restored, or why it was not. */

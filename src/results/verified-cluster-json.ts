@@ -1,8 +1,8 @@
-import type { Picture } from "../cluster/picture.ts";
+import type { Picture } from "../cluster/state/picture.ts";
+import { whatIsUnseen } from "../cluster/state/what-is-unseen.ts";
 import { cureOf } from "../cluster/verify/cure.ts";
 import type { VerifiedStream } from "../cluster/verify/verified-stream.ts";
-import { whatIsUnseen } from "../cluster/what-is-unseen.ts";
-import type { VerifiedCluster } from "../operations/cluster-verify/verify-cluster.ts";
+import type { VerifiedCluster } from "../cluster/verify/verify-cluster.ts";
 
 /** What a comparison of the replicas found, with a cure for each stream that needs one. */
 export function verifiedClusterJson({ verdict, deep, streams }: VerifiedCluster, picture: Picture): object {

@@ -1,4 +1,4 @@
-import type { WatchEvent } from "../operations/cluster-watch/watch-request.ts";
+import type { WatchEvent } from "../cluster/watch/watch-request.ts";
 
 /** An event of a watch as documents; none when the event is not worth a line. */
 export function watchEventJson(event: WatchEvent): readonly object[] {

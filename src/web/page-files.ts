@@ -1,9 +1,9 @@
 import { readFile } from "node:fs/promises";
 import { extname } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Answer } from "./http/respond.ts";
+import type { Answer } from "./server/http/respond.ts";
 
-/** Written by the build. The path is right from src/web/ and from dist/program/. */
+/** Written by the build. The path is right from src/web/server/ and from dist/program/. */
 const directory = new URL("../../dist/ui/", import.meta.url);
 
 const types: Readonly<Record<string, string>> = {

@@ -1,6 +1,6 @@
 import { Cron } from "croner";
 import { parseGoDuration } from "../../jetstream/connection/go-duration.ts";
-import { parseListenAddress } from "../http/listen.ts";
+import { parseListenAddress } from "../listen.ts";
 import { scalar } from "./kinds.ts";
 import { nearestName } from "./nearest-name.ts";
 

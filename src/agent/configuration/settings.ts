@@ -1,14 +1,14 @@
 import { readFile } from "node:fs/promises";
 import { asRelightError, RelightError } from "../../errors.ts";
-import { fileSystemError } from "../../files/file-system-error.ts";
 import { savedText } from "../../formats/json/read-edited-json.ts";
 import {
   type ConnectionFlags,
   resolveConnectionSettings,
 } from "../../jetstream/connection/resolve-connection-settings.ts";
-import { strictestLossMs, type Targets } from "../../operations/repository-overview/targets.ts";
 import type { ForgetPolicy } from "../../repository/forget.ts";
+import { strictestLossMs, type Targets } from "../../repository/targets.ts";
 import { shellCommand } from "../../shell-command.ts";
+import { fileSystemError } from "../../system/files/file-system-error.ts";
 import { longestGap, type Schedule } from "../schedule.ts";
 import { ConfigurationText } from "./configuration-text.ts";
 import { type Configuration, configurationKind, type When } from "./keys.ts";

@@ -1,7 +1,7 @@
 import { Counter, collectDefaultMetrics, Gauge, Registry } from "prom-client";
-import { copyReport } from "../../operations/repository-overview/facts.ts";
-import { coveredLosses } from "../../operations/repository-overview/history-alarms.ts";
-import { streamsWithoutBackup } from "../../operations/repository-overview/new-streams.ts";
+import { copyReport } from "../../maintenance/overview/facts.ts";
+import { coveredLosses } from "../../maintenance/overview/history-alarms.ts";
+import { streamsWithoutBackup } from "../../maintenance/overview/new-streams.ts";
 import { visibleText } from "../../visible-text.ts";
 import type { RepositoryView } from "../repository-view.ts";
 import type { JobName } from "../shift-context.ts";

@@ -1,7 +1,7 @@
 import type { RequestListener, ServerResponse } from "node:http";
 import { visibleText } from "../../visible-text.ts";
 import type { AgentSettings } from "../configuration/settings.ts";
-import { type Listening, listen } from "./listen.ts";
+import { type Listening, listen } from "../listen.ts";
 
 export interface Status {
   /** Undefined: all is well. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { RaisedAlarm } from "../../operations/repository-overview/alarm.ts";
+import type { RaisedAlarm } from "../../maintenance/overview/alarm.ts";
 import { AlarmDesk } from "./alarm-desk.ts";
 import { alertmanagerAlerts } from "./messages.ts";
 

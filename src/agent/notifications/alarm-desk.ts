@@ -1,4 +1,4 @@
-import type { AlarmChanges, AlarmNews, UnsentAlarms } from "../../operations/repository-overview/alarm.ts";
+import type { AlarmChanges, AlarmNews, UnsentAlarms } from "../../maintenance/overview/alarm.ts";
 import { visibleJson } from "../../visible-text.ts";
 import type { Report } from "../agent-event.ts";
 import type { AgentSettings } from "../configuration/settings.ts";

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 import { isRelightError } from "../../errors.ts";
-import type { Alarm, AlarmChanges, RaisedAlarm } from "../../operations/repository-overview/alarm.ts";
-import { alarmChanges } from "../../operations/repository-overview/alarms.ts";
-import { type AgentReports, reportOf } from "../../operations/repository-overview/facts.ts";
-import { strictestLossMs } from "../../operations/repository-overview/targets.ts";
+import type { Alarm, AlarmChanges, RaisedAlarm } from "../../maintenance/overview/alarm.ts";
+import { alarmChanges } from "../../maintenance/overview/alarms.ts";
+import { type AgentReports, reportOf } from "../../maintenance/overview/facts.ts";
+import { strictestLossMs } from "../../repository/targets.ts";
 import type { AccountLine } from "../account-line.ts";
 import type { ClusterWatch } from "../cluster-watch.ts";
 import { endsWithin } from "../ends-within.ts";

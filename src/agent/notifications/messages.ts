@@ -1,4 +1,4 @@
-import type { AlarmChanges, AlarmKind, AlarmNews, RaisedAlarm } from "../../operations/repository-overview/alarm.ts";
+import type { AlarmChanges, AlarmKind, AlarmNews, RaisedAlarm } from "../../maintenance/overview/alarm.ts";
 import { visibleText } from "../../visible-text.ts";
 
 /** Longer messages are cut by Slack, and read by nobody. */

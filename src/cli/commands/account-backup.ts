@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
+import type { StreamBackupEvent } from "../../backup/stream/backup-events.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
-import type { StreamBackupEvent } from "../../operations/stream-backup/backup-events.ts";
 import { backupResultJson, configurationBackupJson } from "../../results/backup-result-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
@@ -108,7 +108,7 @@ async function backupDirectories(
   flags: Flags,
   signal: AbortSignal,
 ): Promise<AccountResult> {
-  const { backupEachStream } = await import("../../operations/account-backup/backup-account.ts");
+  const { backupEachStream } = await import("../../backup/account/backup-account.ts");
   const { json = false, consumers, check, chunkSize, windowSize, parallel, force, allowEmpty } = flags;
   using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json, concurrent: true });
   const report = backupReporter(progress, json);
@@ -154,7 +154,7 @@ async function backupConfigurations(
   flags: Flags,
   signal: AbortSignal,
 ): Promise<AccountResult> {
-  const { backupConfiguration } = await import("../../operations/account-backup/backup-configuration.ts");
+  const { backupConfiguration } = await import("../../backup/account/backup-configuration.ts");
   const { json, data = false, check, force, allowEmpty } = flags;
   let vanished: readonly string[] = [];
   const results = await backupConfiguration(session, {

@@ -1,18 +1,18 @@
 import type { Command } from "commander";
 import { type ExitCode, RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
-import type { UpdateResult, UpdateSource } from "../../operations/stream-update/update-streams.ts";
+import type { UpdateResult, UpdateSource } from "../../restore/update/update-streams.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { configurationResultJson, restoreResultJson, unreadableBackupJson } from "../../results/restore-result-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
+import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags, restoreWishes } from "../options/restore-options.ts";
 import { reportConfiguration } from "../output/configuration-report.ts";
 import { plural } from "../output/format-values.ts";
 import { printMessage, printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
-import { restoreCommand } from "../output/restore-command.ts";
 import { printRestoreResult, restoreReporter } from "../output/restore-report.ts";
 import { reportError } from "../report-error.ts";
 import { printJson } from "../run-command.ts";
@@ -53,7 +53,7 @@ export function registerAccountRestore(parent: Command): void {
     keepHeapSmall();
     const debts = { near: [path, ...(flags.safetyDir ? [flags.safetyDir] : [])], command: restoreCommand(command) };
     await runWithSession(command, { debts }, async (context) => {
-      const { isConfigurationLayout } = await import("../../operations/account-restore/read-configuration.ts");
+      const { isConfigurationLayout } = await import("../../archive/read-configuration.ts");
       const restore = (await isConfigurationLayout(path)) ? restoreConfigurations : restoreDirectories;
       return restore(context, path, flags);
     });
@@ -61,9 +61,9 @@ export function registerAccountRestore(parent: Command): void {
 }
 
 async function restoreDirectories(context: SessionContext, path: string, flags: Flags): Promise<ExitCode> {
-  const { passedOverNotes, readAccountBackup } = await import("../../backups/read-backup.ts");
-  const { restoreStreams } = await import("../../operations/stream-restore/restore-streams.ts");
-  const { updateSources } = await import("../../operations/account-restore/update-sources.ts");
+  const { passedOverNotes, readAccountBackup } = await import("../../archive/read-backup.ts");
+  const { restoreStreams } = await import("../../restore/restore-streams.ts");
+  const { updateSources } = await import("../../restore/update/update-sources.ts");
   const { json = false } = flags;
   const { streams, failures, passedOver } = await readAccountBackup(path);
   for (const note of passedOverNotes(passedOver)) printMessage(`${note}\n`);
@@ -106,9 +106,9 @@ async function restoreDirectories(context: SessionContext, path: string, flags: 
 }
 
 async function restoreConfigurations(context: SessionContext, path: string, flags: Flags): Promise<ExitCode> {
-  const { readConfiguration } = await import("../../operations/account-restore/read-configuration.ts");
-  const { configurationSources } = await import("../../operations/account-restore/update-sources.ts");
-  const { restoreConfiguration } = await import("../../operations/account-restore/restore-configuration.ts");
+  const { readConfiguration } = await import("../../archive/read-configuration.ts");
+  const { configurationSources } = await import("../../restore/update/update-sources.ts");
+  const { restoreConfiguration } = await import("../../restore/update/restore-configuration.ts");
   const { json = false } = flags;
   const { streams, notes } = await readConfiguration(path);
   for (const note of notes) printMessage(`${note}\n`);
@@ -151,7 +151,7 @@ async function updateExisting(
   flags: Flags,
 ): Promise<readonly UpdateResult[]> {
   if (!flags.updateStreams) return [];
-  const { updateStreams } = await import("../../operations/stream-update/update-streams.ts");
+  const { updateStreams } = await import("../../restore/update/update-streams.ts");
   const { confirmUpdate } = await import("../confirm.ts");
   return updateStreams(session, sources(), {
     wishes: restoreWishes(flags),

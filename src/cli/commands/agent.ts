@@ -58,7 +58,7 @@ const host: AgentHost = {
   tool,
   openRepository: (settings, wrap) => openRepository(settings, { wrap }),
   preparePage: async (settings) => {
-    const { prepareAgentPage } = await import("../../web/agent-page.ts");
+    const { prepareAgentPage } = await import("../../web/server/agent-page.ts");
     return await prepareAgentPage(settings, tool);
   },
 };

@@ -1,10 +1,10 @@
 import { type Command, Option } from "commander";
-import type { StoredStream } from "../../backups/read-backup.ts";
+import type { EditOptions } from "../../archive/edit/edit-archive.ts";
+import type { AccountDirectory } from "../../archive/edit/read-account-directory.ts";
+import type { StoredStream } from "../../archive/read-backup.ts";
 import { type ExitCode, RelightError } from "../../errors.ts";
 import type { SalvageReport } from "../../formats/salvage/salvage-report.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
-import type { EditOptions } from "../../operations/archive-edit/edit-archive.ts";
-import type { AccountDirectory } from "../../operations/archive-edit/read-account-directory.ts";
 import { openOneBackup } from "../open-one-backup.ts";
 import {
   addCutOptions,
@@ -77,11 +77,11 @@ export function registerArchiveConvert(parent: Command): void {
       const { json = false } = flags;
       await runCommand(command, { validate: () => validate(flags, version) }, async ({ signal }) => {
         // The worker starts while the rest is loaded.
-        const { prepareEdit } = await import("../../operations/archive-edit/edit-in-worker.ts");
+        const { prepareEdit } = await import("../../archive/edit/edit-in-worker.ts");
         prepareEdit();
-        const { editArchive } = await import("../../operations/archive-edit/edit-archive.ts");
-        const { editToTgz } = await import("../../operations/archive-edit/edit-to-tgz.ts");
-        const { readAccountDirectory } = await import("../../operations/archive-edit/read-account-directory.ts");
+        const { editArchive } = await import("../../archive/edit/edit-archive.ts");
+        const { editToTgz } = await import("../../archive/edit/edit-to-tgz.ts");
+        const { readAccountDirectory } = await import("../../archive/edit/read-account-directory.ts");
         const account = await readAccountDirectory(input, { damaged: flags.salvage ?? false });
         if (account) return convertAccountBackup(account, { input, target, version, flags, signal });
         await using opened = await openOneBackup(input, flags.salvage ?? false, signal);
@@ -141,7 +141,7 @@ async function convertAccountBackup(
       hint: "Give the directory of one of them.",
     });
   }
-  const { convertAccount } = await import("../../operations/archive-edit/convert-account.ts");
+  const { convertAccount } = await import("../../archive/edit/convert-account.ts");
   const json = flags.json ?? false;
   using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
   for (const note of account.notes) printMessage(`${note}\n`);

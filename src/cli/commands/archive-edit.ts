@@ -70,9 +70,9 @@ export function registerArchiveEdit(parent: Command): void {
       const { json = false } = flags;
       await runCommand(command, { validate: () => validate(target, flags) }, async ({ signal }) => {
         // The worker starts while the rest is loaded.
-        const { prepareEdit } = await import("../../operations/archive-edit/edit-in-worker.ts");
+        const { prepareEdit } = await import("../../archive/edit/edit-in-worker.ts");
         prepareEdit();
-        const { editArchive } = await import("../../operations/archive-edit/edit-archive.ts");
+        const { editArchive } = await import("../../archive/edit/edit-archive.ts");
         await using opened = await openOneBackup(input, flags.salvage ?? false, signal);
         const { stored, salvage } = opened;
         if (flags.kvCompact && !isBucket(stored.config ?? {})) {

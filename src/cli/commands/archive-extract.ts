@@ -1,9 +1,9 @@
 import { type Command, InvalidArgumentError } from "commander";
+import type { AccountDirectory } from "../../archive/edit/read-account-directory.ts";
 import { type ExitCode, RelightError } from "../../errors.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
-import type { AccountDirectory } from "../../operations/archive-edit/read-account-directory.ts";
-import type { ExtractOptions } from "../../operations/archive-extract/extract-archive.ts";
-import type { ExtractedStream } from "../../operations/archive-extract/extract-streams.ts";
+import type { ExtractOptions } from "../../restore/extract/extract-archive.ts";
+import type { ExtractedStream } from "../../restore/extract/extract-streams.ts";
 import { salvageJson } from "../../results/salvage-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { openOneBackup } from "../open-one-backup.ts";
@@ -56,10 +56,10 @@ export function registerArchiveExtract(parent: Command): void {
     .action(async (path: string, storeDirectory: string, flags: Flags) => {
       const json = flags.json ?? false;
       await runCommand(command, {}, async ({ signal }) => {
-        const { readAccountDirectory } = await import("../../operations/archive-edit/read-account-directory.ts");
+        const { readAccountDirectory } = await import("../../archive/edit/read-account-directory.ts");
         const account = await readAccountDirectory(path, { damaged: flags.salvage ?? false });
         if (account) return extractAccountBackup(account, { path, storeDirectory, flags, signal });
-        const { extractArchive } = await import("../../operations/archive-extract/extract-archive.ts");
+        const { extractArchive } = await import("../../restore/extract/extract-archive.ts");
         await using opened = await openOneBackup(path, flags.salvage ?? false, signal);
         const { stored, salvage, exitCode } = opened;
         using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
@@ -111,7 +111,7 @@ async function extractAccountBackup(
       hint: "Give the directory of one of them.",
     });
   }
-  const { extractStreams } = await import("../../operations/archive-extract/extract-streams.ts");
+  const { extractStreams } = await import("../../restore/extract/extract-streams.ts");
   const json = flags.json ?? false;
   for (const note of notes) printMessage(`${note}\n`);
   using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });

@@ -26,8 +26,8 @@ export function registerArchiveInfo(parent: Command): void {
     )
     .action(async (path: string, flags: { subjects?: boolean; json?: boolean; progress: boolean }) => {
       await runCommand(command, {}, async ({ signal }) => {
-        const { archiveOverview } = await import("../../operations/archive-read/archive-overview.ts");
-        const { openArchive } = await import("../../backups/open-archive.ts");
+        const { archiveOverview } = await import("../../archive/read/archive-overview.ts");
+        const { openArchive } = await import("../../archive/open-archive.ts");
         const source = await readOneBackup(path);
         await using opened = await openArchive(source);
         const { stored } = opened;

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
+import type { MessageSource } from "../../archive/read/message-source.ts";
 import type { ExitCode } from "../../errors.ts";
-import type { MessageSource } from "../../operations/archive-read/message-source.ts";
 import { openOneBackup } from "../open-one-backup.ts";
 import { addSelectOptions, refuseEmptyRange, selectionOf } from "../options/edit-options.ts";
 import { parsePositive } from "../options/size.ts";
@@ -134,7 +134,7 @@ interface OpenedSource extends AsyncDisposable {
 /** Opens a backup, and lists on stderr what of a damaged one cannot be read. */
 async function openForReading(path: string, salvage: boolean, signal: AbortSignal): Promise<OpenedSource> {
   const backup = await openOneBackup(path, salvage, signal);
-  const { openArchive } = await import("../../backups/open-archive.ts");
+  const { openArchive } = await import("../../archive/open-archive.ts");
   const opened = await openArchive(backup.stored);
   if (backup.salvage) {
     const { salvageLines } = await import("../output/salvage-lines.ts");
@@ -144,7 +144,7 @@ async function openForReading(path: string, salvage: boolean, signal: AbortSigna
     await opened[Symbol.asyncDispose]();
     await backup[Symbol.asyncDispose]();
   };
-  const { readBatches } = await import("../../operations/archive-read/read-messages.ts");
+  const { readBatches } = await import("../../archive/read/read-messages.ts");
   const { stored } = opened;
   const source: MessageSource = {
     name: path,

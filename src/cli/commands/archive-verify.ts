@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import type { StoredStream } from "../../backups/read-backup.ts";
+import type { ArchiveVerdict } from "../../archive/read/verify-archive.ts";
+import type { StoredStream } from "../../archive/read-backup.ts";
 import { ExitCode, isRelightError, type RelightError } from "../../errors.ts";
-import type { ArchiveVerdict } from "../../operations/archive-read/verify-archive.ts";
 import { archiveVerdictJson } from "../../results/archive-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { shellCommand } from "../../shell-command.ts";
@@ -55,8 +55,8 @@ interface Backup {
 
 /** The backups in a path: one stream's, or all of an account's, with those that cannot be opened. */
 async function backupsIn(path: string): Promise<readonly Backup[]> {
-  const { readAccountDirectory } = await import("../../operations/archive-edit/read-account-directory.ts");
-  const { readBackup } = await import("../../backups/read-backup.ts");
+  const { readAccountDirectory } = await import("../../archive/edit/read-account-directory.ts");
+  const { readBackup } = await import("../../archive/read-backup.ts");
   const account = await readAccountDirectory(path, { damaged: true });
   if (!account) return (await readBackup(path, { damaged: true })).map((source) => ({ source }));
   for (const note of account.notes) printMessage(`${note}\n`);
@@ -77,8 +77,8 @@ function unreadable({ message }: RelightError): ArchiveVerdict {
 }
 
 async function verify(source: StoredStream, signal: AbortSignal, progress: ProgressLine): Promise<ArchiveVerdict> {
-  const { verifyArchive } = await import("../../operations/archive-read/verify-archive.ts");
-  const { openArchive } = await import("../../backups/open-archive.ts");
+  const { verifyArchive } = await import("../../archive/read/verify-archive.ts");
+  const { openArchive } = await import("../../archive/open-archive.ts");
   try {
     await using opened = await openArchive(source);
     return await verifyArchive(opened.stored, signal, readingProgress(progress, opened.stored));

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
+import type { RecoveryOutcome } from "../../cluster/apply/recovery-request.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
-import type { RecoveryOutcome } from "../../operations/cluster-recovery/recovery-request.ts";
 import { addAccountOptions } from "../options/account-options.ts";
 import { openBackupSources } from "../options/backup-sources.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
@@ -62,7 +62,7 @@ export function registerClusterApply(parent: Command): void {
 
 async function apply(command: Command, path: string | undefined, flags: ApplyFlags): Promise<void> {
   await runCommand(command, { validate: () => validate(flags) }, async ({ signal }) => {
-    const { applyRecovery } = await import("../../operations/cluster-recovery/apply-recovery.ts");
+    const { applyRecovery } = await import("../../cluster/apply/apply-recovery.ts");
     const { confirmStep } = await import("../confirm.ts");
     const { openClusterSession } = await import("../open-cluster-session.ts");
     const { planPrinter } = await import("../output/plan-printer.ts");

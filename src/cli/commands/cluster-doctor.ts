@@ -1,7 +1,7 @@
 import type { Command } from "commander";
+import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import { ExitCode } from "../../errors.ts";
 import { groupDigits } from "../../group-digits.ts";
-import type { LedgerChoice } from "../../operations/cluster-ledger/open-ledger.ts";
 import { addAccountOptions } from "../options/account-options.ts";
 import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/backup-sources.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
@@ -50,8 +50,8 @@ export function registerClusterDoctor(parent: Command): void {
   addConnectionOptions(command).action(async (flags: DoctorFlags) => {
     await runCommand(command, {}, async ({ signal }) => {
       const { openClusterSession } = await import("../open-cluster-session.ts");
-      const { examineCluster } = await import("../../operations/cluster-look/examine-cluster.ts");
-      const { whatIsUnseen } = await import("../../cluster/what-is-unseen.ts");
+      const { examineCluster } = await import("../../cluster/status/examine-cluster.ts");
+      const { whatIsUnseen } = await import("../../cluster/state/what-is-unseen.ts");
       const { backups, repository } = await openBackupSources(flags);
       const { examination, picture } = await examineCluster({
         connect: () => openClusterSession(command, signal),

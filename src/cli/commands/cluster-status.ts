@@ -1,6 +1,6 @@
 import type { Command } from "commander";
+import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import { ExitCode } from "../../errors.ts";
-import type { LedgerChoice } from "../../operations/cluster-ledger/open-ledger.ts";
 import { clusterStatusJson } from "../../results/cluster-status-json.ts";
 import { addAccountOptions } from "../options/account-options.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
@@ -45,7 +45,7 @@ export function registerClusterStatus(parent: Command): void {
   addConnectionOptions(command).action(async (flags: StatusFlags) => {
     await runCommand(command, {}, async ({ signal }) => {
       const { openClusterSession } = await import("../open-cluster-session.ts");
-      const { readClusterStatus } = await import("../../operations/cluster-look/read-cluster-status.ts");
+      const { readClusterStatus } = await import("../../cluster/status/read-cluster-status.ts");
       const { status, picture } = await readClusterStatus({
         connect: () => openClusterSession(command, signal),
         ledger: flags.ledger,

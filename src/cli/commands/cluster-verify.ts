@@ -1,6 +1,6 @@
 import type { Command } from "commander";
+import type { VerifiedCluster } from "../../cluster/verify/verify-cluster.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
-import type { VerifiedCluster } from "../../operations/cluster-verify/verify-cluster.ts";
 import { verifiedClusterJson } from "../../results/verified-cluster-json.ts";
 import { addAccountOptions } from "../options/account-options.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
@@ -60,7 +60,7 @@ export function registerClusterVerify(parent: Command): void {
     const { deep = false, stream: streams = [], sample, rate: bytesPerSecond } = flags;
     await runCommand(command, { validate: () => validate(flags) }, async ({ signal }) => {
       const { openClusterSession } = await import("../open-cluster-session.ts");
-      const { compareReplicas } = await import("../../operations/cluster-look/compare-replicas.ts");
+      const { compareReplicas } = await import("../../cluster/status/compare-replicas.ts");
       using progress = new ProgressLine(process.stderr, { progress: flags.progress && !flags.json });
       const { result, picture, isEmpty } = await compareReplicas({
         connect: () => openClusterSession(command, signal),

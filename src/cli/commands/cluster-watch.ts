@@ -1,7 +1,7 @@
 import type { Command } from "commander";
+import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
+import type { WatchEvent } from "../../cluster/watch/watch-request.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
-import type { LedgerChoice } from "../../operations/cluster-ledger/open-ledger.ts";
-import type { WatchEvent } from "../../operations/cluster-watch/watch-request.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { addAccountOptions } from "../options/account-options.ts";
 import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/backup-sources.ts";
@@ -71,9 +71,9 @@ async function watch(command: Command, flags: WatchFlags): Promise<void> {
   const { auto = false } = flags;
   const settings = { validate: () => validate(flags), stopping: "stopping", endsWithReader: true };
   await runCommand(command, settings, async ({ signal }) => {
-    const { watchCluster } = await import("../../operations/cluster-watch/watch-cluster.ts");
-    const { checkLedger, openLedger } = await import("../../operations/cluster-ledger/open-ledger.ts");
-    const { tellNewLedger } = await import("../../operations/cluster-look/cluster-memory.ts");
+    const { watchCluster } = await import("../../cluster/watch/watch-cluster.ts");
+    const { checkLedger, openLedger } = await import("../../cluster/ledger/open-ledger.ts");
+    const { tellNewLedger } = await import("../../cluster/status/cluster-memory.ts");
     const { openClusterSession } = await import("../open-cluster-session.ts");
     await checkLedger(flags.ledger);
     const sources = await openBackupSources(flags);

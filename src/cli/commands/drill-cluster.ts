@@ -37,7 +37,7 @@ export function registerDrillCluster(parent: Command): void {
     )
     .action(async ({ json, serverVersion, nodes, keep }: Flags) => {
       await runCommand(command, {}, async ({ signal }) => {
-        const { drillCluster } = await import("../../operations/cluster-drill/drill-cluster.ts");
+        const { drillCluster } = await import("../../drill/cluster/drill-cluster.ts");
         const { DrillPrinter } = await import("../output/drill-printer.ts");
         const printer = new DrillPrinter(printText, useColor());
         const report = await drillCluster({

@@ -43,7 +43,7 @@ export function registerDrillRestore(parent: Command): void {
     );
   command.action(async (snapshot: string, streams: readonly string[], { json, serverVersion, ...flags }: Flags) => {
     await runCommand(command, {}, async ({ signal }) => {
-      const { drillRestore } = await import("../../operations/restore-drill/drill-restore.ts");
+      const { drillRestore } = await import("../../drill/restore/drill-restore.ts");
       const { RestoreDrillPrinter } = await import("../output/restore-drill-printer.ts");
       const printer = new RestoreDrillPrinter(printText, useColor());
       const report = await drillRestore(await openRepository(flags), {
@@ -66,7 +66,7 @@ export function registerDrillList(parent: Command): void {
   command.addHelpText("after", examples("drill list -r /backups/nats"));
   command.action(async (flags: Flags) => {
     await runCommand(command, { endsWithReader: true }, async () => {
-      const { lastDrills } = await import("../../operations/restore-drill/last-drills.ts");
+      const { lastDrills } = await import("../../maintenance/overview/last-drills.ts");
       const histories = await lastDrills(await openRepository(flags));
       if (flags.json) printJson(drillHistoryJson(histories));
       else {

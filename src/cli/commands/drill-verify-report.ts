@@ -25,8 +25,8 @@ export function registerDrillVerifyReport(parent: Command): void {
   );
   command.action(async (signature: string, flags: RepositoryFlags & { readonly json?: boolean }) => {
     await runCommand(command, { endsWithReader: true }, async () => {
-      const { signedReport } = await import("../../operations/restore-drill/sign-report.ts");
-      const { drillDocument } = await import("../../web/documents/drills-document.ts");
+      const { signedReport } = await import("../../drill/restore/sign-report.ts");
+      const { drillDocument } = await import("../../web/server/documents/drills-document.ts");
       const signed = await signedReport(await openRepository(flags), signature);
       if (flags.json) {
         printJson(restoreDrillJson(signed.report));

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { StreamInRun } from "../../operations/repository-backup/backup-to-repository.ts";
+import type { StreamInRun } from "../../backup/repository/backup-to-repository.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import { isLoss, type Snapshot } from "../../repository/snapshot.ts";
 import { exitCodeOfRun } from "../../results/exit-code-of.ts";
@@ -70,10 +70,7 @@ export function registerRepositoryBackup(parent: Command): void {
     keepHeapSmall();
     await runCommand(command, {}, async ({ signal }) => {
       const load = () =>
-        Promise.all([
-          import("../open-account-sessions.ts"),
-          import("../../operations/repository-backup/backup-to-repository.ts"),
-        ]);
+        Promise.all([import("../open-account-sessions.ts"), import("../../backup/repository/backup-to-repository.ts")]);
       const repository = await openRepository(flags, { meanwhile: load });
       const [{ openAccountSessions }, { backupToRepository }] = await load();
       const { json = false } = flags;
@@ -88,7 +85,7 @@ export function registerRepositoryBackup(parent: Command): void {
         ...{ expectPurges: flags.expectPurges, unreachable, signal },
       };
       if (flags.dryRun) {
-        const { planBackup } = await import("../../operations/repository-backup/plan-backup.ts");
+        const { planBackup } = await import("../../backup/repository/plan-backup.ts");
         return printBackupPlan(await planBackup(repository, sessions, selection), nameOf, flags);
       }
       using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });

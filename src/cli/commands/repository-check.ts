@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
-import type { SetupCheck } from "../../operations/repository-check/check-setup.ts";
+import type { SetupCheck } from "../../maintenance/check/check-setup.ts";
 import { errorJson } from "../../results/error-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { addAccountOptions } from "../options/account-options.ts";
@@ -41,7 +41,7 @@ export function registerRepositoryCheck(parent: Command): void {
   addAccountOptions(addConnectionOptions(command)).action(async ({ json, allowEmpty, ...flags }: Flags) => {
     await runCommand(command, {}, async ({ signal }) => {
       const { openAccountSessions } = await import("../open-account-sessions.ts");
-      const { checkSetup } = await import("../../operations/repository-check/check-setup.ts");
+      const { checkSetup } = await import("../../maintenance/check/check-setup.ts");
       const checks: SetupCheck[] = [];
       const setup = {
         address: repositoryAddress(flags),

@@ -43,7 +43,7 @@ export function registerCopy(parent: Command): void {
     );
   command.action(async (snapshots: readonly string[], flags: Flags) => {
     await runCommand(command, {}, async ({ signal }) => {
-      const { copySnapshots } = await import("../../operations/repository-copy/copy-snapshots.ts");
+      const { copySnapshots } = await import("../../maintenance/copy/copy-snapshots.ts");
       const { dryRun = false, json = false } = flags;
       const [source, target] = [await openRepository(flags), await openTarget(flags)];
       using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });

@@ -1,8 +1,8 @@
 import type { Command } from "commander";
+import type { ArchivedMessage } from "../../archive/read/archived-message.ts";
 import { ExitCode } from "../../errors.ts";
-import type { ArchivedMessage } from "../../operations/archive-read/archived-message.ts";
-import type { EntryDifference } from "../../operations/repository-read/compare-buckets.ts";
-import type { StreamDifference } from "../../operations/repository-read/compare-streams.ts";
+import type { EntryDifference } from "../../maintenance/inspect/compare-buckets.ts";
+import type { StreamDifference } from "../../maintenance/inspect/compare-streams.ts";
 import { bucketEntryJson } from "../../results/message-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { visibleJson } from "../../visible-text.ts";
@@ -47,7 +47,7 @@ export function registerRepositoryDiff(parent: Command): void {
   );
   command.action(async (a: string, b: string, names: readonly string[], flags: Flags) => {
     await runCommand(command, { endsWithReader: true }, async ({ signal }) => {
-      const { compareStreams } = await import("../../operations/repository-read/compare-streams.ts");
+      const { compareStreams } = await import("../../maintenance/inspect/compare-streams.ts");
       const repository = await openRepository(flags);
       const streams: object[] = [];
       const warnings: StreamWarning[] = [];
@@ -82,12 +82,12 @@ function differenceLines({ stream, change, added, removed, config, consumers }: 
 
 /** Lists the messages, keys or objects that differ. */
 async function printContent(difference: StreamDifference, flags: Flags, signal: AbortSignal): Promise<void> {
-  const { sourceOf } = await import("../../operations/repository-read/stream-source.ts");
-  const { bucketKind } = await import("../../operations/archive-read/bucket-content.ts");
+  const { sourceOf } = await import("../../source/stream-source.ts");
+  const { bucketKind } = await import("../../archive/read/bucket-content.ts");
   const { stream, before, after, added, removed } = difference;
   const { config } = (after ?? before)?.record ?? {};
   if (config && bucketKind(config) && !flags.messages) {
-    const { compareBuckets } = await import("../../operations/repository-read/compare-buckets.ts");
+    const { compareBuckets } = await import("../../maintenance/inspect/compare-buckets.ts");
     const entries = await compareBuckets(before && sourceOf(before), after && sourceOf(after), signal);
     await writeEach(entryLines(stream, entries, flags.json ?? false));
     return;

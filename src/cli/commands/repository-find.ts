@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { ExitCode } from "../../errors.ts";
-import type { FoundMessage } from "../../operations/repository-read/find-everywhere.ts";
+import type { FoundMessage } from "../../maintenance/inspect/find-everywhere.ts";
 import { timeIn } from "../../repository/moment.ts";
 import { messageJson } from "../../results/message-json.ts";
 import { shellCommand } from "../../shell-command.ts";
@@ -53,7 +53,7 @@ export function registerRepositoryFind(parent: Command): void {
     }
     const validate = (): void => refuseEmptyRange(selectionOf(flags) ?? {});
     await runCommand(command, { validate, endsWithReader: true }, async ({ signal }) => {
-      const { findEverywhere } = await import("../../operations/repository-read/find-everywhere.ts");
+      const { findEverywhere } = await import("../../maintenance/inspect/find-everywhere.ts");
       const repository = await openRepository(flags);
       const { json = false, limit = Number.POSITIVE_INFINITY } = flags;
       using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });

@@ -59,7 +59,7 @@ export function registerRelease(parent: Command): void {
         else printText(`${dryRun ? "Would release" : "Released"} ${id}: \`relight forget\` may delete it.\n`);
         return ExitCode.ok;
       }
-      const { planRelease, releaseStream } = await import("../../operations/repository-release/release-stream.ts");
+      const { planRelease, releaseStream } = await import("../../maintenance/release/release-stream.ts");
       const plan = await (dryRun ? planRelease(repository, wanted) : releaseStream(repository, wanted, { tool }));
       const { entry, kept } = plan;
       if (json) {

@@ -38,7 +38,7 @@ export function registerImport(parent: Command): void {
     );
   command.action(async (directories: readonly string[], { dryRun = false, json = false, ...flags }: Flags) => {
     await runCommand(command, {}, async ({ signal }) => {
-      const { importBackups } = await import("../../operations/repository-import/import-backups.ts");
+      const { importBackups } = await import("../../backup/import/import-backups.ts");
       const repository = await openRepository(flags);
       using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
       const results = await importBackups(repository, directories, {

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
-import type { StreamSource } from "../../operations/repository-read/stream-source.ts";
 import type { Repository } from "../../repository/repository.ts";
+import type { StreamSource } from "../../source/stream-source.ts";
 import { addSelectOptions, refuseEmptyRange, selectionOf } from "../options/edit-options.ts";
 import { parseMoment, snapshotName, streamInRepository } from "../options/repository-names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
@@ -49,7 +49,7 @@ export function registerRepositoryList(parent: Command): void {
       return;
     }
     await runCommand(command, { endsWithReader: true }, async () => {
-      const { statesOf } = await import("../../operations/repository-restore/choose-state.ts");
+      const { statesOf } = await import("../../source/choose-state.ts");
       const states = await statesOf(await openRepository(flags), { snapshot, at: flags.at });
       return printEntries("ls", [...states.values()], flags.json ?? false);
     });
@@ -100,8 +100,8 @@ export function registerRepositoryCat(parent: Command): void {
   );
   command.action(async (snapshot: string, stream: string, text: string, flags: RepositoryMessageFlags) => {
     await runCommand(command, { endsWithReader: true }, async ({ signal }) => {
-      const { selectStreams } = await import("../../operations/repository-restore/select-streams.ts");
-      const { streamSource } = await import("../../operations/repository-read/stream-source.ts");
+      const { selectStreams } = await import("../../source/select-streams.ts");
+      const { streamSource } = await import("../../source/stream-source.ts");
       const repository = await openRepository(flags);
       for (const state of await selectStreams(repository, { snapshot, at: flags.at, streams: [stream] })) {
         const source = await streamSource(repository, state);
@@ -150,7 +150,7 @@ async function* sourcesOf(
   repository: Repository,
   selection: { readonly snapshot: string; readonly at: Date | undefined; readonly streams: readonly string[] },
 ): AsyncGenerator<StreamSource> {
-  const { findStreams } = await import("../../operations/repository-restore/select-streams.ts");
-  const { streamSource } = await import("../../operations/repository-read/stream-source.ts");
+  const { findStreams } = await import("../../source/select-streams.ts");
+  const { streamSource } = await import("../../source/stream-source.ts");
   for (const state of await findStreams(repository, selection)) yield await streamSource(repository, state);
 }

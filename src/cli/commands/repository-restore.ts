@@ -1,24 +1,24 @@
 import { dirname, join, resolve } from "node:path";
 import type { Command } from "commander";
-import { nameList } from "../../cluster/name-list.ts";
 import { ExitCode } from "../../errors.ts";
-import { fileNameOf } from "../../files/file-name-of.ts";
-import type { ExportStreamsOptions } from "../../operations/repository-restore/export-streams.ts";
-import type { LostMessages } from "../../operations/repository-restore/stream-reader.ts";
+import { nameList } from "../../name-list.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
+import type { ExportStreamsOptions } from "../../restore/export-streams.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { restoreResultJson } from "../../results/restore-result-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import type { LostMessages } from "../../source/stream-reader.ts";
+import { fileNameOf } from "../../system/files/file-name-of.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { salvageHelp } from "../options/edit-options.ts";
 import { addOneStreamOptions, type OneStreamFlags, oneStreamWishes } from "../options/one-stream-options.ts";
 import { parseMoment, snapshotName, streamInRepository } from "../options/repository-names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags, restoreWishes } from "../options/restore-options.ts";
 import { plural } from "../output/format-values.ts";
 import { printMessage, printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
-import { restoreCommand } from "../output/restore-command.ts";
 import { printRestoreResult, restoreReporter } from "../output/restore-report.ts";
 import { printWarnings, type StreamWarning, warningsOf } from "../output/stream-warnings.ts";
 import { printJson, runCommand } from "../run-command.ts";
@@ -67,9 +67,9 @@ export function registerRepositoryRestore(parent: Command): void {
       command,
       { debts: { near: [safetyDirectory], command: repeated } },
       async ({ session, signal, debts }) => {
-        const { restoreStates } = await import("../../operations/repository-restore/restore-states.ts");
-        const { selectStreams } = await import("../../operations/repository-restore/select-streams.ts");
-        const { accountName } = await import("../../operations/repository-backup/account-name.ts");
+        const { restoreStates } = await import("../../restore/restore-states.ts");
+        const { selectStreams } = await import("../../source/select-streams.ts");
+        const { accountName } = await import("../../backup/repository/account-name.ts");
         const { json = false } = flags;
         const repository = await openRepository(flags);
         const account = await accountName(session.api);
@@ -127,7 +127,7 @@ export function registerExportDirectory(parent: Command): void {
   );
   command.action(async (snapshot: string, directory: string, streams: readonly string[], flags: Flags) => {
     await runCommand(command, {}, async ({ signal }) => {
-      const { selectStreams } = await import("../../operations/repository-restore/select-streams.ts");
+      const { selectStreams } = await import("../../source/select-streams.ts");
       const repository = await openRepository(flags);
       const states = await selectStreams(repository, { snapshot, at: flags.at, streams, onGone: printGone });
       const { dryRun = false, force } = flags;
@@ -135,16 +135,16 @@ export function registerExportDirectory(parent: Command): void {
       const lost: LostMessages[] = [];
       const warnings: StreamWarning[] = [];
       if (dryRun) {
-        const { refuseExport } = await import("../../operations/repository-restore/export-stream.ts");
+        const { refuseExport } = await import("../../source/export-stream.ts");
         for (const name of names) await refuseExport(join(directory, fileNameOf(name)), { force });
-        const { restoreWarnings } = await import("../../operations/repository-restore/moment-warnings.ts");
-        const { StreamReader } = await import("../../operations/repository-restore/stream-reader.ts");
+        const { restoreWarnings } = await import("../../source/moment-warnings.ts");
+        const { StreamReader } = await import("../../source/stream-reader.ts");
         for (const state of states) {
           const reader = await StreamReader.open(repository, state);
           warnings.push(...warningsOf(state.entry.stream, restoreWarnings(state, reader)));
         }
       } else {
-        const { exportStreams } = await import("../../operations/repository-restore/export-streams.ts");
+        const { exportStreams } = await import("../../restore/export-streams.ts");
         using progress = new ProgressLine(process.stderr, { progress: flags.progress && !flags.json });
         await exportStreams(repository, states, directory, {
           ...{ force, signal, onBytes: showExport(progress) },

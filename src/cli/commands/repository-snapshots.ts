@@ -78,7 +78,7 @@ export function registerShow(parent: Command): void {
   command.addHelpText("after", examples("show latest -r /backups/nats"));
   command.action(async (snapshot: string, flags: JsonFlags & { readonly at?: Date }) => {
     await runCommand(command, { endsWithReader: true }, async () => {
-      const { statesOf } = await import("../../operations/repository-restore/choose-state.ts");
+      const { statesOf } = await import("../../source/choose-state.ts");
       const states = await statesOf(await openRepository(flags), { snapshot, at: flags.at });
       const exitCode = printEntries("show", [...states.values()], flags.json ?? false);
       // An older snapshot does not know what was released since.

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
-import type { RepositoryStats } from "../../operations/repository-read/repository-stats.ts";
+import type { RepositoryStats } from "../../maintenance/inspect/repository-stats.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { parsePositive } from "../options/size.ts";
@@ -30,7 +30,7 @@ export function registerRepositoryStats(parent: Command): void {
   command.addHelpText("after", examples("stats -r /backups/nats"));
   command.action(async (flags: Flags) => {
     await runCommand(command, { endsWithReader: true }, async ({ signal }) => {
-      const { repositoryStats } = await import("../../operations/repository-read/repository-stats.ts");
+      const { repositoryStats } = await import("../../maintenance/inspect/repository-stats.ts");
       const repository = await openRepository(flags);
       const stats = await repositoryStats(repository, signal);
       if (flags.json) printJson(summaryJson("stats", ExitCode.ok, statsJson(stats)));

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
-import { shortNameList } from "../../cluster/name-list.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
-import type { LiveStream } from "../../operations/repository-verify/compare-live.ts";
-import type { VerifiedRepository } from "../../operations/repository-verify/verify-repository.ts";
+import type { LiveStream } from "../../maintenance/verify/compare-live.ts";
+import { shortNameList } from "../../name-list.ts";
 import type { Repository } from "../../repository/repository.ts";
+import type { VerifiedRepository } from "../../repository/verify-repository.ts";
 import { liveStreamJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { shellCommand } from "../../shell-command.ts";
@@ -54,7 +54,7 @@ export function registerRepositoryVerify(parent: Command): void {
     );
   addAccountOptions(addConnectionOptions(command)).action(async (flags: Flags) => {
     await runCommand(command, { validate: () => validate(flags) }, async ({ signal }) => {
-      const { verifyAndReport } = await import("../../operations/repository-verify/verify-and-report.ts");
+      const { verifyAndReport } = await import("../../repository/verify-and-report.ts");
       const share = flags.readData ? 1 : (flags.subset ?? 0);
       const repository = await openRepository(flags);
       using progress = new ProgressLine(process.stderr, { progress: flags.progress && !flags.json });
@@ -104,7 +104,7 @@ async function compare(
   { flags, share, signal }: { readonly flags: Flags; readonly share: number; readonly signal: AbortSignal },
 ): Promise<readonly LiveStream[]> {
   const { openAccountSessions } = await import("../open-account-sessions.ts");
-  const { compareLive } = await import("../../operations/repository-verify/compare-live.ts");
+  const { compareLive } = await import("../../maintenance/verify/compare-live.ts");
   await using accounts = await openAccountSessions(command, signal);
   using progress = new ProgressLine(process.stderr, { progress: flags.progress && !flags.json, concurrent: true });
   const [unreachable] = accounts.unreachable;

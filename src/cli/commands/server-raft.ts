@@ -1,7 +1,7 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import type { Command } from "commander";
+import type { ClusterSession } from "../../cluster/apply/cluster-session.ts";
 import { RelightError } from "../../errors.ts";
-import type { ClusterSession } from "../../operations/cluster-recovery/cluster-session.ts";
 import { addAccountOptions } from "../options/account-options.ts";
 import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/backup-sources.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
@@ -56,7 +56,7 @@ export function registerServerRaft(parent: Command): void {
       noCluster: "there is none to remove a server from",
       connection: systemOf,
       change: async ({ connection, session, request, confirm, options }) => {
-        const { removeServer } = await import("../../operations/cluster-change/remove-server.ts");
+        const { removeServer } = await import("../../cluster/change/remove-server.ts");
         const sources = await openBackupSources(flags);
         const { release: released = [], withoutSpare = false } = flags;
         const words = { released, restore: [], drain: [], withoutSpare };

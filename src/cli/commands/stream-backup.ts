@@ -55,7 +55,7 @@ export function registerStreamBackup(parent: Command): void {
     const { json = false, check, chunkSize, windowSize, force } = flags;
     prepareCheck();
     await runWithSession(command, {}, async ({ session, signal, debts }) => {
-      const { backupStream } = await import("../../operations/stream-backup/backup-stream.ts");
+      const { backupStream } = await import("../../backup/stream/backup-stream.ts");
       using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
       const backup = await backupStream(session, {
         stream,

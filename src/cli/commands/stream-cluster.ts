@@ -1,8 +1,8 @@
 import type { Command } from "commander";
+import type { ClusterSession } from "../../cluster/apply/cluster-session.ts";
 import type { StreamChange } from "../../cluster/change/stream-change.ts";
 import { RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
-import type { ClusterSession } from "../../operations/cluster-recovery/cluster-session.ts";
 import { shownName } from "../../visible-text.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { addSystemOptions } from "../options/system-options.ts";
@@ -107,7 +107,7 @@ async function changeStream(command: Command, flags: ChangeFlags, change: Stream
     noCluster: "a stream has one replica there",
     connection: accountOf,
     change: async ({ connection, session, request, confirm, options }) => {
-      const operation = await import("../../operations/cluster-change/change-stream.ts");
+      const operation = await import("../../cluster/change/change-stream.ts");
       return operation.changeStream(
         {
           ...request,

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
-import { shortNameList } from "../../cluster/name-list.ts";
 import { ExitCode } from "../../errors.ts";
+import { shortNameList } from "../../name-list.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import type { Column } from "../output/fit-columns.ts";
 import { formatBytes, formatCount } from "../output/format-values.ts";

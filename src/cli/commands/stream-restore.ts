@@ -4,9 +4,9 @@ import { restoreResultJson } from "../../results/restore-result-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { addOneStreamOptions, type OneStreamFlags, oneStreamWishes } from "../options/one-stream-options.ts";
+import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags, restoreWishes } from "../options/restore-options.ts";
 import { ProgressLine } from "../output/progress-line.ts";
-import { restoreCommand } from "../output/restore-command.ts";
 import { printRestoreResult, restoreReporter } from "../output/restore-report.ts";
 import { printJson } from "../run-command.ts";
 import { runWithSession } from "../run-with-session.ts";
@@ -43,8 +43,8 @@ export function registerStreamRestore(parent: Command): void {
     const { json = false, dryRun, safetyDir } = flags;
     const debts = { near: [path, ...(safetyDir ? [safetyDir] : [])], command: restoreCommand(command) };
     await runWithSession(command, { debts }, async ({ session, signal, debts }) => {
-      const { readBackup } = await import("../../backups/read-backup.ts");
-      const { restoreStreams } = await import("../../operations/stream-restore/restore-streams.ts");
+      const { readBackup } = await import("../../archive/read-backup.ts");
+      const { restoreStreams } = await import("../../restore/restore-streams.ts");
       const stored = await readBackup(path, { otherConfig: flags.config !== undefined });
       const own = await oneStreamWishes(flags, stored.length);
       using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });

@@ -18,7 +18,7 @@ export function registerUser(parent: Command): void {
     .addHelpText("after", examples("web user alice >> users"));
   command.action(async (name: string) => {
     await runCommand(command, {}, async () => {
-      const { userLine } = await import("../../web/access/passwords.ts");
+      const { userLine } = await import("../../web/server/access/passwords.ts");
       const variable = "RELIGHT_USER_PASSWORD";
       const given = process.env[variable];
       if (given === undefined && !process.stdin.isTTY) {
@@ -46,7 +46,7 @@ export function registerChanges(parent: Command): void {
     // `relight web` has the same options, and takes them first.
     const flags = command.optsWithGlobals<RepositoryFlags & { readonly json?: boolean }>();
     await runCommand(command, { endsWithReader: true }, async () => {
-      const { listChanges } = await import("../../web/changes/change-log.ts");
+      const { listChanges } = await import("../../web/server/changes/change-log.ts");
       const changes = await listChanges(await openRepository(flags));
       if (flags.json) printJson(summaryJson("web changes", ExitCode.ok, { changes }));
       else {

@@ -2,8 +2,8 @@ import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { readOnlyStore } from "../../repository/store/read-only-store.ts";
-import type { AccessFiles } from "../../web/access/access-settings.ts";
-import type { Servers } from "../../web/changes/servers.ts";
+import type { AccessFiles } from "../../web/server/access/access-settings.ts";
+import type { Servers } from "../../web/server/changes/servers.ts";
 import { accountFlags, addAccountOptions } from "../options/account-options.ts";
 import { addConnectionOptions, connectionFlags } from "../options/connection-options.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
@@ -39,10 +39,10 @@ export function registerWeb(parent: Command): void {
   addConnectionOptions(command).action(async (flags: Flags) => {
     await runCommand(command, { stopping: "stopping" }, async ({ signal }) => {
       const { RepositoryView } = await import("../../agent/repository-view.ts");
-      const { WebPage } = await import("../../web/web-page.ts");
-      const { listenAddress, servePage } = await import("../../web/serve-page.ts");
-      const { readAccess, refuseOpenDoor } = await import("../../web/access/access-settings.ts");
-      const { connectionWords, optionWords } = await import("../../web/option-words.ts");
+      const { WebPage } = await import("../../web/server/web-page.ts");
+      const { listenAddress, servePage } = await import("../../web/server/serve-page.ts");
+      const { readAccess, refuseOpenDoor } = await import("../../web/server/access/access-settings.ts");
+      const { connectionWords, optionWords } = await import("../../web/server/option-words.ts");
       const [listen, access] = [listenAddress(flags.listen), await readAccess(flags)];
       refuseOpenDoor(listen.host, access);
       const repository = await openRepository(flags, { wrap: readOnlyStore });
@@ -75,7 +75,7 @@ export function registerWeb(parent: Command): void {
 /** Throws USAGE where the connection leads to another account. */
 async function openAccount(command: Command, account: string, signal: AbortSignal): Promise<Session> {
   const { openSession } = await import("../open-session.ts");
-  const { accountName } = await import("../../operations/repository-backup/account-name.ts");
+  const { accountName } = await import("../../backup/repository/account-name.ts");
   const session = await openSession(connectionFlags(command), signal);
   const found = (await accountName(session.api)) || account;
   if (found === account) return session;

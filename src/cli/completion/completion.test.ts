@@ -7,10 +7,10 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
-import { LocalServer } from "../../local/local-server.ts";
-import { eventually } from "../../testing/eventually.ts";
-import { openTestSession } from "../../testing/open-test-session.ts";
-import { createStream } from "../../testing/stream-setup.ts";
+import { eventually } from "../../../test/support/eventually.ts";
+import { openTestSession } from "../../../test/support/open-test-session.ts";
+import { createStream } from "../../../test/support/stream-setup.ts";
+import { LocalServer } from "../../drill/servers/local-server.ts";
 
 const program = fileURLToPath(new URL("../../../bin/relight.js", import.meta.url));
 

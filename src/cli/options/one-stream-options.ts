@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
-import type { RestoreWishes } from "../../operations/stream-restore/restore-plan.ts";
+import type { RestoreWishes } from "../../restore/plan/restore-plan.ts";
 import { streamName } from "./stream-name.ts";
 
 /** The flags of a restore that are for one stream. */
@@ -38,7 +38,7 @@ export async function oneStreamWishes(
 async function readConfig(path: string): Promise<StreamConfig> {
   const { readEditedJson } = await import("../../formats/json/read-edited-json.ts");
   const { settleConfigValues } = await import("../../formats/directory/config-values.ts");
-  const { fileSystemError } = await import("../../files/file-system-error.ts");
+  const { fileSystemError } = await import("../../system/files/file-system-error.ts");
   const bytes = await readFile(path).catch((error: unknown) => {
     throw fileSystemError(`cannot read ${path}`, error);
   });

@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
+import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import type { OperatorWords } from "../../cluster/plan/plan-request.ts";
-import type { LedgerChoice } from "../../operations/cluster-ledger/open-ledger.ts";
 import { addRepositorySource, type BackupSourceFlags } from "./backup-sources.ts";
 import { streamNames } from "./stream-name.ts";
 

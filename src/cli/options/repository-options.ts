@@ -3,10 +3,10 @@ import { readFile } from "node:fs/promises";
 import { promisify } from "node:util";
 import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
-import { fileSystemError } from "../../files/file-system-error.ts";
 import type { KeyHolder, Unlock } from "../../repository/keys.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Store } from "../../repository/store/store.ts";
+import { fileSystemError } from "../../system/files/file-system-error.ts";
 import { askSecret } from "../ask-secret.ts";
 import { collect, parseRate } from "./size.ts";
 

@@ -1,5 +1,5 @@
 import { type Command, Option } from "commander";
-import type { IfExists, RestoreWishes } from "../../operations/stream-restore/restore-plan.ts";
+import type { IfExists, RestoreWishes } from "../../restore/plan/restore-plan.ts";
 import { addCutOptions, type CutFlags, cutSpec, isEmpty } from "./edit-options.ts";
 import { collect, parsePositive } from "./size.ts";
 

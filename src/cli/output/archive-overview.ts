@@ -1,8 +1,8 @@
-import type { StoredStream } from "../../backups/read-backup.ts";
+import type { ArchiveOverview } from "../../archive/read/archive-overview.ts";
+import { type Gap, type GapReason, gapReasons, type ReasonCounts } from "../../archive/read/gaps.ts";
+import type { StoredStream } from "../../archive/read-backup.ts";
 import { isoTime } from "../../formats/directory/archive-facts.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
-import type { ArchiveOverview } from "../../operations/archive-read/archive-overview.ts";
-import { type Gap, type GapReason, gapReasons, type ReasonCounts } from "../../operations/archive-read/gaps.ts";
 import { formatBytes, formatCount, plural } from "./format-values.ts";
 import { configRows, type Row, renderSections } from "./stream-details.ts";
 

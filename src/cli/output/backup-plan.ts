@@ -1,5 +1,5 @@
+import type { BackupPlan } from "../../backup/repository/plan-backup.ts";
 import type { ExitCode } from "../../errors.ts";
-import type { BackupPlan } from "../../operations/repository-backup/plan-backup.ts";
 import { exitCodeOfRun } from "../../results/exit-code-of.ts";
 import { runResultJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";

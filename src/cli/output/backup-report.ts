@@ -1,6 +1,6 @@
+import type { StreamBackupEvent } from "../../backup/stream/backup-events.ts";
+import type { StreamBackupResult } from "../../backup/stream/backup-stream.ts";
 import { ExitCode } from "../../errors.ts";
-import type { StreamBackupEvent } from "../../operations/stream-backup/backup-events.ts";
-import type { StreamBackupResult } from "../../operations/stream-backup/backup-stream.ts";
 import { formatBytes, formatSeconds, plural } from "./format-values.ts";
 import { jsonEvents } from "./json-events.ts";
 import { printMessage } from "./print-text.ts";

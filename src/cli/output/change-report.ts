@@ -1,5 +1,5 @@
+import type { ChangeOutcome } from "../../cluster/change/change-outcome.ts";
 import { ExitCode } from "../../errors.ts";
-import type { ChangeOutcome } from "../../operations/cluster-change/change-outcome.ts";
 import { printJson } from "../run-command.ts";
 import { printText } from "./print-text.ts";
 import { readableTimes } from "./step-names.ts";

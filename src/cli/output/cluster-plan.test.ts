@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { isSeen } from "../../cluster/unseen.ts";
-import { planOf } from "../../testing/check-plan.ts";
+import { planOf } from "../../../test/support/check-plan.ts";
 import {
   backup,
   n3Gone,
@@ -11,7 +10,8 @@ import {
   type Situation,
   shortOfN3,
   unanswered,
-} from "../../testing/sketch-situation.ts";
+} from "../../../test/support/sketch-situation.ts";
+import { isSeen } from "../../cluster/state/unseen.ts";
 
 import { renderClusterPlan } from "./cluster-plan.ts";
 

@@ -1,6 +1,6 @@
-import { shortNameList } from "../../cluster/name-list.ts";
 import type { ClusterPlan, Outlook, PlanStep, StepState } from "../../cluster/plan/cluster-plan.ts";
-import type { BlindSpot } from "../../cluster/what-is-unseen.ts";
+import type { BlindSpot } from "../../cluster/state/what-is-unseen.ts";
+import { shortNameList } from "../../name-list.ts";
 import { decisionLines } from "./decision-flags.ts";
 import { formatSeconds } from "./format-values.ts";
 import { notSeenLines } from "./not-seen-lines.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { clusterStatus } from "../../cluster/cluster-status.ts";
-import { sketchPicture, sketchSample } from "../../testing/sketch-cluster.ts";
+import { sketchPicture, sketchSample } from "../../../test/support/sketch-cluster.ts";
+import { clusterStatus } from "../../cluster/diagnose/cluster-status.ts";
 import { renderClusterStatus } from "./cluster-status.ts";
 
 describe("the state of a cluster as text", () => {

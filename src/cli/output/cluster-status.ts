@@ -1,9 +1,9 @@
-import type { ClusterStatus, StreamStatus } from "../../cluster/cluster-status.ts";
-import { removedCure } from "../../cluster/diagnosis/removed-and-back.ts";
-import type { Light } from "../../cluster/light.ts";
-import { nameList } from "../../cluster/name-list.ts";
-import type { Picture, Sample } from "../../cluster/picture.ts";
-import { isSeen, seenOr } from "../../cluster/unseen.ts";
+import type { ClusterStatus, StreamStatus } from "../../cluster/diagnose/cluster-status.ts";
+import { removedCure } from "../../cluster/diagnose/removed-and-back.ts";
+import type { Light } from "../../cluster/state/light.ts";
+import type { Picture, Sample } from "../../cluster/state/picture.ts";
+import { isSeen, seenOr } from "../../cluster/state/unseen.ts";
+import { nameList } from "../../name-list.ts";
 import type { Column } from "./fit-columns.ts";
 import { formatBytes, formatCount, formatSeconds, plural } from "./format-values.ts";
 import { notSeenLines } from "./not-seen-lines.ts";

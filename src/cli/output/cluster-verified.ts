@@ -1,9 +1,9 @@
-import type { Picture } from "../../cluster/picture.ts";
+import type { Picture } from "../../cluster/state/picture.ts";
+import { whatIsUnseen } from "../../cluster/state/what-is-unseen.ts";
 import { cureOf } from "../../cluster/verify/cure.ts";
 import type { SequenceRun, Verdict, VerifiedReplica, VerifiedStream } from "../../cluster/verify/verified-stream.ts";
 import { sequencesIn } from "../../cluster/verify/verified-stream.ts";
-import { whatIsUnseen } from "../../cluster/what-is-unseen.ts";
-import type { VerifiedCluster } from "../../operations/cluster-verify/verify-cluster.ts";
+import type { VerifiedCluster } from "../../cluster/verify/verify-cluster.ts";
 import { formatCount, formatSeconds, plural } from "./format-values.ts";
 import { notSeenLines } from "./not-seen-lines.ts";
 import { paint } from "./use-color.ts";

@@ -1,4 +1,4 @@
-import type { StreamComparison } from "../../operations/cluster-drill/compare-content.ts";
+import type { StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";
 import { formatCount, plural } from "./format-values.ts";
 
 /** What a drill found of one stream. */

@@ -1,5 +1,5 @@
-import type { ConfigurationRestoreResult } from "../../operations/account-restore/restore-configuration.ts";
-import type { UpdateResult } from "../../operations/stream-update/update-streams.ts";
+import type { ConfigurationRestoreResult } from "../../restore/update/restore-configuration.ts";
+import type { UpdateResult } from "../../restore/update/update-streams.ts";
 import { configurationResultJson } from "../../results/restore-result-json.ts";
 import { reportError } from "../report-error.ts";
 import { printJson } from "../run-command.ts";

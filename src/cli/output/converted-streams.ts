@@ -1,5 +1,5 @@
+import type { ConvertedStream } from "../../archive/edit/convert-account.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
-import type { ConvertedStream } from "../../operations/archive-edit/convert-account.ts";
 import { convertedStreamJson } from "../../results/edit-result-json.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { isIncomplete } from "../../results/salvage-json.ts";

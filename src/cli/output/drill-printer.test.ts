@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { DrillEvent, DrillReport } from "../../operations/cluster-drill/drill-report.ts";
+import type { DrillEvent, DrillReport } from "../../drill/cluster/drill-report.ts";
 import { DrillPrinter } from "./drill-printer.ts";
 
 const report: DrillReport = {

@@ -1,5 +1,5 @@
-import { nameList } from "../../cluster/name-list.ts";
-import type { DrillEvent, DrillReport, DrillStep, LostReplica } from "../../operations/cluster-drill/drill-report.ts";
+import type { DrillEvent, DrillReport, DrillStep, LostReplica } from "../../drill/cluster/drill-report.ts";
+import { nameList } from "../../name-list.ts";
 import { Chapters } from "./chapters.ts";
 import { comparisonLines } from "./comparison-lines.ts";
 import { formatBytes, formatCount, formatSeconds, plural } from "./format-values.ts";

@@ -1,8 +1,8 @@
-import type { StoredStream } from "../../backups/read-backup.ts";
+import type { EditResult } from "../../archive/edit/edit-archive.ts";
+import type { StoredStream } from "../../archive/read-backup.ts";
 import { ExitCode } from "../../errors.ts";
-import type { DropReason } from "../../formats/edit/message-filter.ts";
+import type { DropReason } from "../../formats/directory/manifest.ts";
 import type { SalvageReport } from "../../formats/salvage/salvage-report.ts";
-import type { EditResult } from "../../operations/archive-edit/edit-archive.ts";
 import { editResultJson } from "../../results/edit-result-json.ts";
 import { isIncomplete, salvageJson } from "../../results/salvage-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";

@@ -1,6 +1,6 @@
 import { type ExitCode, RelightError } from "../../errors.ts";
-import type { ExtractReport } from "../../operations/archive-extract/extract-archive.ts";
-import type { ExtractedStream } from "../../operations/archive-extract/extract-streams.ts";
+import type { ExtractReport } from "../../restore/extract/extract-archive.ts";
+import type { ExtractedStream } from "../../restore/extract/extract-streams.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { extractedStreamJson } from "../../results/extracted-stream-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";

@@ -1,7 +1,7 @@
+import type { ArchivedMessage } from "../../archive/read/archived-message.ts";
+import type { BucketObject } from "../../archive/read/bucket-content.ts";
+import type { BucketKey } from "../../archive/read/key-list.ts";
 import { isoTime } from "../../formats/directory/archive-facts.ts";
-import type { ArchivedMessage } from "../../operations/archive-read/archived-message.ts";
-import type { BucketObject } from "../../operations/archive-read/bucket-content.ts";
-import type { BucketKey } from "../../operations/archive-read/key-list.ts";
 import { decodeText } from "../../results/message-json.ts";
 import { visibleText } from "../../visible-text.ts";
 import { formatBytes } from "./format-values.ts";

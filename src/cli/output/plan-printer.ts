@@ -1,6 +1,6 @@
-import type { Picture } from "../../cluster/picture.ts";
+import type { ApplyStart } from "../../cluster/apply/apply-recovery.ts";
 import type { ClusterPlan } from "../../cluster/plan/cluster-plan.ts";
-import type { ApplyStart } from "../../operations/cluster-recovery/apply-recovery.ts";
+import type { Picture } from "../../cluster/state/picture.ts";
 import { renderClusterPlan } from "./cluster-plan.ts";
 import { printText } from "./print-text.ts";
 import { situationLine } from "./situation-line.ts";

@@ -1,4 +1,4 @@
-import type { Notice } from "../../operations/cluster-look/notice.ts";
+import type { Notice } from "../../cluster/status/notice.ts";
 import { printMessage } from "./print-text.ts";
 
 export function printNotice({ text, hint }: Notice): void {

@@ -1,5 +1,5 @@
+import type { RecoveryEvent } from "../../cluster/apply/recovery-request.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
-import type { RecoveryEvent } from "../../operations/cluster-recovery/recovery-request.ts";
 import { visibleText } from "../../visible-text.ts";
 import { formatBytes, formatSeconds, plural } from "./format-values.ts";
 import { readableTimes, stepName } from "./step-names.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { RecoveryOutcome, StepRecord } from "../../operations/cluster-recovery/recovery-request.ts";
+import type { RecoveryOutcome, StepRecord } from "../../cluster/apply/recovery-request.ts";
 import { renderRecovery } from "./recovery-report.ts";
 
 function rendered(...steps: readonly Pick<StepRecord, "kind" | "state">[]): string {

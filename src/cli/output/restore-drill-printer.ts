@@ -1,4 +1,4 @@
-import type { RestoreDrillEvent, RestoreDrillReport } from "../../operations/restore-drill/restore-drill-report.ts";
+import type { RestoreDrillEvent, RestoreDrillReport } from "../../maintenance/overview/restore-drill-report.ts";
 import { Chapters } from "./chapters.ts";
 import { comparisonLines } from "./comparison-lines.ts";
 import { formatBytes, formatCount, formatSeconds, plural } from "./format-values.ts";

@@ -1,6 +1,6 @@
-import type { StreamRestoreEvent } from "../../operations/stream-restore/restore-events.ts";
-import type { RestorePlan } from "../../operations/stream-restore/restore-plan.ts";
-import type { StreamRestoreResult } from "../../operations/stream-restore/restore-streams.ts";
+import type { StreamRestoreEvent } from "../../restore/plan/restore-events.ts";
+import type { RestorePlan } from "../../restore/plan/restore-plan.ts";
+import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
 import { reportError } from "../report-error.ts";
 import { formatCount, formatSeconds, plural } from "./format-values.ts";
 import { jsonEvents } from "./json-events.ts";

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { planCluster } from "../../cluster/plan/plan-cluster.ts";
 import {
   backup,
   n3Gone,
@@ -13,7 +12,8 @@ import {
   unanswered,
   whole,
   withSpare,
-} from "../../testing/sketch-situation.ts";
+} from "../../../test/support/sketch-situation.ts";
+import { planCluster } from "../../cluster/plan/plan-cluster.ts";
 import { situationLine } from "./situation-line.ts";
 
 function lineOf(situation: Situation, applied = false): string | null {

@@ -1,9 +1,9 @@
-import { type ClusterStatus, clusterStatus } from "../../cluster/cluster-status.ts";
-import type { StreamState } from "../../cluster/diagnosis/diagnose-stream.ts";
-import { findStream, type Ledger, streamKey } from "../../cluster/ledger.ts";
-import { nameList, shortNameList } from "../../cluster/name-list.ts";
-import type { Picture } from "../../cluster/picture.ts";
+import { type ClusterStatus, clusterStatus } from "../../cluster/diagnose/cluster-status.ts";
+import type { StreamState } from "../../cluster/diagnose/diagnose-stream.ts";
 import type { ClusterPlan, PlanStep, StepKind } from "../../cluster/plan/cluster-plan.ts";
+import { findStream, type Ledger, streamKey } from "../../cluster/state/ledger.ts";
+import type { Picture } from "../../cluster/state/picture.ts";
+import { nameList, shortNameList } from "../../name-list.ts";
 import { plural } from "./format-values.ts";
 
 export interface SituationView {

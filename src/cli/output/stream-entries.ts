@@ -1,8 +1,8 @@
 import { ExitCode } from "../../errors.ts";
-import type { StreamState } from "../../operations/repository-restore/choose-state.ts";
 import { unreleasedLosses } from "../../repository/unreleased-losses.ts";
 import { unreleasedLossJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import type { StreamState } from "../../source/choose-state.ts";
 import { printJson } from "../run-command.ts";
 import { formatCount } from "./format-values.ts";
 import { printMessage, printText } from "./print-text.ts";

@@ -1,7 +1,7 @@
-import { timeText } from "../../cluster/time-text.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import type { UnreleasedLoss } from "../../repository/unreleased-losses.ts";
 import { shellCommand } from "../../shell-command.ts";
+import { timeText } from "../../time-text.ts";
 import { plural } from "./format-values.ts";
 import { printText } from "./print-text.ts";
 

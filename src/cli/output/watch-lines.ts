@@ -1,5 +1,5 @@
+import type { WatchEvent } from "../../cluster/watch/watch-request.ts";
 import type { WatchedChange } from "../../cluster/watch/watched-things.ts";
-import type { WatchEvent } from "../../operations/cluster-watch/watch-request.ts";
 import { lightMarks } from "./cluster-status.ts";
 import { formatSeconds, plural } from "./format-values.ts";
 import { type ProposalView, proposalLines } from "./proposal-lines.ts";

@@ -1,5 +1,5 @@
-import { isSeen } from "../../cluster/unseen.ts";
-import type { WatchEvent } from "../../operations/cluster-watch/watch-request.ts";
+import { isSeen } from "../../cluster/state/unseen.ts";
+import type { WatchEvent } from "../../cluster/watch/watch-request.ts";
 import { renderClusterStatus } from "./cluster-status.ts";
 import { formatSeconds } from "./format-values.ts";
 import { type ProposalView, proposalLines } from "./proposal-lines.ts";

@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { GarbageNudge } from "../../files/garbage-nudge.ts";
+import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { terminalText } from "./terminal-text.ts";
 

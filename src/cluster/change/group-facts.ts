@@ -1,11 +1,11 @@
 import { RelightError } from "../../errors.ts";
-import type { StreamStanding } from "../diagnosis/stream-standing.ts";
-import { keepsUp } from "../keeps-up.ts";
-import { nameList } from "../name-list.ts";
+import { keepsUp } from "../../jetstream/keeps-up.ts";
+import { nameList } from "../../name-list.ts";
+import type { StreamStanding } from "../diagnose/stream-standing.ts";
 import { candidates } from "../plan/candidates.ts";
 import type { Blocker, PlanStep } from "../plan/cluster-plan.ts";
 import type { View } from "../plan/view.ts";
-import { isSeen } from "../unseen.ts";
+import { isSeen } from "../state/unseen.ts";
 import type { StreamChange } from "./stream-change.ts";
 
 /** Plans one kind of change, and adds the reasons against it to `blockers`. */

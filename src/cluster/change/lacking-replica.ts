@@ -1,4 +1,4 @@
-import type { StreamStanding } from "../diagnosis/stream-standing.ts";
+import type { StreamStanding } from "../diagnose/stream-standing.ts";
 
 /**
  * The only replica that has less than its leader, while all others equal the leader. Replacing it loses nothing. null:

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { type PeerSketch, sketchPicture, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
 import { isRelightError } from "../../errors.ts";
-import { type PeerSketch, sketchPicture, sketchSample, sketchStream } from "../../testing/sketch-cluster.ts";
-import { emptyLedger } from "../ledger.ts";
-import type { Sample, StreamPicture } from "../picture.ts";
 import { defaultThresholds, noWords, type PlanRequest } from "../plan/plan-request.ts";
+import { emptyLedger } from "../state/ledger.ts";
+import type { Sample, StreamPicture } from "../state/picture.ts";
 import { planChange } from "./plan-change.ts";
 import type { ChangePlan, StreamChange } from "./stream-change.ts";
 

@@ -1,11 +1,11 @@
 import { RelightError } from "../../errors.ts";
 import { shellCommand } from "../../shell-command.ts";
-import type { StreamStanding } from "../diagnosis/stream-standing.ts";
+import type { StreamStanding } from "../diagnose/stream-standing.ts";
 import type { Blocker } from "../plan/cluster-plan.ts";
 import type { PlanRequest } from "../plan/plan-request.ts";
 import { type View, viewOf } from "../plan/view.ts";
-import { isSeen } from "../unseen.ts";
-import { clusterRules } from "../version-hazards.ts";
+import { isSeen } from "../state/unseen.ts";
+import { clusterRules } from "../state/version-hazards.ts";
 import { block, memberOf, type PlanVerb } from "./group-facts.ts";
 import { lackingReplica } from "./lacking-replica.ts";
 import { planMove } from "./plan-move.ts";

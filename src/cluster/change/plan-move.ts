@@ -1,7 +1,7 @@
 import { shellCommand } from "../../shell-command.ts";
 import { condition, makeStep, verifications } from "../plan/make-step.ts";
 import { consumerRisk, replicaRisk } from "../plan/move-risk.ts";
-import { isSeen } from "../unseen.ts";
+import { isSeen } from "../state/unseen.ts";
 import { block, memberOf, noCandidate, type PlanVerb, placesOf, possibleServers } from "./group-facts.ts";
 
 /** Moves a replica with its data to another server. Its present server must answer. */

@@ -1,9 +1,9 @@
+import { nameList } from "../../name-list.ts";
 import { shellCommand } from "../../shell-command.ts";
-import { nameList } from "../name-list.ts";
 import { condition, makeStep, verifications } from "../plan/make-step.ts";
 import { consumersOn } from "../plan/plan-consumers.ts";
 import { serversOfKind } from "../plan/view.ts";
-import { quorumOf } from "../quorum.ts";
+import { quorumOf } from "../state/quorum.ts";
 import { block, keepingUp, memberOf, noCandidate, type PlanVerb, placesOf, possibleServers } from "./group-facts.ts";
 
 /**

@@ -1,11 +1,11 @@
+import { nameList } from "../../name-list.ts";
 import { shellCommand } from "../../shell-command.ts";
-import type { ServerStanding } from "../diagnosis/server-standing.ts";
-import { nameList } from "../name-list.ts";
-import { isMeant } from "../peer-id.ts";
+import type { ServerStanding } from "../diagnose/server-standing.ts";
 import { candidates } from "../plan/candidates.ts";
 import type { Blocker, ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import type { PlanRequest } from "../plan/plan-request.ts";
 import { viewOf } from "../plan/view.ts";
+import { isMeant } from "../state/peer-id.ts";
 import { block } from "./group-facts.ts";
 
 /** What the plan says about the removal of one server. */

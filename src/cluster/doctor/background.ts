@@ -1,5 +1,6 @@
-import type { Ledger } from "../ledger.ts";
+import type { MonitoringPort } from "../observe/monitoring-ports.ts";
 import type { BackupCover } from "../plan/plan-request.ts";
+import type { Ledger } from "../state/ledger.ts";
 import type { VerifiedStream } from "../verify/verified-stream.ts";
 
 /** What some checks need besides a picture. Undefined: it was not given. */
@@ -13,11 +14,4 @@ export interface Background {
   readonly verified?: readonly VerifiedStream[] | undefined;
   /** Where the servers listen for monitoring over HTTP. */
   readonly monitoring?: readonly MonitoringPort[] | undefined;
-}
-
-export interface MonitoringPort {
-  readonly server: string;
-  /** The address that it listens on: "0.0.0.0" means all addresses. */
-  readonly host: string;
-  readonly port: number;
 }

@@ -1,9 +1,10 @@
-import { streamKey } from "../ledger.ts";
 import { beganAgain } from "../plan/less-than-backup.ts";
 import type { BackupCover } from "../plan/plan-request.ts";
 import { defaultThresholds } from "../plan/plan-request.ts";
-import { seenOr } from "../unseen.ts";
-import { allStreams, type Check, finding, streamLabel } from "./finding.ts";
+import { streamKey } from "../state/ledger.ts";
+import { allStreams } from "../state/picture.ts";
+import { seenOr } from "../state/unseen.ts";
+import { type Check, finding, streamLabel } from "./finding.ts";
 
 /** D2: streams without a backup, with an old one, or with less than their backup. */
 export const checkBackups: Check = {

@@ -1,6 +1,7 @@
-import { type ReplicaDifference, replicaDifferences } from "../diagnosis/replica-differences.ts";
-import type { ReplicaPicture, StreamPicture } from "../picture.ts";
-import { allStreams, type Check, finding, inEarlier, streamLabel } from "./finding.ts";
+import { type ReplicaDifference, replicaDifferences } from "../diagnose/replica-differences.ts";
+import type { ReplicaPicture, StreamPicture } from "../state/picture.ts";
+import { allStreams } from "../state/picture.ts";
+import { type Check, finding, inEarlier, streamLabel } from "./finding.ts";
 
 /**
  * D9: replicas whose own counters differ. Messages in flight make them differ for a moment, so both looks must show it.

@@ -1,4 +1,4 @@
-import { isSeen } from "../unseen.ts";
+import { isSeen } from "../state/unseen.ts";
 import { type Check, finding } from "./finding.ts";
 
 /**

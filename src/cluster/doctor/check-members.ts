@@ -1,8 +1,8 @@
-import { removedAndBack } from "../diagnosis/removed-and-back.ts";
-import type { Ledger } from "../ledger.ts";
-import type { Sample } from "../picture.ts";
-import type { MetaPicture } from "../server-picture.ts";
-import { isSeen } from "../unseen.ts";
+import { removedAndBack } from "../diagnose/removed-and-back.ts";
+import type { Ledger } from "../state/ledger.ts";
+import type { Sample } from "../state/picture.ts";
+import type { MetaPicture } from "../state/server-picture.ts";
+import { isSeen } from "../state/unseen.ts";
 import { type Check, type Finding, finding } from "./finding.ts";
 
 /** D6: a meta group without a leader, with unknown members, of an even size, or without some of the servers. */

@@ -1,4 +1,4 @@
-import { type Regression, regressions } from "../regressions.ts";
+import { type Regression, regressions } from "../state/regressions.ts";
 import { type Check, finding } from "./finding.ts";
 
 /**

@@ -1,8 +1,8 @@
-import { emptyLedger } from "../ledger.ts";
-import type { Picture } from "../picture.ts";
 import { candidates } from "../plan/candidates.ts";
 import { defaultThresholds, noWords } from "../plan/plan-request.ts";
 import { serversOfKind, type View, viewOf } from "../plan/view.ts";
+import { emptyLedger } from "../state/ledger.ts";
+import type { Picture } from "../state/picture.ts";
 import type { Finding } from "./finding.ts";
 
 /** How many streams of a server are named. */

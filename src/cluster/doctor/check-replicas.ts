@@ -1,7 +1,8 @@
-import { diagnoseStreams } from "../diagnosis/diagnose-stream.ts";
-import { silentConsumers } from "../diagnosis/silent-consumers.ts";
-import type { Picture } from "../picture.ts";
-import { allStreams, type Check, type Finding, finding, inEarlier, streamLabel } from "./finding.ts";
+import { diagnoseStreams } from "../diagnose/diagnose-stream.ts";
+import { silentConsumers } from "../diagnose/silent-consumers.ts";
+import type { Picture } from "../state/picture.ts";
+import { allStreams } from "../state/picture.ts";
+import { type Check, type Finding, finding, inEarlier, streamLabel } from "./finding.ts";
 
 /** D7: streams that lack replicas in both looks, or are stuck in a change. */
 export const checkReplicas: Check = {

@@ -1,4 +1,4 @@
-import { removedAndBack, removedCure } from "../diagnosis/removed-and-back.ts";
+import { removedAndBack, removedCure } from "../diagnose/removed-and-back.ts";
 import { type Check, finding } from "./finding.ts";
 
 /**

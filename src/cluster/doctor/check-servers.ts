@@ -1,4 +1,4 @@
-import { isSeen, seenOr } from "../unseen.ts";
+import { isSeen, seenOr } from "../state/unseen.ts";
 import type { Check, Finding } from "./finding.ts";
 
 /** If clocks differ by more than this, message times and ages contradict each other. */

@@ -1,5 +1,6 @@
-import { isSeen } from "../unseen.ts";
-import { allStreams, type Check, type Finding, streamLabel } from "./finding.ts";
+import { allStreams } from "../state/picture.ts";
+import { isSeen } from "../state/unseen.ts";
+import { type Check, type Finding, streamLabel } from "./finding.ts";
 
 /**
  * D1: streams that the loss of one server destroys or stops. This is only advice: the number of replicas is the user's

@@ -1,8 +1,9 @@
-import { livingPeers } from "../diagnosis/living-peers.ts";
-import { quorumOf } from "../quorum.ts";
-import { isSeen } from "../unseen.ts";
+import { livingPeers } from "../diagnose/living-peers.ts";
+import { allStreams } from "../state/picture.ts";
+import { quorumOf } from "../state/quorum.ts";
+import { isSeen } from "../state/unseen.ts";
 import { irreplaceable } from "./check-replaceability.ts";
-import { allStreams, type Check, streamLabel } from "./finding.ts";
+import { type Check, streamLabel } from "./finding.ts";
 
 /** How many streams are named. */
 const named = 5;

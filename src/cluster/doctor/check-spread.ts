@@ -1,5 +1,6 @@
-import { isSeen, seenOr } from "../unseen.ts";
-import { allStreams, type Check, streamLabel } from "./finding.ts";
+import { allStreams } from "../state/picture.ts";
+import { isSeen, seenOr } from "../state/unseen.ts";
+import { type Check, streamLabel } from "./finding.ts";
 
 /** Tag prefixes for places that can fail as a whole; the smallest place comes first. */
 const places = ["rack:", "az:", "zone:", "region:", "dc:"];

@@ -1,4 +1,4 @@
-import { isSeen } from "../unseen.ts";
+import { isSeen } from "../state/unseen.ts";
 import { type Check, finding } from "./finding.ts";
 
 /** Below this free part of its limit a server is short of storage. */

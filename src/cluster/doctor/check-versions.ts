@@ -1,5 +1,5 @@
-import { isSeen } from "../unseen.ts";
-import { versionHazards } from "../version-hazards.ts";
+import { isSeen } from "../state/unseen.ts";
+import { versionHazards } from "../state/version-hazards.ts";
 import type { Check } from "./finding.ts";
 
 /** D13: known faults of the server versions that can lose data. Only advice, because they are rare. */

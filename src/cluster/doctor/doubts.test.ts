@@ -1,10 +1,19 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { sketchPicture, sketchSample, sketchStream } from "../../testing/sketch-cluster.ts";
-import { backup, consumer, good, healthy, now, replica, whole, withStream } from "../../testing/sketch-health.ts";
-import type { Sample } from "../picture.ts";
+import { sketchPicture, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
+import {
+  backup,
+  consumer,
+  good,
+  healthy,
+  now,
+  replica,
+  whole,
+  withStream,
+} from "../../../test/support/sketch-health.ts";
 import type { BackupCover } from "../plan/plan-request.ts";
-import type { Unseen } from "../unseen.ts";
+import type { Sample } from "../state/picture.ts";
+import type { Unseen } from "../state/unseen.ts";
 import { checks, examine } from "./examine.ts";
 
 describe("what the doctor does not report, and does not check", () => {

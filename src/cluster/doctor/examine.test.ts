@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { sketchPeer, sketchPicture, sketchSample, sketchServer, sketchStream } from "../../testing/sketch-cluster.ts";
+import {
+  sketchPeer,
+  sketchPicture,
+  sketchSample,
+  sketchServer,
+  sketchStream,
+} from "../../../test/support/sketch-cluster.ts";
 import {
   backup,
   consumer,
@@ -19,10 +25,10 @@ import {
   withMeta,
   withServers,
   withStream,
-} from "../../testing/sketch-health.ts";
-import { emptyLedger } from "../ledger.ts";
-import { mergeLedger } from "../merge-ledger.ts";
-import type { Sample } from "../picture.ts";
+} from "../../../test/support/sketch-health.ts";
+import { emptyLedger } from "../state/ledger.ts";
+import { mergeLedger } from "../state/merge-ledger.ts";
+import type { Sample } from "../state/picture.ts";
 import type { Background } from "./background.ts";
 import { checks, examine } from "./examine.ts";
 import type { Severity } from "./finding.ts";

@@ -1,5 +1,5 @@
-import type { Picture } from "../picture.ts";
-import { isSeen } from "../unseen.ts";
+import type { Picture } from "../state/picture.ts";
+import { isSeen } from "../state/unseen.ts";
 import type { Background } from "./background.ts";
 import { checkBackups } from "./check-backups.ts";
 import { checkContent } from "./check-content.ts";

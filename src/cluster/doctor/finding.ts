@@ -1,5 +1,5 @@
-import type { Picture, Sample, StreamPicture } from "../picture.ts";
-import { streamIn } from "../stream-in.ts";
+import type { Picture, StreamPicture } from "../state/picture.ts";
+import { streamIn } from "../state/stream-in.ts";
 import type { Background } from "./background.ts";
 
 /** A fault, or a risk that becomes one when something else fails. */
@@ -37,11 +37,6 @@ export function finding(
   { title, evidence, cure }: { readonly title: string; readonly evidence: readonly string[]; readonly cure: string },
 ): readonly Finding[] {
   return evidence.length === 0 ? [] : [{ id, severity, title, evidence, cure }];
-}
-
-/** All streams of a sample. */
-export function allStreams({ accounts }: Sample): readonly StreamPicture[] {
-  return accounts.flatMap(({ streams }) => streams);
 }
 
 /** How evidence names a stream: "APP > ORDERS", as the servers do. */

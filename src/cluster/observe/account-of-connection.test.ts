@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { connect } from "@nats-io/transport-node";
-import { LocalServer } from "../../local/local-server.ts";
+import { LocalServer } from "../../drill/servers/local-server.ts";
 import { accountOfConnection } from "./account-of-connection.ts";
 
 it("the server tells the account of a connection, even on 2.9; without an answer it is not known", async () => {

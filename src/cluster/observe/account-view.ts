@@ -5,8 +5,8 @@ import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { askEach } from "../../jetstream/read-list.ts";
-import type { StreamAnswer } from "../stream-picture.ts";
-import { type Known, seenOr, type Unseen } from "../unseen.ts";
+import type { StreamAnswer } from "../state/stream-picture.ts";
+import { type Known, seenOr, type Unseen } from "../state/unseen.ts";
 import { accountOfConnection } from "./account-of-connection.ts";
 import { whyUnseen } from "./ask-servers.ts";
 

@@ -1,6 +1,6 @@
 import { type NatsConnection, RequestError } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
-import type { Known, Unseen } from "../unseen.ts";
+import type { Known, Unseen } from "../state/unseen.ts";
 import type { StatszAnswer } from "./server-answers.ts";
 
 export interface PingOptions {

@@ -1,6 +1,6 @@
-import type { AccountPicture, Sample } from "../picture.ts";
-import type { MetaPicture, PeerPicture, ServerPicture } from "../server-picture.ts";
-import { isSeen, isUnseen, type Known, seenOr, type Unseen } from "../unseen.ts";
+import type { AccountPicture, Sample } from "../state/picture.ts";
+import type { MetaPicture, PeerPicture, ServerPicture } from "../state/server-picture.ts";
+import { isSeen, isUnseen, type Known, seenOr, type Unseen } from "../state/unseen.ts";
 import { pictureServers, spokenOf } from "./picture-servers.ts";
 import type { SystemView } from "./system-view.ts";
 

@@ -1,7 +1,6 @@
 import type { NatsConnection } from "@nats-io/nats-core";
-import type { MonitoringPort } from "../doctor/background.ts";
-import type { Sample } from "../picture.ts";
-import { isSeen } from "../unseen.ts";
+import type { Sample } from "../state/picture.ts";
+import { isSeen } from "../state/unseen.ts";
 import { askServer } from "./ask-servers.ts";
 
 interface VarzAnswer {
@@ -23,4 +22,11 @@ export async function monitoringPorts(
     return [http, https].filter((port) => port > 0).map((port) => ({ server: name, host: host || "0.0.0.0", port }));
   });
   return (await Promise.all(asked)).flat();
+}
+
+export interface MonitoringPort {
+  readonly server: string;
+  /** The address that it listens on: "0.0.0.0" means all addresses. */
+  readonly host: string;
+  readonly port: number;
 }

@@ -1,7 +1,7 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import type { Sample, Sight } from "../picture.ts";
-import { isSeen, isUnseen, type Known, seenOr, type Unseen } from "../unseen.ts";
+import type { Sample, Sight } from "../state/picture.ts";
+import { isSeen, isUnseen, type Known, seenOr, type Unseen } from "../state/unseen.ts";
 import { type AccountView, askStreams, listAccount } from "./account-view.ts";
 import { everyoneAnswered, gatherServers } from "./gather-servers.ts";
 import { type AskedAccount, heldStreams, ownAccount, pictureAccounts } from "./picture-accounts.ts";

@@ -3,15 +3,15 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { makeOperatorMode } from "../../../test/support/operator-mode.ts";
+import { createStream } from "../../../test/support/stream-setup.ts";
+import { LocalServer } from "../../drill/servers/local-server.ts";
 import { connect } from "../../jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { resolveSystemSettings } from "../../jetstream/connection/resolve-system-settings.ts";
 import { openSettingsSession } from "../../jetstream/connection/settings-session.ts";
-import { LocalServer } from "../../local/local-server.ts";
-import { makeOperatorMode } from "../../testing/operator-mode.ts";
-import { createStream } from "../../testing/stream-setup.ts";
-import { clusterStatus } from "../cluster-status.ts";
-import { isSeen } from "../unseen.ts";
+import { clusterStatus } from "../diagnose/cluster-status.ts";
+import { isSeen } from "../state/unseen.ts";
 import { observeCluster } from "./observe-cluster.ts";
 
 for (const version of ["2.10", "2.15"]) {

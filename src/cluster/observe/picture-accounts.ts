@@ -1,11 +1,11 @@
 import { inParallel } from "../../in-parallel.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { nameless } from "../by-account.ts";
-import { nameList } from "../name-list.ts";
-import type { AccountPicture } from "../picture.ts";
-import type { StreamPicture } from "../stream-picture.ts";
-import { isSeen, isUnseen, type Known, seenOr } from "../unseen.ts";
+import { nameList } from "../../name-list.ts";
+import { nameless } from "../state/by-account.ts";
+import type { AccountPicture } from "../state/picture.ts";
+import type { StreamPicture } from "../state/stream-picture.ts";
+import { isSeen, isUnseen, type Known, seenOr } from "../state/unseen.ts";
 import type { AccountView, StreamView } from "./account-view.ts";
 import { pictureConsumers } from "./picture-consumers.ts";
 import { pictureStream, type StreamReplica, settingsOf } from "./picture-stream.ts";

@@ -1,8 +1,8 @@
 import { inParallel } from "../../in-parallel.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import type { ConsumerPicture, StreamSettings } from "../stream-picture.ts";
-import { isSeen, isUnseen, type Known, type Unseen } from "../unseen.ts";
+import type { ConsumerPicture, StreamSettings } from "../state/stream-picture.ts";
+import { isSeen, isUnseen, type Known, type Unseen } from "../state/unseen.ts";
 import { askConsumer, consumerNames } from "./account-view.ts";
 import { pictureGroup, type Testimony } from "./picture-group.ts";
 import type { StreamReplica } from "./picture-stream.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { peerIdOf } from "../peer-id.ts";
-import type { PeerPicture } from "../server-picture.ts";
-import { isSeen, type Known } from "../unseen.ts";
+import { peerIdOf } from "../state/peer-id.ts";
+import type { PeerPicture } from "../state/server-picture.ts";
+import { isSeen, type Known } from "../state/unseen.ts";
 import { pictureGroup } from "./picture-group.ts";
 import { pictureMeta } from "./picture-meta.ts";
 import type { MetaAnswer, PeerAnswer } from "./server-answers.ts";

@@ -1,7 +1,7 @@
-import { peerIdOf } from "../peer-id.ts";
-import { quorumOf } from "../quorum.ts";
-import type { MetaClaim, MetaPicture, PeerPicture } from "../server-picture.ts";
-import { isSeen, type Known } from "../unseen.ts";
+import { peerIdOf } from "../state/peer-id.ts";
+import { quorumOf } from "../state/quorum.ts";
+import type { MetaClaim, MetaPicture, PeerPicture } from "../state/server-picture.ts";
+import { isSeen, type Known } from "../state/unseen.ts";
 import { identity, pictureGroup, type Testimony } from "./picture-group.ts";
 import type { MetaAnswer } from "./server-answers.ts";
 import type { ServerView } from "./system-view.ts";

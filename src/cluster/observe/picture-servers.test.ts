@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { isSeen } from "../unseen.ts";
+import { isSeen } from "../state/unseen.ts";
 import { pictureServers } from "./picture-servers.ts";
 import type { HealthzAnswer } from "./server-answers.ts";
 import type { SystemView } from "./system-view.ts";

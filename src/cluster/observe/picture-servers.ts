@@ -1,6 +1,6 @@
-import { peerIdOf } from "../peer-id.ts";
-import type { HealthPicture, JetStreamPicture, ServerPicture } from "../server-picture.ts";
-import { isSeen, isUnseen, type Known, type Unseen } from "../unseen.ts";
+import { peerIdOf } from "../state/peer-id.ts";
+import type { HealthPicture, JetStreamPicture, ServerPicture } from "../state/server-picture.ts";
+import { isSeen, isUnseen, type Known, type Unseen } from "../state/unseen.ts";
 import type { HealthzAnswer, JszAnswer, StatszAnswer } from "./server-answers.ts";
 import type { ServerView, SystemView } from "./system-view.ts";
 

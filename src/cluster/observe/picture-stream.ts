@@ -8,8 +8,8 @@ import type {
   StreamCounters,
   StreamPicture,
   StreamSettings,
-} from "../stream-picture.ts";
-import { isUnseen, type Known, type Unseen } from "../unseen.ts";
+} from "../state/stream-picture.ts";
+import { isUnseen, type Known, type Unseen } from "../state/unseen.ts";
 import { identity, pictureGroup, type Testimony } from "./picture-group.ts";
 import type { GroupAnswer, ReplicaState, StreamDetail } from "./server-answers.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { Sample } from "../picture.ts";
+import type { Sample } from "../state/picture.ts";
 import { SampleTrail } from "./sample-trail.ts";
 
 /** A sample that was taken so many seconds after noon. */

@@ -1,4 +1,4 @@
-import type { Picture, Sample } from "../picture.ts";
+import type { Picture, Sample } from "../state/picture.ts";
 import { defaultGapMs } from "./take-picture.ts";
 
 /** The latest looks. It keeps as many as a later picture may still need as its earlier look. */

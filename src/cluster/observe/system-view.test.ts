@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { NatsConnection } from "@nats-io/nats-core";
-import { isSeen, isUnseen } from "../unseen.ts";
+import { isSeen, isUnseen } from "../state/unseen.ts";
 import { lookAsSystem } from "./system-view.ts";
 
 /** Two servers of a cluster, as a user sees them who may ask for these things. */

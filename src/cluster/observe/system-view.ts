@@ -1,5 +1,5 @@
 import type { NatsConnection } from "@nats-io/nats-core";
-import { isUnseen, type Known } from "../unseen.ts";
+import { isUnseen, type Known } from "../state/unseen.ts";
 import { askServer, pingServers } from "./ask-servers.ts";
 import type { AccountDetail, HealthzAnswer, JszAnswer, StatszAnswer } from "./server-answers.ts";
 import { type ConnectedServer, serversHere } from "./servers-here.ts";

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { RelightError } from "../../errors.ts";
-import type { Picture, Sample } from "../picture.ts";
+import type { Picture, Sample } from "../state/picture.ts";
 import { type ObserveOptions, observeCluster } from "./observe-cluster.ts";
 
 export interface TakePictureOptions extends Omit<ObserveOptions, "earlier"> {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { planLines, stepOf } from "../../testing/check-plan.ts";
+import { planLines, stepOf } from "../../../test/support/check-plan.ts";
 import {
   backup,
   before,
@@ -12,10 +12,10 @@ import {
   three,
   unanswered,
   withSpare,
-} from "../../testing/sketch-situation.ts";
-import { emptyLedger } from "../ledger.ts";
-import { noteBegun } from "../note-done.ts";
+} from "../../../test/support/sketch-situation.ts";
+import { emptyLedger } from "../state/ledger.ts";
 import { missingStreams } from "./missing-streams.ts";
+import { noteBegun } from "./note-done.ts";
 import type { BackupCover } from "./plan-request.ts";
 import { viewOf } from "./view.ts";
 

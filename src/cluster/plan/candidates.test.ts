@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { planOf } from "../../testing/check-plan.ts";
+import { planOf } from "../../../test/support/check-plan.ts";
 import {
   n3Gone,
   type Situation,
@@ -8,8 +8,8 @@ import {
   sketchRequest,
   withMeta,
   withSpare,
-} from "../../testing/sketch-situation.ts";
-import type { JetStreamPicture, StreamPicture, StreamSettings } from "../picture.ts";
+} from "../../../test/support/sketch-situation.ts";
+import type { JetStreamPicture, StreamPicture, StreamSettings } from "../state/picture.ts";
 
 /** What is said against n4, the only server that could take n3's replica; null: it can. */
 function against(situation: Partial<Situation>, settings: Partial<StreamSettings> = {}): string | null {

@@ -1,8 +1,8 @@
 import { groupDigits } from "../../group-digits.ts";
-import type { ServerStanding } from "../diagnosis/server-standing.ts";
-import type { StreamStanding } from "../diagnosis/stream-standing.ts";
-import { nameList } from "../name-list.ts";
-import { isSeen, seenOr } from "../unseen.ts";
+import { nameList } from "../../name-list.ts";
+import type { ServerStanding } from "../diagnose/server-standing.ts";
+import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import { isSeen, seenOr } from "../state/unseen.ts";
 import { serversOfKind, type View } from "./view.ts";
 
 /**

@@ -1,5 +1,5 @@
-import type { GivenUpStream } from "../owed-restores.ts";
-import type { VersionHazard } from "../version-hazards.ts";
+import type { GivenUpStream } from "../state/owed-restores.ts";
+import type { VersionHazard } from "../state/version-hazards.ts";
 
 /**
  * The steps that recover a cluster, in order: plain JSON data. A plan is true only for the moment for which it was

@@ -1,9 +1,16 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { planLines, stepOf } from "../../testing/check-plan.ts";
-import { backup, before, remembered, replicated, type Situation, unanswered } from "../../testing/sketch-situation.ts";
-import type { LedgerStream } from "../ledger.ts";
-import type { Sample } from "../picture.ts";
+import { planLines, stepOf } from "../../../test/support/check-plan.ts";
+import {
+  backup,
+  before,
+  remembered,
+  replicated,
+  type Situation,
+  unanswered,
+} from "../../../test/support/sketch-situation.ts";
+import type { LedgerStream } from "../state/ledger.ts";
+import type { Sample } from "../state/picture.ts";
 import type { BackupCover } from "./plan-request.ts";
 
 const old = "2026-01-01T00:00:00Z";

@@ -1,11 +1,11 @@
 import { groupDigits } from "../../group-digits.ts";
 import { shellCommand } from "../../shell-command.ts";
-import { type LedgerStream, streamKey } from "../ledger.ts";
-import type { GivenUpStream } from "../owed-restores.ts";
-import type { StreamCounters } from "../picture.ts";
-import { spanText } from "../span-text.ts";
-import { knownTimes } from "../stream-identity.ts";
-import { timeText } from "../time-text.ts";
+import { spanText } from "../../span-text.ts";
+import { timeText } from "../../time-text.ts";
+import { type LedgerStream, streamKey } from "../state/ledger.ts";
+import type { GivenUpStream } from "../state/owed-restores.ts";
+import type { StreamCounters } from "../state/picture.ts";
+import { knownTimes } from "../state/stream-identity.ts";
 import { bestBackup } from "./best-backup.ts";
 import type { Blocker } from "./cluster-plan.ts";
 import type { BackupCover } from "./plan-request.ts";

@@ -1,6 +1,6 @@
 import { describe, it } from "node:test";
-import { checkPlan, type PlanRow } from "../../testing/check-plan.ts";
-import { backup, before, now, remembered, replicated, three } from "../../testing/sketch-situation.ts";
+import { checkPlan, type PlanRow } from "../../../test/support/check-plan.ts";
+import { backup, before, now, remembered, replicated, three } from "../../../test/support/sketch-situation.ts";
 
 const rows: readonly PlanRow[] = [
   {

@@ -1,7 +1,7 @@
 import { shellCommand } from "../../shell-command.ts";
-import type { StreamStanding } from "../diagnosis/stream-standing.ts";
-import { type LedgerStream, streamKey } from "../ledger.ts";
-import { isSeen } from "../unseen.ts";
+import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import { type LedgerStream, streamKey } from "../state/ledger.ts";
+import { isSeen } from "../state/unseen.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { lessThanBackups } from "./less-than-backup.ts";
 import { makeStep, verifications } from "./make-step.ts";

@@ -1,9 +1,10 @@
-import type { StreamStanding } from "../diagnosis/stream-standing.ts";
-import { streamKey } from "../ledger.ts";
-import type { StreamPicture } from "../picture.ts";
-import { creationTimes, isAmong, isBackupOf, reusesSequences } from "../stream-identity.ts";
-import { timeText } from "../time-text.ts";
-import { isSeen, seenOr } from "../unseen.ts";
+import { isAmong } from "../../jetstream/created-time.ts";
+import { timeText } from "../../time-text.ts";
+import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import { streamKey } from "../state/ledger.ts";
+import type { StreamPicture } from "../state/picture.ts";
+import { creationTimes, isBackupOf, reusesSequences } from "../state/stream-identity.ts";
+import { isSeen, seenOr } from "../state/unseen.ts";
 import type { BackupCover } from "./plan-request.ts";
 import type { View } from "./view.ts";
 

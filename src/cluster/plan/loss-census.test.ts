@@ -1,6 +1,6 @@
 import { describe, it } from "node:test";
-import { checkPlan, type PlanRow } from "../../testing/check-plan.ts";
-import { backup, before, remembered, replicated, three, whole } from "../../testing/sketch-situation.ts";
+import { checkPlan, type PlanRow } from "../../../test/support/check-plan.ts";
+import { backup, before, remembered, replicated, three, whole } from "../../../test/support/sketch-situation.ts";
 
 const rows: readonly PlanRow[] = [
   {

@@ -1,6 +1,6 @@
 import { shellCommand } from "../../shell-command.ts";
-import type { StreamStanding } from "../diagnosis/stream-standing.ts";
-import { restoredUpTo } from "../owed-restores.ts";
+import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import { restoredUpTo } from "../state/owed-restores.ts";
 import type { Blocker } from "./cluster-plan.ts";
 import { type Cover, coverOf } from "./cover.ts";
 import type { Loss } from "./find-losses.ts";

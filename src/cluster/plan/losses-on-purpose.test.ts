@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { checkPlan, type PlanRow, planLines, planOf } from "../../testing/check-plan.ts";
+import { checkPlan, type PlanRow, planLines, planOf } from "../../../test/support/check-plan.ts";
 import {
   backup,
   before,
@@ -11,7 +11,7 @@ import {
   three,
   unanswered,
   whole,
-} from "../../testing/sketch-situation.ts";
+} from "../../../test/support/sketch-situation.ts";
 
 const rows: readonly PlanRow[] = [
   {

@@ -1,4 +1,4 @@
-import type { GivenUpStream } from "../owed-restores.ts";
+import type { GivenUpStream } from "../state/owed-restores.ts";
 import type {
   Blocker,
   Condition,

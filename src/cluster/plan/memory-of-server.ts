@@ -1,5 +1,5 @@
-import type { ServerStanding } from "../diagnosis/server-standing.ts";
-import { spanText } from "../span-text.ts";
+import { spanText } from "../../span-text.ts";
+import type { ServerStanding } from "../diagnose/server-standing.ts";
 import type { View } from "./view.ts";
 
 /** How well Relight knows what was on a server that does not answer any more. */

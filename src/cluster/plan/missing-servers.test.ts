@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { planOf } from "../../testing/check-plan.ts";
+import { planOf } from "../../../test/support/check-plan.ts";
 import {
   backup,
   remembered,
@@ -8,8 +8,8 @@ import {
   type Situation,
   shortOfN3,
   unanswered,
-} from "../../testing/sketch-situation.ts";
-import type { StreamPicture, StreamSettings } from "../picture.ts";
+} from "../../../test/support/sketch-situation.ts";
+import type { StreamPicture, StreamSettings } from "../state/picture.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 
 const added = (situation: Situation): PlanStep | undefined =>

@@ -1,6 +1,6 @@
 import { groupDigits } from "../../group-digits.ts";
-import type { StreamStanding } from "../diagnosis/stream-standing.ts";
-import { isSeen } from "../unseen.ts";
+import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import { isSeen } from "../state/unseen.ts";
 import { candidates, heldBytes } from "./candidates.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { makeStep, verifications } from "./make-step.ts";

@@ -1,6 +1,6 @@
 import { shellCommand } from "../../shell-command.ts";
-import { streamKey } from "../ledger.ts";
-import { isPaid, owedText } from "../owed-restores.ts";
+import { streamKey } from "../state/ledger.ts";
+import { isPaid, owedText } from "../state/owed-restores.ts";
 import { coverOf } from "./cover.ts";
 import { lessThanBackups } from "./less-than-backup.ts";
 import type { View } from "./view.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { planLines, planOf, stepOf } from "../../testing/check-plan.ts";
+import { planLines, planOf, stepOf } from "../../../test/support/check-plan.ts";
 import {
   backup,
   before,
@@ -10,8 +10,8 @@ import {
   type Situation,
   shortOfN3,
   unanswered,
-} from "../../testing/sketch-situation.ts";
-import type { Ledger } from "../ledger.ts";
+} from "../../../test/support/sketch-situation.ts";
+import type { Ledger } from "../state/ledger.ts";
 
 const day = 86_400_000;
 

@@ -1,4 +1,4 @@
-import type { StreamStanding } from "../diagnosis/stream-standing.ts";
+import type { StreamStanding } from "../diagnose/stream-standing.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { coverOf } from "./cover.ts";
 import { makeStep, verifications } from "./make-step.ts";

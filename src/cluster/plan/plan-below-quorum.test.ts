@@ -1,5 +1,5 @@
 import { describe, it } from "node:test";
-import { checkSteps, type StepsRow } from "../../testing/check-plan.ts";
+import { checkSteps, type StepsRow } from "../../../test/support/check-plan.ts";
 import {
   backup,
   before,
@@ -10,7 +10,7 @@ import {
   replicated,
   unanswered,
   withSpare,
-} from "../../testing/sketch-situation.ts";
+} from "../../../test/support/sketch-situation.ts";
 
 /** n1 has all of it, n2 came back with an emptied disk, n3 is gone. */
 const beside = (version: string): StepsRow["situation"] => {

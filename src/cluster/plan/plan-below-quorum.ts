@@ -1,4 +1,4 @@
-import type { StreamStanding } from "../diagnosis/stream-standing.ts";
+import type { StreamStanding } from "../diagnose/stream-standing.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { condition, makeStep, verifications } from "./make-step.ts";
 import { isLeftToRepository } from "./saved-account.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { checkPlan, type PlanRow, planOf } from "../../testing/check-plan.ts";
-import { sketchServer } from "../../testing/sketch-cluster.ts";
+import { checkPlan, type PlanRow, planOf } from "../../../test/support/check-plan.ts";
+import { sketchServer } from "../../../test/support/sketch-cluster.ts";
 import {
   backup,
   n3Gone,
@@ -12,9 +12,9 @@ import {
   whole,
   withMeta,
   withSpare,
-} from "../../testing/sketch-situation.ts";
-import { peerIdOf } from "../peer-id.ts";
-import { seenOr } from "../unseen.ts";
+} from "../../../test/support/sketch-situation.ts";
+import { peerIdOf } from "../state/peer-id.ts";
+import { seenOr } from "../state/unseen.ts";
 
 /** n2 has not yet got what its leader sent just now. */
 const inFlight = three.map((name) => {

@@ -1,8 +1,8 @@
+import { shortNameList } from "../../name-list.ts";
 import { shellCommand } from "../../shell-command.ts";
-import { shortNameList } from "../name-list.ts";
-import { timeText } from "../time-text.ts";
-import { isSeen, seenOr, type UnseenReason } from "../unseen.ts";
-import { versionHazards } from "../version-hazards.ts";
+import { timeText } from "../../time-text.ts";
+import { isSeen, seenOr, type UnseenReason } from "../state/unseen.ts";
+import { versionHazards } from "../state/version-hazards.ts";
 import type { ClusterPlan, Outlook, PlanStep } from "./cluster-plan.ts";
 import { fewerReplicas } from "./fewer-replicas.ts";
 import { memoryOfServer } from "./memory-of-server.ts";

@@ -1,8 +1,16 @@
 import { describe, it } from "node:test";
-import { checkPlan, type PlanRow } from "../../testing/check-plan.ts";
-import { sketchPeer } from "../../testing/sketch-cluster.ts";
-import { before, n3Gone, remembered, shortOfN3, three, whole, withSpare } from "../../testing/sketch-situation.ts";
-import type { ConsumerPicture } from "../picture.ts";
+import { checkPlan, type PlanRow } from "../../../test/support/check-plan.ts";
+import { sketchPeer } from "../../../test/support/sketch-cluster.ts";
+import {
+  before,
+  n3Gone,
+  remembered,
+  shortOfN3,
+  three,
+  whole,
+  withSpare,
+} from "../../../test/support/sketch-situation.ts";
+import type { ConsumerPicture } from "../state/picture.ts";
 
 const consumer = (peers: readonly string[]): ConsumerPicture => ({
   name: "work",

@@ -1,7 +1,7 @@
 import { describe, it } from "node:test";
-import { checkPlan, type PlanRow } from "../../testing/check-plan.ts";
-import { sketchPeer } from "../../testing/sketch-cluster.ts";
-import { replicated, three, whole, withMeta } from "../../testing/sketch-situation.ts";
+import { checkPlan, type PlanRow } from "../../../test/support/check-plan.ts";
+import { sketchPeer } from "../../../test/support/sketch-cluster.ts";
+import { replicated, three, whole, withMeta } from "../../../test/support/sketch-situation.ts";
 
 const rows: readonly PlanRow[] = [
   {

@@ -1,5 +1,5 @@
-import type { StreamStanding } from "../diagnosis/stream-standing.ts";
-import { nameList } from "../name-list.ts";
+import { nameList } from "../../name-list.ts";
+import type { StreamStanding } from "../diagnose/stream-standing.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { coverOf } from "./cover.ts";
 import { condition, makeStep, verifications } from "./make-step.ts";

@@ -1,6 +1,6 @@
-import type { StreamStanding } from "../diagnosis/stream-standing.ts";
-import { keepsUp } from "../keeps-up.ts";
-import { isSeen } from "../unseen.ts";
+import { keepsUp } from "../../jetstream/keeps-up.ts";
+import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import { isSeen } from "../state/unseen.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { lossBlocker } from "./cover.ts";
 import { isGivenUp } from "./find-losses.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { checkPlan, type PlanRow, planOf, stepOf } from "../../testing/check-plan.ts";
+import { checkPlan, type PlanRow, planOf, stepOf } from "../../../test/support/check-plan.ts";
 import {
   backup,
   mirrorOf,
@@ -11,8 +11,8 @@ import {
   three,
   unanswered,
   whole,
-} from "../../testing/sketch-situation.ts";
-import type { LedgerConsumer } from "../ledger.ts";
+} from "../../../test/support/sketch-situation.ts";
+import type { LedgerConsumer } from "../state/ledger.ts";
 
 const consumer = (name: string, ackFloor: number): LedgerConsumer => ({
   name,

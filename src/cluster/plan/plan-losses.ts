@@ -1,7 +1,7 @@
 import { originsFirst } from "../../jetstream/origins-first.ts";
-import type { StreamStanding } from "../diagnosis/stream-standing.ts";
-import { streamKey } from "../ledger.ts";
-import { restoredUpTo } from "../owed-restores.ts";
+import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import { streamKey } from "../state/ledger.ts";
+import { restoredUpTo } from "../state/owed-restores.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { type Cover, givenUp } from "./cover.ts";
 import { findLosses, isDeletedByRelight, type Loss, mayRestoreUnasked } from "./find-losses.ts";

@@ -1,8 +1,16 @@
 import { describe, it } from "node:test";
-import { checkPlan, type PlanRow } from "../../testing/check-plan.ts";
-import { sketchServer } from "../../testing/sketch-cluster.ts";
-import { backup, before, remembered, replicated, three, unanswered, whole } from "../../testing/sketch-situation.ts";
-import type { JetStreamPicture } from "../picture.ts";
+import { checkPlan, type PlanRow } from "../../../test/support/check-plan.ts";
+import { sketchServer } from "../../../test/support/sketch-cluster.ts";
+import {
+  backup,
+  before,
+  remembered,
+  replicated,
+  three,
+  unanswered,
+  whole,
+} from "../../../test/support/sketch-situation.ts";
+import type { JetStreamPicture } from "../state/picture.ts";
 
 /** n3 is behind, answers, and tells of no replica. */
 const forgotten = () => {

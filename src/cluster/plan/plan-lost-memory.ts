@@ -1,7 +1,7 @@
-import type { StreamStanding } from "../diagnosis/stream-standing.ts";
-import { shortNameList } from "../name-list.ts";
-import { streamIn } from "../stream-in.ts";
-import { isSeen, seenOr } from "../unseen.ts";
+import { shortNameList } from "../../name-list.ts";
+import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import { streamIn } from "../state/stream-in.ts";
+import { isSeen, seenOr } from "../state/unseen.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { coverOf } from "./cover.ts";
 import { ask } from "./simple-steps.ts";

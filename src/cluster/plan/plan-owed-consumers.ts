@@ -1,6 +1,6 @@
 import { shellCommand } from "../../shell-command.ts";
-import { streamKey } from "../ledger.ts";
-import { isSeen } from "../unseen.ts";
+import { streamKey } from "../state/ledger.ts";
+import { isSeen } from "../state/unseen.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { ask } from "./simple-steps.ts";
 import type { View } from "./view.ts";

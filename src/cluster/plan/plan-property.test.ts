@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { randomRequest } from "../../testing/random-situation.ts";
-import { ShippedSchemas } from "../../testing/shipped-schemas.ts";
-import { isLong } from "../../testing/tested-versions.ts";
-import type { MetaPicture, Sample, StreamPicture } from "../picture.ts";
-import { isSeen, seenOr } from "../unseen.ts";
+import { randomRequest } from "../../../test/support/random-situation.ts";
+import { ShippedSchemas } from "../../../test/support/shipped-schemas.ts";
+import { isLong } from "../../../test/support/tested-versions.ts";
+import type { MetaPicture, Sample, StreamPicture } from "../state/picture.ts";
+import { isSeen, seenOr } from "../state/unseen.ts";
 import type { ClusterPlan, PlanStep } from "./cluster-plan.ts";
 import { planCluster } from "./plan-cluster.ts";
 import type { PlanRequest } from "./plan-request.ts";

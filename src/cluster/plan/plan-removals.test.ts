@@ -1,5 +1,5 @@
 import { describe, it } from "node:test";
-import { checkSteps, type StepsRow } from "../../testing/check-plan.ts";
+import { checkSteps, type StepsRow } from "../../../test/support/check-plan.ts";
 import {
   backup,
   before,
@@ -9,7 +9,7 @@ import {
   shortOfN3,
   unanswered,
   withSpare,
-} from "../../testing/sketch-situation.ts";
+} from "../../../test/support/sketch-situation.ts";
 
 const rows: readonly StepsRow[] = [
   {

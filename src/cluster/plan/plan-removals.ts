@@ -1,8 +1,8 @@
-import type { ServerStanding } from "../diagnosis/server-standing.ts";
-import type { StreamStanding } from "../diagnosis/stream-standing.ts";
-import { streamKey } from "../ledger.ts";
-import type { GivenUpStream } from "../owed-restores.ts";
-import { isSeen } from "../unseen.ts";
+import type { ServerStanding } from "../diagnose/server-standing.ts";
+import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import { streamKey } from "../state/ledger.ts";
+import type { GivenUpStream } from "../state/owed-restores.ts";
+import { isSeen } from "../state/unseen.ts";
 import { candidates } from "./candidates.ts";
 import type { Blocker, Condition, PlanStep } from "./cluster-plan.ts";
 import { coverOf, givenUp, lossBlocker } from "./cover.ts";

@@ -1,6 +1,6 @@
-import type { Ledger } from "../ledger.ts";
-import type { Picture, StreamSettings } from "../picture.ts";
-import type { HistoryTrace } from "../stream-identity.ts";
+import type { Ledger } from "../state/ledger.ts";
+import type { Picture, StreamSettings } from "../state/picture.ts";
+import type { HistoryTrace } from "../state/stream-identity.ts";
 
 /** Everything that a plan is made from. */
 export interface PlanRequest {

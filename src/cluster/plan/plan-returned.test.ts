@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { checkPlan, type PlanRow, planLines, planOf } from "../../testing/check-plan.ts";
+import { checkPlan, type PlanRow, planLines, planOf } from "../../../test/support/check-plan.ts";
 import {
   backup,
   before,
@@ -11,10 +11,10 @@ import {
   sketchRequest,
   whole,
   withMeta,
-} from "../../testing/sketch-situation.ts";
-import { mergeLedger } from "../merge-ledger.ts";
-import type { Sample } from "../picture.ts";
-import { seenOr } from "../unseen.ts";
+} from "../../../test/support/sketch-situation.ts";
+import { mergeLedger } from "../state/merge-ledger.ts";
+import type { Sample } from "../state/picture.ts";
+import { seenOr } from "../state/unseen.ts";
 
 /** n4 was removed, answers again, and is no member. */
 const comeBack = (ms: number): Pick<Situation, "ledger" | "later" | "earlier"> => {

@@ -1,6 +1,6 @@
-import { removedCure } from "../diagnosis/removed-and-back.ts";
-import type { StreamStanding } from "../diagnosis/stream-standing.ts";
-import { shortNameList } from "../name-list.ts";
+import { shortNameList } from "../../name-list.ts";
+import { removedCure } from "../diagnose/removed-and-back.ts";
+import type { StreamStanding } from "../diagnose/stream-standing.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { ask } from "./simple-steps.ts";
 import { serversOfKind, type View } from "./view.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { planLines } from "../../testing/check-plan.ts";
-import { remembered, replicated, three } from "../../testing/sketch-situation.ts";
-import type { StreamPicture } from "../picture.ts";
+import { planLines } from "../../../test/support/check-plan.ts";
+import { remembered, replicated, three } from "../../../test/support/sketch-situation.ts";
+import type { StreamPicture } from "../state/picture.ts";
 
 const lines = (stream: StreamPicture, scaledFrom: number | null): readonly string[] =>
   planLines({ servers: three, streams: [stream], memory: [remembered("ORDERS", ["n1"], { scaledFrom })] });

@@ -7,11 +7,11 @@ import {
   type Situation,
   sketchRequest,
   unanswered,
-} from "../../testing/sketch-situation.ts";
-import type { Ledger } from "../ledger.ts";
-import { mergeLedger } from "../merge-ledger.ts";
-import { noteDone } from "../note-done.ts";
+} from "../../../test/support/sketch-situation.ts";
+import type { Ledger } from "../state/ledger.ts";
+import { mergeLedger } from "../state/merge-ledger.ts";
 import type { PlanStep } from "./cluster-plan.ts";
+import { noteDone } from "./note-done.ts";
 import { planCluster } from "./plan-cluster.ts";
 
 /**

@@ -1,4 +1,4 @@
-import { isMeant } from "../peer-id.ts";
+import { isMeant } from "../state/peer-id.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { makeStep, verifications } from "./make-step.ts";
 import { ask } from "./simple-steps.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { checkPlan, type PlanRow, planOf } from "../../testing/check-plan.ts";
-import { replicated, three } from "../../testing/sketch-situation.ts";
-import { seenOr } from "../unseen.ts";
+import { checkPlan, type PlanRow, planOf } from "../../../test/support/check-plan.ts";
+import { replicated, three } from "../../../test/support/sketch-situation.ts";
+import { seenOr } from "../state/unseen.ts";
 
 const rows: readonly PlanRow[] = [
   {

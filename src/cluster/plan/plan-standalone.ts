@@ -1,5 +1,5 @@
-import type { Sample } from "../picture.ts";
-import { isSeen } from "../unseen.ts";
+import type { Sample } from "../state/picture.ts";
+import { isSeen } from "../state/unseen.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { ask } from "./simple-steps.ts";
 import type { View } from "./view.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { checkPlan, type PlanRow, stepOf } from "../../testing/check-plan.ts";
-import { sketchPeer } from "../../testing/sketch-cluster.ts";
+import { checkPlan, type PlanRow, stepOf } from "../../../test/support/check-plan.ts";
+import { sketchPeer } from "../../../test/support/sketch-cluster.ts";
 import {
   before,
   remembered,
@@ -11,7 +11,7 @@ import {
   three,
   unanswered,
   whole,
-} from "../../testing/sketch-situation.ts";
+} from "../../../test/support/sketch-situation.ts";
 
 const leaderless = (name = "ORDERS", allowDirect = true): ReturnType<typeof replicated> =>
   replicated(name, ["+n1", "+n2", "+n3"], null, { allowDirect });

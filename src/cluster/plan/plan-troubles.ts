@@ -1,10 +1,10 @@
+import { keepsUp } from "../../jetstream/keeps-up.ts";
+import { nameList } from "../../name-list.ts";
 import { shellCommand } from "../../shell-command.ts";
-import { removedCure } from "../diagnosis/removed-and-back.ts";
-import type { ServerStanding } from "../diagnosis/server-standing.ts";
-import type { StreamStanding } from "../diagnosis/stream-standing.ts";
-import { keepsUp } from "../keeps-up.ts";
-import { nameList } from "../name-list.ts";
-import { isSeen, seenOr } from "../unseen.ts";
+import { removedCure } from "../diagnose/removed-and-back.ts";
+import type { ServerStanding } from "../diagnose/server-standing.ts";
+import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import { isSeen, seenOr } from "../state/unseen.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { isGivenUp } from "./find-losses.ts";
 import { condition, makeStep, verifications } from "./make-step.ts";

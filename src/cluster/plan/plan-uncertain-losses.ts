@@ -1,4 +1,4 @@
-import { streamKey } from "../ledger.ts";
+import { streamKey } from "../state/ledger.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { makeStep, verifications } from "./make-step.ts";
 import type { View } from "./view.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { planOf, stepOf } from "../../testing/check-plan.ts";
+import { planOf, stepOf } from "../../../test/support/check-plan.ts";
 import {
   before,
   mirrorOf,
@@ -12,8 +12,8 @@ import {
   sketchRequest,
   unanswered,
   withSpare,
-} from "../../testing/sketch-situation.ts";
-import type { StreamPicture } from "../picture.ts";
+} from "../../../test/support/sketch-situation.ts";
+import type { StreamPicture } from "../state/picture.ts";
 
 describe("the step that removes a server", () => {
   it("CP-26: removes nothing while an account's streams are not all known, unless the operator released the account", () => {

@@ -1,7 +1,7 @@
-import { streamKey } from "../ledger.ts";
-import type { GivenUpStream } from "../owed-restores.ts";
-import { timeText } from "../time-text.ts";
-import { isUnseen } from "../unseen.ts";
+import { timeText } from "../../time-text.ts";
+import { streamKey } from "../state/ledger.ts";
+import type { GivenUpStream } from "../state/owed-restores.ts";
+import { isUnseen } from "../state/unseen.ts";
 import { coverOf, givenUp } from "./cover.ts";
 import type { BackupCover } from "./plan-request.ts";
 import type { View } from "./view.ts";

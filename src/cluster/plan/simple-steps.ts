@@ -1,4 +1,4 @@
-import type { StreamStanding } from "../diagnosis/stream-standing.ts";
+import type { StreamStanding } from "../diagnose/stream-standing.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { makeStep, verifications } from "./make-step.ts";
 import type { View } from "./view.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { stepOf } from "../../testing/check-plan.ts";
-import { backup, before, remembered, replicated, type Situation } from "../../testing/sketch-situation.ts";
-import type { ReplicaPicture } from "../picture.ts";
+import { stepOf } from "../../../test/support/check-plan.ts";
+import { backup, before, remembered, replicated, type Situation } from "../../../test/support/sketch-situation.ts";
+import type { ReplicaPicture } from "../state/picture.ts";
 
 const replica = (server: string, lastSeq: number): ReplicaPicture => ({
   server,

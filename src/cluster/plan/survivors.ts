@@ -1,5 +1,5 @@
-import type { StreamStanding } from "../diagnosis/stream-standing.ts";
-import { isSeen } from "../unseen.ts";
+import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import { isSeen } from "../state/unseen.ts";
 import type { Blocker } from "./cluster-plan.ts";
 import { coverOf } from "./cover.ts";
 import type { View } from "./view.ts";

@@ -1,11 +1,11 @@
-import { holdReasons, type MetaStanding, metaStanding } from "../diagnosis/meta-standing.ts";
-import { type ServerStanding, serverStandings } from "../diagnosis/server-standing.ts";
-import { type StreamStanding, streamStandings } from "../diagnosis/stream-standing.ts";
-import { type LedgerStream, streamKey } from "../ledger.ts";
-import { localOrigins } from "../local-origins.ts";
-import { type Regression, regressions } from "../regressions.ts";
-import { isSeen } from "../unseen.ts";
-import { type ClusterRules, clusterRules } from "../version-hazards.ts";
+import { holdReasons, type MetaStanding, metaStanding } from "../diagnose/meta-standing.ts";
+import { type ServerStanding, serverStandings } from "../diagnose/server-standing.ts";
+import { type StreamStanding, streamStandings } from "../diagnose/stream-standing.ts";
+import { type LedgerStream, streamKey } from "../state/ledger.ts";
+import { localOrigins } from "../state/local-origins.ts";
+import { type Regression, regressions } from "../state/regressions.ts";
+import { isSeen } from "../state/unseen.ts";
+import { type ClusterRules, clusterRules } from "../state/version-hazards.ts";
 import type { BackupCover, PlanRequest } from "./plan-request.ts";
 
 /** What all planners work from: the request, and what the diagnosis says of it. */

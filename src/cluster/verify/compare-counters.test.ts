@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { sketchPicture, sketchSample, sketchStream } from "../../testing/sketch-cluster.ts";
-import type { ReplicaPicture, Sample, StreamPicture } from "../picture.ts";
+import { sketchPicture, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
+import type { ReplicaPicture, Sample, StreamPicture } from "../state/picture.ts";
 import { compareCounters } from "./compare-counters.ts";
 import type { VerifiedStream } from "./verified-stream.ts";
 

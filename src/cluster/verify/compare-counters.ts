@@ -1,14 +1,14 @@
+import { keepsUp } from "../../jetstream/keeps-up.ts";
 import {
   differenceText,
   isLikeLeader,
   leaderOf,
   replicaDifferences,
   replicaOn,
-} from "../diagnosis/replica-differences.ts";
-import { keepsUp } from "../keeps-up.ts";
-import type { Picture, Sample, StreamPicture } from "../picture.ts";
-import { streamIn } from "../stream-in.ts";
-import { isSeen, seenOr } from "../unseen.ts";
+} from "../diagnose/replica-differences.ts";
+import type { Picture, Sample, StreamPicture } from "../state/picture.ts";
+import { streamIn } from "../state/stream-in.ts";
+import { isSeen, seenOr } from "../state/unseen.ts";
 import { type VerifiedReplica, type VerifiedStream, worstOf } from "./verified-stream.ts";
 
 /**

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { sketchPicture, sketchSample, sketchServer, sketchStream } from "../../testing/sketch-cluster.ts";
-import type { Picture } from "../picture.ts";
+import { sketchPicture, sketchSample, sketchServer, sketchStream } from "../../../test/support/sketch-cluster.ts";
+import type { Picture } from "../state/picture.ts";
 import { cureOf } from "./cure.ts";
 import type { Verdict, VerifiedReplica, VerifiedStream } from "./verified-stream.ts";
 

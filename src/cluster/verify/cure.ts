@@ -1,14 +1,14 @@
+import { nameList } from "../../name-list.ts";
 import { shellCommand } from "../../shell-command.ts";
-import { emptyLedger, streamKey } from "../ledger.ts";
-import { nameList } from "../name-list.ts";
-import type { Picture, Sample, StreamPicture } from "../picture.ts";
 import { candidates } from "../plan/candidates.ts";
 import { defaultThresholds, noWords } from "../plan/plan-request.ts";
 import { viewOf } from "../plan/view.ts";
-import { quorumOf } from "../quorum.ts";
-import { streamIn } from "../stream-in.ts";
-import { isSeen, seenOr } from "../unseen.ts";
-import { clusterRules } from "../version-hazards.ts";
+import { emptyLedger, streamKey } from "../state/ledger.ts";
+import type { Picture, Sample, StreamPicture } from "../state/picture.ts";
+import { quorumOf } from "../state/quorum.ts";
+import { streamIn } from "../state/stream-in.ts";
+import { isSeen, seenOr } from "../state/unseen.ts";
+import { clusterRules } from "../state/version-hazards.ts";
 import type { VerifiedStream } from "./verified-stream.ts";
 
 /**

@@ -1,5 +1,5 @@
-import type { Sample } from "../picture.ts";
-import { isSeen } from "../unseen.ts";
+import type { Sample } from "../state/picture.ts";
+import { isSeen } from "../state/unseen.ts";
 
 /**
  * What this watch itself saw of the servers. To act unasked, it needs more than the ledger, which knows when a server

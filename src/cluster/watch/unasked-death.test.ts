@@ -1,6 +1,6 @@
 import { describe, it } from "node:test";
-import { checkUnasked, seenLast, type UnaskedRow } from "../../testing/check-unasked.ts";
-import { backup, before, remembered, unanswered } from "../../testing/sketch-situation.ts";
+import { checkUnasked, seenLast, type UnaskedRow } from "../../../test/support/check-unasked.ts";
+import { backup, before, remembered, unanswered } from "../../../test/support/sketch-situation.ts";
 
 const rows: readonly UnaskedRow[] = [
   {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { judgeUnasked, sightingsOf, silentMs } from "../../testing/check-unasked.ts";
-import { randomRequest } from "../../testing/random-situation.ts";
+import { judgeUnasked, sightingsOf, silentMs } from "../../../test/support/check-unasked.ts";
+import { randomRequest } from "../../../test/support/random-situation.ts";
 import {
   backup,
   before,
@@ -11,8 +11,8 @@ import {
   type Situation,
   sketchRequest,
   unanswered,
-} from "../../testing/sketch-situation.ts";
-import { isLong } from "../../testing/tested-versions.ts";
+} from "../../../test/support/sketch-situation.ts";
+import { isLong } from "../../../test/support/tested-versions.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
 import { viewOf } from "../plan/view.ts";
 

@@ -1,5 +1,5 @@
 import { describe, it } from "node:test";
-import { checkUnasked, seenLast, silentMs, type UnaskedRow, withLostR1 } from "../../testing/check-unasked.ts";
+import { checkUnasked, seenLast, silentMs, type UnaskedRow, withLostR1 } from "../../../test/support/check-unasked.ts";
 import {
   backup,
   before,
@@ -8,7 +8,7 @@ import {
   replicated,
   shortOfN3,
   unanswered,
-} from "../../testing/sketch-situation.ts";
+} from "../../../test/support/sketch-situation.ts";
 
 const rows: readonly UnaskedRow[] = [
   {

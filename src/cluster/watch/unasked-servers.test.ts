@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { checkUnasked, silentMs, type UnaskedRow } from "../../testing/check-unasked.ts";
-import { sketchPeer, sketchServer } from "../../testing/sketch-cluster.ts";
-import { rememberingServer, replicated, shortOfN3 } from "../../testing/sketch-situation.ts";
+import { checkUnasked, silentMs, type UnaskedRow } from "../../../test/support/check-unasked.ts";
+import { sketchPeer, sketchServer } from "../../../test/support/sketch-cluster.ts";
+import { rememberingServer, replicated, shortOfN3 } from "../../../test/support/sketch-situation.ts";
 
 const rows: readonly UnaskedRow[] = [
   {

@@ -1,7 +1,7 @@
 import { describe, it } from "node:test";
-import { checkUnasked, seenLast, type UnaskedRow } from "../../testing/check-unasked.ts";
-import { before, remembered, replicated, shortOfN3 } from "../../testing/sketch-situation.ts";
-import type { ConsumerPicture } from "../picture.ts";
+import { checkUnasked, seenLast, type UnaskedRow } from "../../../test/support/check-unasked.ts";
+import { before, remembered, replicated, shortOfN3 } from "../../../test/support/sketch-situation.ts";
+import type { ConsumerPicture } from "../state/picture.ts";
 
 const consumer = (changes: Partial<ConsumerPicture>): ConsumerPicture => ({
   name: "work",

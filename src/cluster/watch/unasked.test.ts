@@ -1,6 +1,6 @@
 import { describe, it } from "node:test";
-import { checkUnasked, type UnaskedRow, withLostR1 } from "../../testing/check-unasked.ts";
-import { backup, remembered, replicated } from "../../testing/sketch-situation.ts";
+import { checkUnasked, type UnaskedRow, withLostR1 } from "../../../test/support/check-unasked.ts";
+import { backup, remembered, replicated } from "../../../test/support/sketch-situation.ts";
 
 const rows: readonly UnaskedRow[] = [
   { story: "UN-01: a dead server of a replicated stream is replaced if there is a spare", against: [] },

@@ -1,11 +1,11 @@
-import type { ServerStanding } from "../diagnosis/server-standing.ts";
-import type { StreamStanding } from "../diagnosis/stream-standing.ts";
-import { keepsUp } from "../keeps-up.ts";
-import { streamKey } from "../ledger.ts";
+import { keepsUp } from "../../jetstream/keeps-up.ts";
+import type { ServerStanding } from "../diagnose/server-standing.ts";
+import type { StreamStanding } from "../diagnose/stream-standing.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import { consumersOn } from "../plan/plan-consumers.ts";
 import type { View } from "../plan/view.ts";
-import { isSeen, seenOr } from "../unseen.ts";
+import { streamKey } from "../state/ledger.ts";
+import { isSeen, seenOr } from "../state/unseen.ts";
 import type { Sightings } from "./sightings.ts";
 
 /** Everything needed to decide whether a plan may be carried out without asking a person. */

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { type PeerSketch, sketchPeer, sketchSample, sketchStream } from "../../testing/sketch-cluster.ts";
-import { clusterStatus } from "../cluster-status.ts";
-import type { Sample, StreamPicture } from "../picture.ts";
+import { type PeerSketch, sketchPeer, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
+import { clusterStatus } from "../diagnose/cluster-status.ts";
+import type { Sample, StreamPicture } from "../state/picture.ts";
 import { type WatchedThing, watchedChanges, watchedThings } from "./watched-things.ts";
 
 const orders = (...peers: readonly PeerSketch[]): StreamPicture =>

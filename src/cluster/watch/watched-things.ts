@@ -1,5 +1,5 @@
-import type { ClusterStatus, StreamStatus } from "../cluster-status.ts";
-import type { Light } from "../light.ts";
+import type { ClusterStatus, StreamStatus } from "../diagnose/cluster-status.ts";
+import type { Light } from "../state/light.ts";
 
 /** A server, a stream or the meta group, with its traffic light. */
 export interface WatchedThing {

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { V1Content, V2Content } from "../../../test/support/archive-content.ts";
+import { feedParser } from "../../../test/support/feed-parser.ts";
+import { archiveFixture } from "../../../test/support/fixtures.ts";
+import { recordOffsets, type TarLayout, tarLayout } from "../../../test/support/tar-layout.ts";
+import { join, packS2, unpackS2 } from "../../../test/support/test-archive.ts";
 import { isRelightError } from "../../errors.ts";
-import { V1Content, V2Content } from "../../testing/archive-content.ts";
-import { feedParser } from "../../testing/feed-parser.ts";
-import { archiveFixture } from "../../testing/fixtures.ts";
-import { recordOffsets, type TarLayout, tarLayout } from "../../testing/tar-layout.ts";
-import { join, packS2, unpackS2 } from "../../testing/test-archive.ts";
 import { ArchiveInspector, type ArchiveReport } from "./archive-inspector.ts";
 import type { EntryBatch } from "./archive-sink.ts";
 import { judgeV1 } from "./judge-v1.ts";

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
+import { archiveFixture } from "../../../test/support/fixtures.ts";
+import { join, packS2, unpackS2 } from "../../../test/support/test-archive.ts";
 import { isRelightError } from "../../errors.ts";
-import { archiveFixture } from "../../testing/fixtures.ts";
-import { join, packS2, unpackS2 } from "../../testing/test-archive.ts";
 import { Kernels } from "../kernels/kernels.ts";
 import { ArchiveInspector } from "./archive-inspector.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { type ArchiveFixture, archiveFixture, archiveFixtures } from "../../testing/fixtures.ts";
-import { nanoseconds } from "../../testing/nanoseconds.ts";
+import { type ArchiveFixture, archiveFixture, archiveFixtures } from "../../../test/support/fixtures.ts";
+import { nanoseconds } from "../../../test/support/nanoseconds.ts";
 import { ArchiveInspector, type ArchiveReport, type InspectOptions } from "./archive-inspector.ts";
 
 function inspect({ archive }: Pick<ArchiveFixture, "archive">, options?: InspectOptions, piece = 4096): ArchiveReport {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { readAnywhere } from "../../testing/edit-archive-bytes.ts";
-import { archiveV2 } from "../../testing/natsarc-writer.ts";
-import { metaEntries, packS2, type TestEntry, tarOf } from "../../testing/test-archive.ts";
-import { blk, index, lastChecksum, range } from "../../testing/v1-entries.ts";
+import { readAnywhere } from "../../../test/support/edit-archive-bytes.ts";
+import { archiveV2 } from "../../../test/support/natsarc-writer.ts";
+import { metaEntries, packS2, type TestEntry, tarOf } from "../../../test/support/test-archive.ts";
+import { blk, index, lastChecksum, range } from "../../../test/support/v1-entries.ts";
 import { Kernels } from "../kernels/kernels.ts";
 import { type ArchiveOutline, outlineArchive } from "./archive-outline.ts";
 

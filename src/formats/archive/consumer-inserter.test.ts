@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { entryBatch } from "../../testing/entry-batch.ts";
-import { inspectArchive } from "../../testing/read-messages.ts";
-import { join, packS2, tarOf } from "../../testing/test-archive.ts";
+import { entryBatch } from "../../../test/support/entry-batch.ts";
+import { inspectArchive } from "../../../test/support/read-messages.ts";
+import { join, packS2, tarOf } from "../../../test/support/test-archive.ts";
 import { pendingAcks, redelivered } from "../filestore/consumer-state.ts";
 import { Kernels } from "../kernels/kernels.ts";
 import { describeConsumer, describeState } from "../natsarc/encode-natsarc.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { metaEntries } from "../../testing/test-archive.ts";
-import { blk, inspect, range } from "../../testing/v1-entries.ts";
+import { metaEntries } from "../../../test/support/test-archive.ts";
+import { blk, inspect, range } from "../../../test/support/v1-entries.ts";
 import type { ArchiveProblem } from "./archive-report.ts";
 import { fewOfEach } from "./few-of-each.ts";
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { archiveV2 } from "../../../test/support/natsarc-writer.ts";
+import { packS2 } from "../../../test/support/test-archive.ts";
 import { isRelightError } from "../../errors.ts";
-import { archiveV2 } from "../../testing/natsarc-writer.ts";
-import { packS2 } from "../../testing/test-archive.ts";
 import { withinStream } from "../edit/edit-consumers.ts";
 import { decodeConsumerJson } from "../natsarc/natsarc-json.ts";
 import { type ArchivedConsumer, ArchiveInspector } from "./archive-inspector.ts";

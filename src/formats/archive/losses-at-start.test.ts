@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { editArchiveBytes } from "../../../test/support/edit-archive-bytes.ts";
+import type { TestRecord } from "../../../test/support/filestore-records.ts";
+import { archiveV2 } from "../../../test/support/natsarc-writer.ts";
+import { inspectArchive } from "../../../test/support/read-messages.ts";
+import { metaEntries, packS2, type TestEntry, tarOf } from "../../../test/support/test-archive.ts";
+import { blk, erased, idx, index, inspect, lastChecksum, range, tomb } from "../../../test/support/v1-entries.ts";
 import { isRelightError } from "../../errors.ts";
-import { editArchiveBytes } from "../../testing/edit-archive-bytes.ts";
-import type { TestRecord } from "../../testing/filestore-records.ts";
-import { archiveV2 } from "../../testing/natsarc-writer.ts";
-import { inspectArchive } from "../../testing/read-messages.ts";
-import { metaEntries, packS2, type TestEntry, tarOf } from "../../testing/test-archive.ts";
-import { blk, erased, idx, index, inspect, lastChecksum, range, tomb } from "../../testing/v1-entries.ts";
 import type { ArchiveReport } from "./archive-report.ts";
 import { problemsSinceStart } from "./losses-at-start.ts";
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { editArchiveBytes } from "../../testing/edit-archive-bytes.ts";
-import { archiveV2 } from "../../testing/natsarc-writer.ts";
-import { packS2, unpackS2, untar } from "../../testing/test-archive.ts";
+import { editArchiveBytes } from "../../../test/support/edit-archive-bytes.ts";
+import { archiveV2 } from "../../../test/support/natsarc-writer.ts";
+import { packS2, unpackS2, untar } from "../../../test/support/test-archive.ts";
 
 const config = { name: "ALL", sources: [{ name: "A" }, { name: "B" }], storage: "file" };
 

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { editArchiveBytes } from "../../testing/edit-archive-bytes.ts";
-import { headersOf } from "../../testing/entry-batch.ts";
-import { archiveV2, type TestEntryV2 } from "../../testing/natsarc-writer.ts";
-import { packS2 } from "../../testing/test-archive.ts";
+import { editArchiveBytes } from "../../../test/support/edit-archive-bytes.ts";
+import { headersOf } from "../../../test/support/entry-batch.ts";
+import { archiveV2, type TestEntryV2 } from "../../../test/support/natsarc-writer.ts";
+import { packS2 } from "../../../test/support/test-archive.ts";
 import { ArchiveInspector, type ArchiveReport } from "./archive-inspector.ts";
 
 const config = { name: "S", subjects: ["s.>"], storage: "file" };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { entryBatch } from "../../testing/entry-batch.ts";
+import { entryBatch } from "../../../test/support/entry-batch.ts";
 import { Kernels } from "../kernels/kernels.ts";
 import { SubjectCounts } from "./subject-counts.ts";
 

@@ -1,7 +1,18 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { metaEntries, type TestEntry } from "../../testing/test-archive.ts";
-import { blk, codes, erased, idx, index, inspect, lastChecksum, live, range, tomb } from "../../testing/v1-entries.ts";
+import { metaEntries, type TestEntry } from "../../../test/support/test-archive.ts";
+import {
+  blk,
+  codes,
+  erased,
+  idx,
+  index,
+  inspect,
+  lastChecksum,
+  live,
+  range,
+  tomb,
+} from "../../../test/support/v1-entries.ts";
 
 const meta = metaEntries("S");
 

@@ -1,10 +1,21 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import type { TestRecord } from "../../../test/support/filestore-records.ts";
+import { archiveFixture } from "../../../test/support/fixtures.ts";
+import { metaEntries, packS2, type TestEntry, tarOf, unpackS2, untar } from "../../../test/support/test-archive.ts";
+import {
+  blk,
+  codes,
+  erased,
+  idx,
+  index,
+  inspect,
+  lastChecksum,
+  live,
+  range,
+  tomb,
+} from "../../../test/support/v1-entries.ts";
 import { isRelightError } from "../../errors.ts";
-import type { TestRecord } from "../../testing/filestore-records.ts";
-import { archiveFixture } from "../../testing/fixtures.ts";
-import { metaEntries, packS2, type TestEntry, tarOf, unpackS2, untar } from "../../testing/test-archive.ts";
-import { blk, codes, erased, idx, index, inspect, lastChecksum, live, range, tomb } from "../../testing/v1-entries.ts";
 import { ArchiveInspector, type ArchiveReport } from "./archive-inspector.ts";
 
 const meta = metaEntries("S");

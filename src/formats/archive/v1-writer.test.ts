@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { entryBatch } from "../../../test/support/entry-batch.ts";
+import type { TestEntryV2 } from "../../../test/support/natsarc-writer.ts";
+import { inspectArchive } from "../../../test/support/read-messages.ts";
+import { recordOffsets, tarLayout } from "../../../test/support/tar-layout.ts";
+import { metaEntries, packS2, type TestEntry, tarOf, unpackS2, untar } from "../../../test/support/test-archive.ts";
 import { isRelightError } from "../../errors.ts";
-import { entryBatch } from "../../testing/entry-batch.ts";
-import type { TestEntryV2 } from "../../testing/natsarc-writer.ts";
-import { inspectArchive } from "../../testing/read-messages.ts";
-import { recordOffsets, tarLayout } from "../../testing/tar-layout.ts";
-import { metaEntries, packS2, type TestEntry, tarOf, unpackS2, untar } from "../../testing/test-archive.ts";
 import { Kernels } from "../kernels/kernels.ts";
 import { V1Writer } from "./v1-writer.ts";
 

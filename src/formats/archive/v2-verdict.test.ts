@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { archiveFixture } from "../../../test/support/fixtures.ts";
+import { archiveV2, entryV2, type TestArchiveV2, type TestEntryV2 } from "../../../test/support/natsarc-writer.ts";
+import { join, packS2 } from "../../../test/support/test-archive.ts";
 import { isRelightError } from "../../errors.ts";
-import { archiveFixture } from "../../testing/fixtures.ts";
-import { archiveV2, entryV2, type TestArchiveV2, type TestEntryV2 } from "../../testing/natsarc-writer.ts";
-import { join, packS2 } from "../../testing/test-archive.ts";
 import { ArchiveInspector, type ArchiveReport } from "./archive-inspector.ts";
 
 function inspectBytes(decoded: Uint8Array, piece = decoded.length): ArchiveReport {

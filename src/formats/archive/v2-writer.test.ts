@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { entryBatch } from "../../testing/entry-batch.ts";
-import type { TestEntryV2 } from "../../testing/natsarc-writer.ts";
-import { inspectArchive, readMessages } from "../../testing/read-messages.ts";
-import { unpackS2 } from "../../testing/test-archive.ts";
+import { entryBatch } from "../../../test/support/entry-batch.ts";
+import type { TestEntryV2 } from "../../../test/support/natsarc-writer.ts";
+import { inspectArchive, readMessages } from "../../../test/support/read-messages.ts";
+import { unpackS2 } from "../../../test/support/test-archive.ts";
 import { Kernels } from "../kernels/kernels.ts";
 import { type Description, describeConsumer, describeState } from "../natsarc/encode-natsarc.ts";
 import type { StreamStateJson } from "../natsarc/natsarc-json.ts";

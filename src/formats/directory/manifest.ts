@@ -1,7 +1,6 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
 import { RelightError } from "../../errors.ts";
-import type { DropCounts } from "../edit/message-filter.ts";
 import type { ArchiveFacts } from "./archive-facts.ts";
 
 /** The name of Relight's own file in a backup directory. The `nats` CLI ignores it. */
@@ -134,3 +133,9 @@ export function formatManifest(manifest: Manifest): string {
 function checksumOf(manifest: Manifest): string {
   return bytesToHex(sha256(utf8ToBytes(JSON.stringify(manifest))));
 }
+
+/** The reason why a message was dropped: the first of these filters that rejected it, in this order. */
+export type DropReason = "sequence" | "time" | "subject" | "header" | "payload" | "per-subject" | "key-removed";
+
+/** How many messages each filter dropped. */
+export type DropCounts = Partial<Record<DropReason, number>>;

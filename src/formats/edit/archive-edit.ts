@@ -1,9 +1,10 @@
 import type { ArchivedConsumer } from "../archive/archive-report.ts";
 import type { V1Sink } from "../archive/archive-sink.ts";
+import type { DropCounts } from "../directory/manifest.ts";
 import type { OpenJson } from "../filestore/meta-inf.ts";
 import type { SequenceRanges } from "../sequence-ranges.ts";
 import type { SubjectMap } from "../subjects/subject-map.ts";
-import type { DropCounts, MessageSelection } from "./message-filter.ts";
+import type { MessageSelection } from "./message-filter.ts";
 import type { NewestOptions } from "./newest-per-subject.ts";
 import type { Obfuscator } from "./obfuscator.ts";
 

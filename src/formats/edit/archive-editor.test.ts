@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { editArchiveBytes } from "../../../test/support/edit-archive-bytes.ts";
+import { archiveFixture, archiveFixtures } from "../../../test/support/fixtures.ts";
+import { inspectArchive, readMessages } from "../../../test/support/read-messages.ts";
 import { isRelightError } from "../../errors.ts";
-import { editArchiveBytes } from "../../testing/edit-archive-bytes.ts";
-import { archiveFixture, archiveFixtures } from "../../testing/fixtures.ts";
-import { inspectArchive, readMessages } from "../../testing/read-messages.ts";
 import type { ArchiveReport } from "../archive/archive-inspector.ts";
 
 const created = "2026-01-02T03:04:05.000000006Z";

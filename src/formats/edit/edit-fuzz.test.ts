@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
+import { specs } from "../../../test/support/edit-samples.ts";
+import { archiveFixture } from "../../../test/support/fixtures.ts";
+import { uvarint } from "../../../test/support/index-db-writer.ts";
+import { archiveV2 } from "../../../test/support/natsarc-writer.ts";
+import { readMessages } from "../../../test/support/read-messages.ts";
+import { join, packS2, unpackS2 } from "../../../test/support/test-archive.ts";
 import { isRelightError } from "../../errors.ts";
-import { specs } from "../../testing/edit-samples.ts";
-import { archiveFixture } from "../../testing/fixtures.ts";
-import { uvarint } from "../../testing/index-db-writer.ts";
-import { archiveV2 } from "../../testing/natsarc-writer.ts";
-import { readMessages } from "../../testing/read-messages.ts";
-import { join, packS2, unpackS2 } from "../../testing/test-archive.ts";
 import { Kernels } from "../kernels/kernels.ts";
 import { type EditSpec, runEdit } from "./run-edit.ts";
 

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { type EditBytes, editArchiveBytes } from "../../../test/support/edit-archive-bytes.ts";
+import { archiveFixtures } from "../../../test/support/fixtures.ts";
+import { inspectArchive } from "../../../test/support/read-messages.ts";
+import { metaEntries, packS2, type TestEntry, tarOf } from "../../../test/support/test-archive.ts";
+import { blk, codes, index, inspect, lastChecksum, range, tomb } from "../../../test/support/v1-entries.ts";
 import { isRelightError } from "../../errors.ts";
-import { type EditBytes, editArchiveBytes } from "../../testing/edit-archive-bytes.ts";
-import { archiveFixtures } from "../../testing/fixtures.ts";
-import { inspectArchive } from "../../testing/read-messages.ts";
-import { metaEntries, packS2, type TestEntry, tarOf } from "../../testing/test-archive.ts";
-import { blk, codes, index, inspect, lastChecksum, range, tomb } from "../../testing/v1-entries.ts";
 import { WrongForecast } from "./run-edit.ts";
 
 const created = "2026-01-02T03:04:05Z";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { entryBatch, headersOf, readBatch } from "../../testing/entry-batch.ts";
-import type { TestEntryV2 } from "../../testing/natsarc-writer.ts";
-import type { ReadMessage } from "../../testing/read-messages.ts";
+import { entryBatch, headersOf, readBatch } from "../../../test/support/entry-batch.ts";
+import type { TestEntryV2 } from "../../../test/support/natsarc-writer.ts";
+import type { ReadMessage } from "../../../test/support/read-messages.ts";
 import type { OpenJson } from "../filestore/meta-inf.ts";
 import { Kernels } from "../kernels/kernels.ts";
 import { SubjectMap } from "../subjects/subject-map.ts";

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { entryBatch, headersOf, readBatch } from "../../testing/entry-batch.ts";
-import type { TestEntryV2 } from "../../testing/natsarc-writer.ts";
-import { type DropCounts, MessageFilter, type MessageSelection } from "./message-filter.ts";
+import { entryBatch, headersOf, readBatch } from "../../../test/support/entry-batch.ts";
+import type { TestEntryV2 } from "../../../test/support/natsarc-writer.ts";
+import type { DropCounts } from "../directory/manifest.ts";
+import { MessageFilter, type MessageSelection } from "./message-filter.ts";
 
 /** The sequences that a selection keeps, and why others are gone. */
 function select(

@@ -1,4 +1,5 @@
 import type { EntryBatch } from "../archive/archive-sink.ts";
+import type { DropCounts, DropReason } from "../directory/manifest.ts";
 import { type HeaderField, headerFields, headerValues, isKeyMarker } from "../header-block.ts";
 import { SubjectPattern } from "../subjects/subject-pattern.ts";
 import { SubjectTable } from "../subjects/subject-table.ts";
@@ -19,12 +20,6 @@ export interface MessageSelection {
   readonly payloads?: readonly RegExp[] | undefined;
   readonly excludePayloads?: readonly RegExp[] | undefined;
 }
-
-/** The reason why a message was dropped: the first of these filters that rejected it, in this order. */
-export type DropReason = "sequence" | "time" | "subject" | "header" | "payload" | "per-subject" | "key-removed";
-
-/** How many messages each filter dropped. */
-export type DropCounts = Partial<Record<DropReason, number>>;
 
 /** How many subjects are cached with their result. */
 const maxSubjects = 64 * 1024;

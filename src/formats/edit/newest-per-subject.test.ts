@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { entryBatch, headersOf, readBatch } from "../../testing/entry-batch.ts";
-import type { TestEntryV2 } from "../../testing/natsarc-writer.ts";
+import { entryBatch, headersOf, readBatch } from "../../../test/support/entry-batch.ts";
+import type { TestEntryV2 } from "../../../test/support/natsarc-writer.ts";
 import { type NewestOptions, NewestPerSubject } from "./newest-per-subject.ts";
 
 const removed = headersOf({ "KV-Operation": "DEL" });

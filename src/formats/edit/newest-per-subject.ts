@@ -1,7 +1,7 @@
 import type { EntryBatch } from "../archive/archive-sink.ts";
+import type { DropReason } from "../directory/manifest.ts";
 import { headerFields, isKeyMarker } from "../header-block.ts";
 import { SubjectTable } from "../subjects/subject-table.ts";
-import type { DropReason } from "./message-filter.ts";
 import { moveRow } from "./move-row.ts";
 
 export interface NewestOptions {

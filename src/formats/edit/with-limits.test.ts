@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { editArchiveBytes } from "../../testing/edit-archive-bytes.ts";
-import { archiveFixtures } from "../../testing/fixtures.ts";
-import { inspectArchive, readMessages } from "../../testing/read-messages.ts";
-import { metaEntries, packS2, type TestEntry, tarOf, unpackS2, untar } from "../../testing/test-archive.ts";
-import { blk, live, range } from "../../testing/v1-entries.ts";
+import { editArchiveBytes } from "../../../test/support/edit-archive-bytes.ts";
+import { archiveFixtures } from "../../../test/support/fixtures.ts";
+import { inspectArchive, readMessages } from "../../../test/support/read-messages.ts";
+import { metaEntries, packS2, type TestEntry, tarOf, unpackS2, untar } from "../../../test/support/test-archive.ts";
+import { blk, live, range } from "../../../test/support/v1-entries.ts";
 import type { ArchiveReport } from "../archive/archive-report.ts";
 import { Kernels } from "../kernels/kernels.ts";
 import { readArchive } from "../read-archive.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { uvarint, varint } from "../../testing/index-db-writer.ts";
+import { uvarint, varint } from "../../../test/support/index-db-writer.ts";
 import { MalformedBytes } from "../byte-reader.ts";
 import { decodeConsumerState } from "./consumer-state.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { feedParser } from "../../testing/feed-parser.ts";
+import { feedParser } from "../../../test/support/feed-parser.ts";
 import { ByteWriter } from "../byte-writer.ts";
 import { encodeDeletedMap } from "./encode-deleted-map.ts";
 import { type BlockToIndex, encodeIndexDb, type IndexedSubject } from "./encode-index-db.ts";

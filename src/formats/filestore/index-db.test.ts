@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
+import { feedParser } from "../../../test/support/feed-parser.ts";
+import { indexDb, type TestIndex } from "../../../test/support/index-db-writer.ts";
 import { isRelightError } from "../../errors.ts";
-import { feedParser } from "../../testing/feed-parser.ts";
-import { indexDb, type TestIndex } from "../../testing/index-db-writer.ts";
 import { streamKey } from "./highway-keys.ts";
 import { type IndexDb, parseIndexDb } from "./index-db.ts";
 

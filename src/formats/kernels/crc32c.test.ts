@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { randomBytes, type SampleReference, sampleBytes } from "../../testing/kernel-samples.ts";
+import { randomBytes, type SampleReference, sampleBytes } from "../../../test/support/kernel-samples.ts";
 import { Kernels } from "./kernels.ts";
 
 const vectors: { data: SampleReference; crc: string }[] = JSON.parse(

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { readBatch } from "../../testing/entry-batch.ts";
-import type { ReadMessage } from "../../testing/read-messages.ts";
+import { readBatch } from "../../../test/support/entry-batch.ts";
+import type { ReadMessage } from "../../../test/support/read-messages.ts";
 import { EntryRows, Kernels, RowFlag, slackBytes } from "./kernels.ts";
 
 const kernels = Kernels.create();

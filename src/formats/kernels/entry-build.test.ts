@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { entryV2, type TestEntryV2 } from "../../testing/natsarc-writer.ts";
-import { join } from "../../testing/test-archive.ts";
+import { entryV2, type TestEntryV2 } from "../../../test/support/natsarc-writer.ts";
+import { join } from "../../../test/support/test-archive.ts";
 import { EntryRows, Kernels } from "./kernels.ts";
 
 const message = fc.record({

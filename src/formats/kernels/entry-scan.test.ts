@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { entryBytes, type SampleMessage, uvarint } from "../../testing/kernel-samples.ts";
+import { entryBytes, type SampleMessage, uvarint } from "../../../test/support/kernel-samples.ts";
 import { EntryRows, Kernels, RowFlag, slackBytes } from "./kernels.ts";
 
 const text = (value: string): Uint8Array => new TextEncoder().encode(value);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
-import { randomBytes } from "../../testing/kernel-samples.ts";
+import { randomBytes } from "../../../test/support/kernel-samples.ts";
 import { Kernels } from "./kernels.ts";
 
 interface Vectors {

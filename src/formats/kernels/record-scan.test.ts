@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { beforeEach, describe, it } from "node:test";
 import fc from "fast-check";
-import { randomBytes, recordBytes, type SampleMessage } from "../../testing/kernel-samples.ts";
+import { randomBytes, recordBytes, type SampleMessage } from "../../../test/support/kernel-samples.ts";
 import { Kernels, RecordRows, RowFlag, slackBytes } from "./kernels.ts";
 
 const text = (value: string): Uint8Array => new TextEncoder().encode(value);

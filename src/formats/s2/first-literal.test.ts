@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { archiveFixtures } from "../../testing/fixtures.ts";
-import { packS2, unpackS2 } from "../../testing/test-archive.ts";
+import { archiveFixtures } from "../../../test/support/fixtures.ts";
+import { packS2, unpackS2 } from "../../../test/support/test-archive.ts";
 import { firstLiteral } from "./first-literal.ts";
 
 describe("firstLiteral", () => {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { jsonLike, randomBytes, sampleBytes } from "../../testing/kernel-samples.ts";
-import { decodeS2Block } from "../../testing/s2-reference.ts";
+import { jsonLike, randomBytes, sampleBytes } from "../../../test/support/kernel-samples.ts";
+import { decodeS2Block } from "../../../test/support/s2-reference.ts";
 import { Kernels, slackBytes } from "../kernels/kernels.ts";
 
 const kernels = Kernels.create();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { randomBytes, sampleBytes } from "../../testing/kernel-samples.ts";
+import { randomBytes, sampleBytes } from "../../../test/support/kernel-samples.ts";
 import { Kernels } from "../kernels/kernels.ts";
 import { Window } from "../window.ts";
 import { S2Decoder } from "./s2-decoder.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { sampleBytes } from "../../testing/kernel-samples.ts";
+import { sampleBytes } from "../../../test/support/kernel-samples.ts";
 import { Kernels } from "../kernels/kernels.ts";
 import { S2Encoder, type S2EncoderOptions } from "./s2-encoder.ts";
 import { S2Packer } from "./s2-packer.ts";

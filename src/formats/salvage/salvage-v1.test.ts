@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { v1Regions } from "../../testing/damaged-copy.ts";
-import { RandomBytes } from "../../testing/random-bytes.ts";
-import { salvageBytes } from "../../testing/salvage-bytes.ts";
-import { recordOffsets, tarLayout } from "../../testing/tar-layout.ts";
-import { join, metaEntries, packS2, type TestEntry, tarOf, unpackS2 } from "../../testing/test-archive.ts";
-import { blk, erased, index, lastChecksum, live, range, tomb } from "../../testing/v1-entries.ts";
+import { v1Regions } from "../../../test/support/damaged-copy.ts";
+import { RandomBytes } from "../../../test/support/random-bytes.ts";
+import { salvageBytes } from "../../../test/support/salvage-bytes.ts";
+import { recordOffsets, tarLayout } from "../../../test/support/tar-layout.ts";
+import { join, metaEntries, packS2, type TestEntry, tarOf, unpackS2 } from "../../../test/support/test-archive.ts";
+import { blk, erased, index, lastChecksum, live, range, tomb } from "../../../test/support/v1-entries.ts";
 
 const random = new RandomBytes("salvage");
 const message = (sequence: number): { sequence: number; subject: string; payload: Uint8Array } => ({

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { entryScanLayout } from "../../testing/natsarc-layout.ts";
-import { archiveV2 } from "../../testing/natsarc-writer.ts";
-import { RandomBytes } from "../../testing/random-bytes.ts";
-import { salvageBytes } from "../../testing/salvage-bytes.ts";
-import { packS2, unpackS2 } from "../../testing/test-archive.ts";
-import { live } from "../../testing/v1-entries.ts";
+import { entryScanLayout } from "../../../test/support/natsarc-layout.ts";
+import { archiveV2 } from "../../../test/support/natsarc-writer.ts";
+import { RandomBytes } from "../../../test/support/random-bytes.ts";
+import { salvageBytes } from "../../../test/support/salvage-bytes.ts";
+import { packS2, unpackS2 } from "../../../test/support/test-archive.ts";
+import { live } from "../../../test/support/v1-entries.ts";
 
 const random = new RandomBytes("salvage v2");
 const count = 300;

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { clusterVersions } from "../../testing/cluster-versions.ts";
-import { eventually } from "../../testing/eventually.ts";
-import { fillStream } from "../../testing/fill.ts";
-import { StoryCluster } from "../../testing/story-cluster.ts";
-import { createConsumer, createStream } from "../../testing/stream-setup.ts";
+import { clusterVersions } from "../../../test/support/cluster-versions.ts";
+import { eventually } from "../../../test/support/eventually.ts";
+import { fillStream } from "../../../test/support/fill.ts";
+import { StoryCluster } from "../../../test/support/story-cluster.ts";
+import { createConsumer, createStream } from "../../../test/support/stream-setup.ts";
 import { type CaptureOptions, captureStream } from "./capture-stream.ts";
 
 for (const version of clusterVersions("2.10", "2.15")) {

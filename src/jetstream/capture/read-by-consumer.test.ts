@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { headers } from "@nats-io/nats-core";
-import { readBatch } from "../../testing/entry-batch.ts";
-import { MessageTable } from "../../testing/message-table.ts";
-import { readStream } from "../../testing/read-stream.ts";
-import { StoryServer } from "../../testing/story-server.ts";
+import { readBatch } from "../../../test/support/entry-batch.ts";
+import { MessageTable } from "../../../test/support/message-table.ts";
+import { readStream } from "../../../test/support/read-stream.ts";
+import { StoryServer } from "../../../test/support/story-server.ts";
 import type { Session } from "../session.ts";
 import { type Captured, captureStream } from "./capture-stream.ts";
 

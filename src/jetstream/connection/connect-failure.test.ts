@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { createServer, type Server, type Socket } from "node:net";
 import { after, describe, it } from "node:test";
-import { startConfiguredServer } from "../../testing/configured-server.ts";
-import { ConnectionHome } from "../../testing/connection-home.ts";
-import { eventually } from "../../testing/eventually.ts";
+import { startConfiguredServer } from "../../../test/support/configured-server.ts";
+import { ConnectionHome } from "../../../test/support/connection-home.ts";
+import { eventually } from "../../../test/support/eventually.ts";
 
 const home = new ConnectionHome();
 const { open, failure } = home;

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { type ConfiguredServer, startConfiguredServer } from "../../testing/configured-server.ts";
-import { ConnectionHome } from "../../testing/connection-home.ts";
-import { makeOperatorMode } from "../../testing/operator-mode.ts";
+import { type ConfiguredServer, startConfiguredServer } from "../../../test/support/configured-server.ts";
+import { ConnectionHome } from "../../../test/support/connection-home.ts";
+import { makeOperatorMode } from "../../../test/support/operator-mode.ts";
 
 const home = new ConnectionHome();
 const { file, whoAmI, failure } = home;

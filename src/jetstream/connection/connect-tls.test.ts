@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { type ConfiguredServer, startConfiguredServer } from "../../testing/configured-server.ts";
-import { ConnectionHome } from "../../testing/connection-home.ts";
+import { type ConfiguredServer, startConfiguredServer } from "../../../test/support/configured-server.ts";
+import { ConnectionHome } from "../../../test/support/connection-home.ts";
 import type { ConnectionFlags } from "./resolve-connection-settings.ts";
 
 const certificate = (name: string): string =>

@@ -3,8 +3,8 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { nkeys } from "@nats-io/nats-core";
-import { type ConfiguredServer, startConfiguredServer } from "../../testing/configured-server.ts";
-import { ConnectionHome } from "../../testing/connection-home.ts";
+import { type ConfiguredServer, startConfiguredServer } from "../../../test/support/configured-server.ts";
+import { ConnectionHome } from "../../../test/support/connection-home.ts";
 import type { ConnectionFlags } from "./resolve-connection-settings.ts";
 
 const home = new ConnectionHome();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { UnrulyS3 } from "../../../test/support/unruly-s3.ts";
 import { isRelightError } from "../../errors.ts";
-import { UnrulyS3 } from "../../testing/unruly-s3.ts";
 import { openStore } from "./open-store.ts";
 import { probeStore } from "./probe-store.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { type S3Fault, s3Error, UnrulyS3 } from "../../../test/support/unruly-s3.ts";
 import type { ErrorCode, RelightError } from "../../errors.ts";
-import { type S3Fault, s3Error, UnrulyS3 } from "../../testing/unruly-s3.ts";
 import { storeError } from "./s3-errors.ts";
 import { S3Store } from "./s3-store.ts";
 

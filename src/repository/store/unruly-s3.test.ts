@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { RepositoryStory } from "../../testing/repository-story.ts";
-import { itIsAStore } from "../../testing/store-tests.ts";
-import { createStream } from "../../testing/stream-setup.ts";
-import { type S3Fault, type S3Request, s3Error, UnrulyS3 } from "../../testing/unruly-s3.ts";
+import { RepositoryStory } from "../../../test/support/repository-story.ts";
+import { itIsAStore } from "../../../test/support/store-tests.ts";
+import { createStream } from "../../../test/support/stream-setup.ts";
+import { type S3Fault, type S3Request, s3Error, UnrulyS3 } from "../../../test/support/unruly-s3.ts";
 import { forgetSnapshots } from "../forget.ts";
 import { pruneRepository } from "../prune.ts";
 import { S3Store } from "./s3-store.ts";

@@ -1,0 +1,73 @@
+/**
+ * The worker that reads an archive from its file while the file is still being written, and decodes and hashes it, or
+ * only hashes it. Shared memory tells it how many bytes the file has.
+ */
+import { createHash } from "node:crypto";
+import { closeSync, openSync, readSync } from "node:fs";
+import { ArchiveInspector, type InspectOptions } from "../../formats/archive/archive-inspector.ts";
+import { fileSystemError } from "../../system/files/file-system-error.ts";
+import { serveOrders } from "../../system/workers/worker-task.ts";
+import { taskKernels } from "../kept-kernels.ts";
+import { type CheckAnswer, type CheckShared, Count, consumerColumns, Flag, packReport } from "./check-protocol.ts";
+import { HoppingWalk } from "./hopping-walk.ts";
+
+export interface CheckOrder {
+  readonly path: string;
+  readonly shared: CheckShared;
+  /** Undefined: only hash the file. */
+  readonly options: InspectOptions | undefined;
+  readonly hashes: boolean;
+}
+
+const buffer = new Uint8Array(1024 * 1024);
+
+function check({ path, shared, options, hashes }: CheckOrder): CheckAnswer {
+  const counters = new BigInt64Array(shared.counters);
+  const flags = new Int32Array(shared.flags);
+  const tell = (count: number, value: number): void => void Atomics.store(counters, count, BigInt(value));
+  const hash = hashes ? createHash("sha256") : undefined;
+  const file = openSync(path, "r");
+  const inspector = options && new ArchiveInspector(options, taskKernels());
+  const hopping = options ? undefined : new HoppingWalk(file, taskKernels());
+  let position = 0;
+  try {
+    for (;;) {
+      const state = Atomics.load(flags, Flag.state);
+      const seen = Atomics.load(flags, Flag.ticks);
+      const written = Number(Atomics.load(counters, Count.written));
+      if (state === Flag.cancelled) return { kind: "cancelled" };
+      if (position < written) {
+        const length = readSync(file, buffer, 0, Math.min(buffer.length, written - position), position);
+        if (length === 0)
+          throw new Error(`the file ends at ${position}, before the ${written} bytes that were written`);
+        const bytes = buffer.subarray(0, length);
+        hash?.update(bytes);
+        position += length;
+        tell(Count.readBack, position);
+        if (inspector) {
+          inspector.push(bytes);
+          tell(Count.decoded, inspector.decodedBytes);
+          tell(Count.messages, inspector.messages);
+        }
+        const beforeEnd = inspector ? !inspector.complete && position : hopping?.advance(position);
+        if (beforeEnd) tell(Count.beforeEnd, beforeEnd);
+      } else if (state === Flag.ended) {
+        const report = inspector && packReport(inspector.end());
+        return { kind: "report", report, sha256: hash?.digest("hex") ?? "", bytes: position };
+      } else {
+        Atomics.wait(flags, Flag.ticks, seen, 500);
+      }
+    }
+  } finally {
+    closeSync(file);
+  }
+}
+
+serveOrders((order: CheckOrder) => {
+  try {
+    return check(order);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
+    throw fileSystemError(`cannot read ${order.path}`, error);
+  }
+}, consumerColumns);

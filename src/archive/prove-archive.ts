@@ -1,0 +1,150 @@
+import { createHash } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { setImmediate } from "node:timers/promises";
+import { RelightError } from "../errors.ts";
+import { problemsSinceStart, stateAtStart } from "../formats/archive/losses-at-start.ts";
+import { refuseIncomplete } from "../formats/archive/refuse-incomplete.ts";
+import { type ArchiveFacts, archiveFacts } from "../formats/directory/archive-facts.ts";
+import { releaseRows } from "../formats/filestore/pending-columns.ts";
+import { fileSystemError } from "../system/files/file-system-error.ts";
+import { ArchiveCheck } from "./check/archive-check.ts";
+import { limitedReport } from "./limited-report.ts";
+import type { StoredStream } from "./read-backup.ts";
+
+export interface ProvenArchive {
+  readonly facts: ArchiveFacts;
+  /** Messages older than `expiredBefore`. */
+  readonly expired: number;
+}
+
+export interface CheckingEvent {
+  readonly kind: "checking";
+  readonly stream: string;
+  readonly bytes: number;
+  readonly totalBytes: number;
+}
+
+export interface ProveOptions {
+  /** Count messages that are older than this, in nanoseconds since 1970. */
+  readonly expiredBefore?: bigint | undefined;
+  readonly signal?: AbortSignal | undefined;
+  readonly onEvent?: ((event: CheckingEvent) => void) | undefined;
+  /** Called when the check of a large archive has started. */
+  readonly onStart?: (check: ArchiveCheck) => void;
+}
+
+/** Smaller files are hashed faster than a thread can start. */
+const smallBytes = 8 * 1024 * 1024;
+
+/**
+ * Verifies that an archive is complete, before anything is sent. If a manifest says that it was verified before,
+ * comparing the hash is enough. Otherwise the whole archive is decoded, and every checksum in it is checked.
+ *
+ * Throws ARCHIVE_DAMAGED (entry and offset in the message), BACKUP_INVALID, CANCELLED.
+ */
+export async function proveArchive(stored: StoredStream, options: ProveOptions): Promise<ProvenArchive> {
+  const { manifest, archive, archiveBytes, stream } = stored;
+  const facts = factsOfManifest(stored, options.expiredBefore);
+  const expected = manifest?.archive.sha256;
+  if (facts && archiveBytes <= smallBytes) {
+    const found = createHash("sha256").update(await readWhole(archive));
+    if (found.digest("hex") !== expected) throw wrongHash(stored);
+    return { facts, expired: 0 };
+  }
+  const check = facts
+    ? ArchiveCheck.hash(archive, archiveBytes)
+    : ArchiveCheck.start(
+        archive,
+        {
+          expiredBefore: options.expiredBefore,
+          streamName: stream || undefined,
+        },
+        { hashes: expected !== undefined },
+      );
+  const onAbort = (): void => void check.cancel();
+  options.signal?.addEventListener("abort", onAbort, { once: true });
+  const ticker = setInterval(() => {
+    const bytes = Math.min(check.encodedBytes, archiveBytes);
+    options.onEvent?.({ kind: "checking", stream, bytes, totalBytes: archiveBytes });
+  }, 100);
+  try {
+    if (archiveBytes > smallBytes) options.onStart?.(check);
+    if (facts) {
+      if ((await check.hashed()) !== expected) throw wrongHash(stored);
+      return { facts, expired: 0 };
+    }
+    check.available(archiveBytes);
+    const { report: found, sha256 } = await check.finish();
+    const report = limitedReport(stored, found);
+    if (!stored.salvaged) refuseIncomplete(problemsSinceStart(report, stateAtStart(stored.state)));
+    if (expected !== undefined && expected !== sha256) throw wrongHash(stored);
+    const proven = { facts: archiveFacts(report), expired: report.expired };
+    // A conversion of the archive reads them again.
+    for (const { state } of report.consumers) if (state) [state.pending, state.redelivered].forEach(releaseRows);
+    return proven;
+  } catch (error) {
+    throw namingFile(stored, error);
+  } finally {
+    clearInterval(ticker);
+    options.signal?.removeEventListener("abort", onAbort);
+  }
+}
+
+/** Starts the worker for a large archive in advance, because that takes a moment. */
+export function prepareProof({ archiveBytes }: StoredStream): void {
+  if (archiveBytes > smallBytes) ArchiveCheck.prepare();
+}
+
+/** Reads without the thread pool, which is slow for thousands of small files. Signals and pings come first. */
+async function readWhole(path: string): Promise<Uint8Array> {
+  await setImmediate();
+  try {
+    return readFileSync(path);
+  } catch (error) {
+    throw fileSystemError(`cannot read ${path}`, error);
+  }
+}
+
+/**
+ * The facts from the manifest, which are valid if the hash of the archive is unchanged. Undefined if there is no
+ * manifest, or if messages may be older than `expiredBefore`.
+ */
+export function factsOfManifest(
+  { manifest }: StoredStream,
+  expiredBefore: bigint | undefined,
+): ArchiveFacts | undefined {
+  const facts = manifest?.content;
+  // The manifest has no ages of single messages, but if the oldest one is new enough, none has expired.
+  if (!facts || expiredBefore === undefined) return facts;
+  const young = facts.firstTime !== null && BigInt(Date.parse(facts.firstTime)) * 1_000_000n > expiredBefore;
+  return young ? facts : undefined;
+}
+
+/** The error if an archive is not the one that its manifest describes. */
+export function wrongHash(stored: StoredStream): RelightError {
+  return new RelightError(
+    "ARCHIVE_DAMAGED",
+    `${stored.archive} has changed since it was verified: its SHA-256 differs`,
+    {
+      context: { path: stored.archive },
+    },
+  );
+}
+
+/** The error if there is no configuration. A v2 archive does not contain it. */
+export function noConfiguration({ path }: StoredStream): RelightError {
+  return new RelightError("BACKUP_INVALID", `${path} has no stream configuration`, {
+    context: { path },
+    hint: "The configuration of a v2 archive is in backup.json next to it: pass the directory that has both. Commands that only read messages do not need it.",
+  });
+}
+
+/** Adds the name of the file to an error of the decoder. */
+export function namingFile(stored: StoredStream, error: unknown): unknown {
+  if (!(error instanceof RelightError) || error.message.startsWith(stored.archive)) return error;
+  if (error.code !== "ARCHIVE_DAMAGED" && error.code !== "SNAPSHOT_INCOMPLETE") return error;
+  return new RelightError("ARCHIVE_DAMAGED", `${stored.archive}: ${error.message}`, {
+    cause: error,
+    context: { ...error.context, path: stored.archive },
+  });
+}

@@ -1,0 +1,69 @@
+import type { ArchiveReport, InspectOptions } from "../../formats/archive/archive-inspector.ts";
+import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import { LiveReader } from "../../formats/archive/live-reader.ts";
+import { problemsSinceStart, stateAtStart } from "../../formats/archive/losses-at-start.ts";
+import { readAhead } from "../../system/files/read-in-turns.ts";
+import { ArchiveCheck, type CheckedArchive } from "../check/archive-check.ts";
+import { limitedReport } from "../limited-report.ts";
+import type { StoredStream } from "../read-backup.ts";
+
+export interface ScanOptions {
+  readonly signal?: AbortSignal | undefined;
+  /** The report from {@link checkArchive}. */
+  readonly report: ArchiveReport;
+  readonly messages: (batch: EntryBatch) => void;
+  /** Resolves when there is room for more. */
+  readonly room?: () => Promise<void>;
+  /** Called with the number of compressed bytes read so far. */
+  readonly onRead?: (bytes: number) => void;
+}
+
+/**
+ * Reads the live messages of an archive in ascending order, with little memory.
+ * Throws ARCHIVE_DAMAGED, SNAPSHOT_INCOMPLETE, FILE_SYSTEM, CANCELLED.
+ */
+export async function scanArchive(
+  stored: StoredStream,
+  { report, signal, messages, room, onRead }: ScanOptions,
+): Promise<void> {
+  const live = report.format === "v1" ? report.live.ranges : undefined;
+  const reader = new LiveReader({ live }, { messages });
+  let read = 0;
+  for await (const piece of readAhead(stored.archive, Math.min(1024 * 1024, Math.max(1, stored.archiveBytes)))) {
+    signal?.throwIfAborted();
+    reader.push(piece);
+    await room?.();
+    read += piece.length;
+    onRead?.(read);
+  }
+  reader.end();
+}
+
+export interface CheckOptions extends Pick<InspectOptions, "reasons"> {
+  /** Called ten times a second with the number of compressed bytes read so far. */
+  readonly onRead?: ((bytes: number) => void) | undefined;
+}
+
+/**
+ * Decodes a whole archive in a worker, and checks every checksum. Throws ARCHIVE_DAMAGED, SNAPSHOT_INCOMPLETE,
+ * CANCELLED.
+ */
+export async function checkArchive(
+  stored: StoredStream,
+  signal?: AbortSignal,
+  { onRead, ...options }: CheckOptions = {},
+): Promise<CheckedArchive> {
+  const check = ArchiveCheck.start(stored.archive, { streamName: stored.stream || undefined, ...options });
+  const cancel = (): void => void check.cancel();
+  signal?.addEventListener("abort", cancel, { once: true });
+  const ticker = onRead && setInterval(() => onRead(check.encodedBytes), 100);
+  try {
+    check.available(stored.archiveBytes);
+    const checked = await check.finish();
+    const report = limitedReport(stored, checked.report);
+    return { ...checked, report: { ...report, problems: problemsSinceStart(report, stateAtStart(stored.state)) } };
+  } finally {
+    clearInterval(ticker);
+    signal?.removeEventListener("abort", cancel);
+  }
+}

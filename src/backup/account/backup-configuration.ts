@@ -1,0 +1,217 @@
+import { rename, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { ConvertedArchive } from "../../archive/convert/converted-archive.ts";
+import { packTgz } from "../../archive/pack-tgz.ts";
+import { asRelightError, RelightError } from "../../errors.ts";
+import { configFileName, formatConfigEntry } from "../../formats/directory/config-layout.ts";
+import { silentStream } from "../../jetstream/api-error.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import { leftoverText, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { SpoolFile } from "../../system/files/spool-file.ts";
+import { fileSystemError, StagedDirectory, writeDurably } from "../../system/files/staged-directory.ts";
+import { missingConsumers } from "../stream/listed-consumers.ts";
+import { takeProvenArchive } from "../stream/take-proven-archive.ts";
+import { keepVanished } from "./keep-vanished.ts";
+import { noStreams } from "./no-streams.ts";
+
+export interface ConfigurationBackupOptions {
+  readonly directory: string;
+  /** Also the data, as `stream_<S>.tgz`. */
+  readonly data: boolean;
+  readonly force?: boolean | undefined;
+  readonly check?: boolean | undefined;
+  /** Succeed for an account without streams. */
+  readonly allowEmpty?: boolean | undefined;
+  readonly signal?: AbortSignal | undefined;
+  /** Called with the streams that are no longer in the account. Their older backups are kept. */
+  readonly onVanished?: (streams: readonly string[]) => void;
+  readonly onResult?: (result: ConfigurationBackupResult) => void;
+}
+
+export type ConfigurationBackupResult =
+  | {
+      readonly stream: string;
+      readonly status: "backed-up";
+      readonly consumers: number;
+      readonly files: readonly string[];
+      readonly notes: readonly string[];
+    }
+  | { readonly stream: string; readonly status: "failed"; readonly error: RelightError };
+
+/**
+ * Writes the layout of the older `nats` CLI: configurations of streams and durable consumers as JSON files with a
+ * checksum, and the data as gzip tars that can be extracted into the stream's directory of a stopped server.
+ *
+ * Throws NO_STREAMS, BACKUP_EXISTS, FILE_SYSTEM, and what listing the streams throws. A stream that fails gets a result
+ * with status `failed`, and leaves no files.
+ */
+export async function backupConfiguration(
+  session: Session,
+  options: ConfigurationBackupOptions,
+): Promise<ConfigurationBackupResult[]> {
+  const { streams, missing, offline } = await session.api.streams();
+  if (streams.length + missing.length === 0 && !options.allowEmpty) throw await noStreams(session.api);
+  await using staged = await StagedDirectory.create(options.directory, {
+    replace: options.force ?? false,
+    isReplaceable: (existing) => existing.every((name) => /^stream_.*\.(json|tgz)$/.test(name)),
+  });
+  const results: ConfigurationBackupResult[] = [];
+  const taken = new Set<string>();
+  const settle = (result: ConfigurationBackupResult): void => {
+    results.push(result);
+    options.onResult?.(result);
+  };
+  for (const stream of missing) settle({ stream, status: "failed", error: silentStream(stream, offline[stream]) });
+  for (const info of streams) {
+    const stream = info.config.name;
+    if (options.signal?.aborted) throw new RelightError("CANCELLED", "the backup was cancelled; nothing was kept");
+    const files: string[] = [];
+    const claim = (name: string): string => {
+      if (taken.has(name)) throw sameName(name);
+      if (Buffer.byteLength(name) > 255 || name.includes("\0")) {
+        throw new RelightError("FILE_SYSTEM", `this layout needs a file "${name}", and no file can have that name`, {
+          hint: "Back up without --layout config.",
+        });
+      }
+      taken.add(name);
+      files.push(name);
+      return join(staged.path, name);
+    };
+    try {
+      settle(await backupOne(session, info, { ...options, path: staged.path, files, claim }));
+    } catch (error) {
+      if (options.signal?.aborted) throw new RelightError("CANCELLED", "the backup was cancelled; nothing was kept");
+      // Remove its files: a configuration without data would be restored as an empty stream.
+      for (const name of files) {
+        await rm(join(staged.path, name), { force: true });
+        taken.delete(name);
+      }
+      settle({ stream, status: "failed", error: asRelightError(error) });
+    }
+  }
+  // An incomplete new backup must not replace an older complete one.
+  if (options.force && results.some((result) => result.status === "failed")) {
+    throw new RelightError("PARTIAL", "some streams failed, so the existing backup was not replaced", {
+      context: { failed: results.filter((result) => result.status === "failed").map((result) => result.stream) },
+      hint: "Choose another directory to keep the streams that could be backed up.",
+    });
+  }
+  if (results.some((result) => result.status === "backed-up") || results.length === 0) {
+    if (options.force) {
+      const present = new Set(streams.map((info) => info.config.name));
+      const vanished = await keepVanished(staged.target, staged.path, present).catch((error: unknown) => {
+        throw fileSystemError(`cannot keep older backups from ${staged.target}`, error);
+      });
+      if (vanished.length > 0) options.onVanished?.(vanished);
+    }
+    await staged.commit();
+  }
+  return results;
+}
+
+interface BackupOneOptions extends ConfigurationBackupOptions {
+  readonly path: string;
+  /** Names of the stream's files so far. */
+  readonly files: readonly string[];
+  /** Reserves a file name and returns its path. Throws FILE_SYSTEM if another stream uses that name. */
+  readonly claim: (name: string) => string;
+}
+
+async function backupOne(
+  session: Session,
+  info: StreamInfo,
+  options: BackupOneOptions,
+): Promise<ConfigurationBackupResult> {
+  const { files, claim } = options;
+  const stream = info.config.name;
+  const now = new Date();
+  const notes: string[] = [];
+  const entry = { type: "stream", stream, config: info.config } as const;
+  await writeDurably(claim(configFileName.stream(stream)), formatConfigEntry(entry, now));
+  const { consumers, ...silent } = await session.api.consumers(stream);
+  const durable = consumers.filter((consumer) => consumer.config.durable_name);
+  for (const consumer of durable) {
+    const path = claim(configFileName.consumer(stream, consumer.name));
+    const entry = { type: "consumer", stream, consumer: consumer.name, config: consumer.config } as const;
+    await writeDurably(path, formatConfigEntry(entry, now));
+  }
+  const left = restoreLeftover(info.config);
+  if (left) notes.push(leftoverText(left));
+  notes.push(...missingConsumers(silent));
+  if (options.data) {
+    notes.push(...(await backupData(session, info, options, claim(configFileName.data(stream)))));
+    if (info.config.storage === "memory") {
+      notes.push(
+        "a stream in memory: relight account restore puts it back into memory, but a server for which you extract the .tgz keeps it in files",
+      );
+    }
+  }
+  return { stream, status: "backed-up", consumers: durable.length, files, notes };
+}
+
+/** In this layout, a stream "A_consumer_B" and the consumer "B" of a stream "A" have the same file name. */
+function sameName(name: string): RelightError {
+  return new RelightError(
+    "FILE_SYSTEM",
+    `a stream and a consumer would have the same file name in this layout: ${name}`,
+    {
+      hint: "Use --layout directories, which has a directory for each stream.",
+    },
+  );
+}
+
+/** Backs up the data. Returns notes about it. */
+async function backupData(
+  session: Session,
+  before: StreamInfo,
+  options: BackupOneOptions,
+  target: string,
+): Promise<readonly string[]> {
+  const { path, check, signal } = options;
+  const stream = before.config.name;
+  const name = `.${stream}.s2`;
+  const snapshot = join(path, name);
+  try {
+    const { received, before: taken } = await takeProvenArchive(
+      session,
+      {
+        stream,
+        path,
+        fileName: () => name,
+        check,
+        signal,
+      },
+      before,
+    );
+    if (taken.created !== before.created) {
+      throw new RelightError("SOURCE_CHANGED", `"${stream}" was deleted and created again while it was backed up`, {
+        hint: "Run the backup again.",
+      });
+    }
+    const { format, lastSequence, problems } = received.checked.report;
+    // The .tgz needs the files of a store, so v2 archives are converted. Consumers ahead of the stream are corrected
+    // too, because they would miss new messages.
+    if (format === "v2" || problems.some(({ code }) => code === "consumer-ahead"))
+      await convertFile(snapshot, received.config, before.created, lastSequence);
+    await packTgz(snapshot, target);
+    return received.notes ?? [];
+  } finally {
+    for (const scratch of [snapshot, `${snapshot}.v1`]) await rm(scratch, { force: true });
+  }
+}
+
+async function convertFile(path: string, given: StreamConfig, created: string, lastSequence: number): Promise<void> {
+  // At its start, a server ignores the files of a stream in memory.
+  const config: StreamConfig = given.storage === "memory" ? { ...given, storage: "file" } : given;
+  const conversion = { path, spec: {}, config, created, lastSequence, compress: true } as const;
+  const converted = ConvertedArchive.start(conversion, { inUse: 1 });
+  try {
+    await using file = await SpoolFile.create(`${path}.v1`);
+    for await (const piece of converted.oneByOne()) await file.write(piece);
+    await file.finish();
+    await rename(`${path}.v1`, path);
+  } finally {
+    await converted.close();
+  }
+}

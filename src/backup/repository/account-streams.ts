@@ -1,0 +1,74 @@
+import type { RelightError } from "../../errors.ts";
+import { silentStream } from "../../jetstream/api-error.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { Session } from "../../jetstream/session.ts";
+import type { StreamEntry } from "../../repository/snapshot.ts";
+import { type UnreleasedLoss, unreleasedLosses } from "../../repository/unreleased-losses.ts";
+import { isNamed } from "../../source/select-streams.ts";
+import { noStreams } from "../account/no-streams.ts";
+
+export interface BackupSelection {
+  /** Names such as "ORDERS" or "APP/ORDERS"; default: all. */
+  readonly streams?: readonly string[] | undefined;
+  readonly exclude?: readonly string[] | undefined;
+  /** Streams whose messages are deleted on purpose: that is not reported as a loss. */
+  readonly expectPurges?: readonly string[] | undefined;
+  readonly allowEmpty?: boolean | undefined;
+}
+
+export interface FailedStream {
+  readonly account: string;
+  readonly stream: string;
+  readonly status: "failed";
+  readonly error: RelightError;
+}
+
+/** The streams of an account that are selected for a backup. */
+export interface AccountStreams {
+  /** The largest first. */
+  readonly streams: readonly StreamInfo[];
+  /** Streams that do not answer. */
+  readonly silent: readonly FailedStream[];
+  /** Which of the wanted names the account has. */
+  readonly found: ReadonlySet<string>;
+  /** Last backups of streams that the account no longer has. */
+  readonly vanished: readonly StreamEntry[];
+}
+
+const isSelected = (one: Pick<StreamEntry, "account" | "stream">, { streams, exclude }: BackupSelection): boolean =>
+  (streams?.some((name) => isNamed(one, name)) ?? true) && !exclude?.some((name) => isNamed(one, name));
+
+/** The losses of the selected streams that nobody has released, whichever run found them. Pure. */
+export function selectedLosses(
+  entries: readonly StreamEntry[],
+  accounts: readonly { readonly account: string }[],
+  selection: BackupSelection,
+): readonly UnreleasedLoss[] {
+  const names = new Set(accounts.map(({ account }) => account));
+  return unreleasedLosses(entries).filter((one) => names.has(one.account) && isSelected(one, selection));
+}
+
+/** Lists the streams. `known`: the last backups. Throws NO_STREAMS, and what listing the streams throws. */
+export async function accountStreams(
+  { session, account }: { readonly session: Session; readonly account: string },
+  known: ReadonlyMap<string, StreamEntry>,
+  { streams: wanted, exclude = [], allowEmpty = false }: BackupSelection,
+): Promise<AccountStreams> {
+  const { streams, missing, offline } = await session.api.streams();
+  const before = [...known.values()].filter((entry) => entry.account === account);
+  // If the last backup had streams, the run reports them as lost.
+  const areLost = before.some(({ vanishedAt }) => vanishedAt === null);
+  if (streams.length + missing.length === 0 && !areLost && !allowEmpty) throw await noStreams(session.api);
+  const isOneOf = (names: readonly string[], stream: string): boolean =>
+    names.some((name) => isNamed({ account, stream }, name));
+  const isMeant = (stream: string): boolean => isSelected({ account, stream }, { streams: wanted, exclude });
+  const present = new Set([...streams.map(({ config }) => config.name), ...missing]);
+  return {
+    streams: streams.filter(({ config }) => isMeant(config.name)).sort((a, b) => b.state.bytes - a.state.bytes),
+    silent: missing.filter(isMeant).map((stream) => {
+      return { account, stream, status: "failed", error: silentStream(stream, offline[stream]) };
+    }),
+    found: new Set((wanted ?? []).filter((name) => [...present].some((stream) => isOneOf([name], stream)))),
+    vanished: before.filter(({ stream }) => !present.has(stream)),
+  };
+}

@@ -1,0 +1,80 @@
+import { open } from "node:fs/promises";
+import type { CheckedArchive, RunningCheck } from "../../archive/check/archive-check.ts";
+import { RelightError } from "../../errors.ts";
+import { ArchiveInspector } from "../../formats/archive/archive-inspector.ts";
+import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import { Kernels } from "../../formats/kernels/kernels.ts";
+import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { MessageSink } from "./read-messages.ts";
+
+const pieceBytes = 512 * 1024;
+
+/** Verifies an archive while its file is being written, and passes its messages on at the same time. */
+export class ArchiveReading implements RunningCheck {
+  readonly #inspector: ArchiveInspector;
+  readonly #done: Promise<CheckedArchive>;
+  #written = 0;
+  #state: "written" | "complete" | "cancelled" = "written";
+  #wake: (() => void) | undefined;
+  failed = false;
+
+  /** `live` selects the messages of a v1 archive that go to the sink. */
+  constructor(path: string, live: SequenceRanges, sink: MessageSink) {
+    const meanwhile = { live, messages: (batch: EntryBatch) => sink.messages(batch) };
+    this.#inspector = new ArchiveInspector({}, Kernels.create(), meanwhile);
+    this.#done = this.#read(path, sink);
+    this.#done.catch(() => {
+      this.failed = true;
+    });
+  }
+
+  get decodedBytes(): number {
+    return this.#inspector.decodedBytes;
+  }
+
+  get messages(): number {
+    return this.#inspector.messages;
+  }
+
+  /** The file now has `bytes` bytes. */
+  available(bytes: number): void {
+    this.#written = bytes;
+    this.#wake?.();
+  }
+
+  /** The file is complete: waits for the verdict. Throws what the inspection and the sink throw. */
+  finish(): Promise<CheckedArchive> {
+    return this.#end("complete");
+  }
+
+  async cancel(): Promise<void> {
+    await this.#end("cancelled").catch(() => {});
+  }
+
+  #end(state: "complete" | "cancelled"): Promise<CheckedArchive> {
+    this.#state = state;
+    this.#wake?.();
+    return this.#done;
+  }
+
+  async #read(path: string, sink: MessageSink): Promise<CheckedArchive> {
+    await using file = await open(path);
+    const piece = new Uint8Array(pieceBytes);
+    for (let position = 0; ; ) {
+      if (this.#state === "cancelled") throw new RelightError("CANCELLED", "the reading of the archive was cancelled");
+      if (position < this.#written) {
+        const { bytesRead } = await file.read(piece, 0, Math.min(pieceBytes, this.#written - position), position);
+        if (bytesRead === 0) throw new RelightError("FILE_SYSTEM", `${path} became shorter`);
+        position += bytesRead;
+        this.#inspector.push(piece.subarray(0, bytesRead));
+        await sink.room();
+      } else if (this.#state === "complete") {
+        return { report: this.#inspector.end(), sha256: "", bytes: position };
+      } else {
+        await new Promise<void>((resolve) => {
+          this.#wake = resolve;
+        });
+      }
+    }
+  }
+}

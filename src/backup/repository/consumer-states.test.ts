@@ -1,0 +1,37 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { eventually } from "../../../test/support/eventually.ts";
+import { answer, fetchMessages } from "../../../test/support/pull.ts";
+import { readConsumer } from "../../../test/support/read-consumers.ts";
+import { RepositoryStory } from "../../../test/support/repository-story.ts";
+import { createConsumer } from "../../../test/support/stream-setup.ts";
+import { restoreStates } from "../../restore/restore-states.ts";
+import { selectStreams } from "../../source/select-streams.ts";
+
+describe("a consumer with unacknowledged messages", () => {
+  const cases = [
+    { title: "does not get acknowledged ones again", acked: 9, outcome: "exact", position: [10, 1] },
+    { title: "is reported as behind if it resumes at its floor", acked: 0, outcome: "behind", position: [0, 0] },
+  ];
+  for (const { title, acked, outcome, position } of cases) {
+    it(`RP-46: ${title}`, async () => {
+      await using story = await RepositoryStory.start("2.10");
+      const { nc, session } = story.server;
+      await story.server.fill("S", 5);
+      await createConsumer(nc, "S", { durable_name: "worker", ack_wait: 3_600e9 });
+      await story.backUp();
+      await answer(nc, (await fetchMessages(nc, "S", "worker", 10)).slice(10 - acked));
+      await eventually(async () => assert.equal((await readConsumer(nc, "S", "worker")).num_ack_pending, 10 - acked));
+      await story.backUp();
+      await session.api.deleteStream("S");
+      const states = await selectStreams(story.repository, { snapshot: "latest", streams: [] });
+      const [result] = await restoreStates(story.repository, session, states, {
+        wishes: { ifExists: "fail" },
+        tool: "test",
+      });
+      assert.equal(result?.status === "restored" && result.done.outcome.consumers[0]?.outcome, outcome);
+      const { delivered, num_ack_pending: pending } = await readConsumer(nc, "S", "worker");
+      assert.deepEqual([delivered.stream_seq, pending], position);
+    });
+  }
+});

@@ -1,0 +1,91 @@
+import { isRelightError } from "../../errors.ts";
+import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
+import { ArchiveWalk } from "../../formats/archive/archive-walk.ts";
+import { idleV1, idleV2 } from "../../formats/archive/idle-sinks.ts";
+import { encodeConsumerState } from "../../formats/filestore/encode-consumer-state.ts";
+import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { snapshotStream } from "../../jetstream/snapshot.ts";
+import { versionRules } from "../../jetstream/version-rules.ts";
+import type { StoredConsumer } from "../../repository/stream-record.ts";
+import { needsCapture } from "../stream/capture-archive.ts";
+import type { StoreContext } from "./store-context.ts";
+
+/** A snapshot of such a stream costs no more than reading its new messages. */
+const smallBytes = 4 * 1024 * 1024;
+/** Up to this size a snapshot is worth it, if acknowledged messages would be delivered again without it. */
+const mediumBytes = 64 * 1024 * 1024;
+
+/**
+ * Adds each consumer's unacknowledged messages. That takes a server snapshot, so it is done only for small streams.
+ * Returns undefined if there is nothing to add. Consumers then resume at their acknowledgement floors.
+ */
+export async function readConsumerStates(
+  { session, signal }: Pick<StoreContext, "session" | "signal">,
+  info: StreamInfo,
+  consumers: readonly StoredConsumer[],
+): Promise<readonly StoredConsumer[] | undefined> {
+  const waiting = consumers.filter((one) => one.num_ack_pending > 0 && one.exactState === undefined);
+  const mostBytes = waiting.some(hasAcksAboveFloor) ? mediumBytes : smallBytes;
+  if (waiting.length === 0 || info.state.bytes > mostBytes || !snapshotHasStates(session, info)) return undefined;
+  try {
+    return withExactStates(consumers, await archivedConsumers(session, info.config.name, signal));
+  } catch (error) {
+    // Best effort: a missing permission or a busy server must not stop the backup of the messages.
+    if (signal?.aborted || !isRelightError(error)) throw error;
+    return undefined;
+  }
+}
+
+const hasAcksAboveFloor = ({ delivered, ack_floor: floor, num_ack_pending: pending }: ConsumerInfo): boolean =>
+  delivered.consumer_seq - floor.consumer_seq > pending;
+
+/** Clusters of 2.15 omit consumer states from their snapshots. */
+const snapshotHasStates = (session: Session, info: StreamInfo): boolean =>
+  !needsCapture(session, info) && !(info.cluster?.name && versionRules(session.api.serverVersion).writes === "v2");
+
+async function archivedConsumers(
+  session: Session,
+  stream: string,
+  signal: AbortSignal | undefined,
+): Promise<readonly ArchivedConsumer[]> {
+  const found: ArchivedConsumer[] = [];
+  const consumer = (one: ArchivedConsumer): void => void found.push(one);
+  const walk = new ArchiveWalk({ v1: () => ({ ...idleV1, consumer }), v2: () => ({ ...idleV2, consumer }) });
+  const connection = await session.dedicate();
+  try {
+    const { chunks } = await snapshotStream(connection, stream, { ...session.apiOptions, signal });
+    for await (const chunk of chunks) walk.push(chunk);
+    walk.end();
+    return found;
+  } finally {
+    await connection.close();
+  }
+}
+
+/** Gives consumers with unacknowledged messages their states from an archive, unless those are older. Pure. */
+export function withExactStates(
+  consumers: readonly StoredConsumer[],
+  archived: readonly ArchivedConsumer[],
+): readonly StoredConsumer[] {
+  const states = new Map(archived.map(({ name, state }) => [name, state]));
+  return consumers.map((info) => {
+    const state = info.num_ack_pending > 0 ? states.get(info.name) : undefined;
+    if (state === undefined || state.delivered.consumer < info.delivered.consumer_seq) return info;
+    const isSame =
+      state.delivered.consumer === info.delivered.consumer_seq && state.pending.length === info.num_ack_pending;
+    const later = {
+      delivered: { consumer_seq: state.delivered.consumer, stream_seq: state.delivered.stream },
+      ack_floor: { consumer_seq: state.ackFloor.consumer, stream_seq: state.ackFloor.stream },
+      num_ack_pending: state.pending.length,
+    };
+    // The leader knows of messages that its filter skipped or limits removed, and its files may not.
+    const delivered = { ...state.delivered, stream: info.delivered.stream_seq };
+    const ackFloor = { consumer: info.ack_floor.consumer_seq, stream: info.ack_floor.stream_seq };
+    const fits = isSame && (state.pending.stream[0] as number) > ackFloor.stream;
+    const exactState = Buffer.from(encodeConsumerState(fits ? { ...state, delivered, ackFloor } : state)).toString(
+      "base64",
+    );
+    return { ...info, ...(fits ? {} : later), exactState };
+  });
+}

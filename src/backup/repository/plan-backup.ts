@@ -1,0 +1,114 @@
+import { asRelightError } from "../../errors.ts";
+import { inParallel } from "../../in-parallel.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { keyOf, latestEntries } from "../../repository/latest-entries.ts";
+import type { Repository } from "../../repository/repository.ts";
+import type { StreamEntry, Unexpected } from "../../repository/snapshot.ts";
+import type { UnreleasedLoss } from "../../repository/unreleased-losses.ts";
+import { damagedPacks } from "../../repository/verify-and-report.ts";
+import { accountStreams, type BackupSelection, type FailedStream, selectedLosses } from "./account-streams.ts";
+import { compareWithBackup } from "./compare-with-backup.ts";
+import { otherStream } from "./continue-stream.ts";
+import { findLoss, type Loss, newBranch } from "./find-loss.ts";
+import { readIntact } from "./intact-record.ts";
+import { exactState } from "./live-messages.ts";
+import {
+  type FailedAccount,
+  inEachAccount,
+  missingStreams,
+  type NamedSession,
+  nameAccounts,
+  vanishedSince,
+} from "./named-accounts.ts";
+import type { StoreContext } from "./store-context.ts";
+
+export interface PlanOptions extends BackupSelection {
+  readonly unreachable?: readonly FailedAccount[] | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface PlannedStream {
+  readonly account: string;
+  readonly stream: string;
+  readonly status: "planned";
+  /** "whole" means a first backup, or a stream that does not continue its last backup. */
+  readonly how: "unchanged" | "continued" | "whole";
+  /** About how many messages would be read. */
+  readonly newMessages: number;
+}
+
+export interface BackupPlan {
+  readonly results: readonly (PlannedStream | FailedStream)[];
+  readonly unexpected: readonly Unexpected[];
+  readonly failedAccounts: readonly FailedAccount[];
+  /** Earlier losses that nobody has released. */
+  readonly losses: readonly UnreleasedLoss[];
+}
+
+/** Streams that are looked at in parallel. */
+const atOnce = 8;
+
+/**
+ * Predicts a backup from the stream states alone. It reads no messages and changes nothing, so it cannot detect
+ * different messages under the same sequences. Throws the errors of `backupToRepository`.
+ */
+export async function planBackup(
+  repository: Repository,
+  sessions: readonly Session[],
+  options: PlanOptions,
+): Promise<BackupPlan> {
+  const accounts = await nameAccounts(sessions);
+  const known = await latestEntries(repository);
+  const context = { repository, damaged: await damagedPacks(repository), expectPurges: options.expectPurges ?? [] };
+  const unexpected: Unexpected[] = [];
+  const { done, failedAccounts } = await inEachAccount(accounts, options, async (one) => {
+    const { streams, silent, found, vanished } = await accountStreams(one, known, options);
+    unexpected.push(...vanishedSince(vanished));
+    const planned: (PlannedStream | FailedStream)[] = [...silent];
+    await inParallel(streams, atOnce, async (info) => {
+      options.signal?.throwIfAborted();
+      const stream = { account: one.account, stream: info.config.name };
+      try {
+        const { note, ...plan } = await planStream(context, one, info, known.get(keyOf(stream)));
+        planned.push({ ...stream, status: "planned", ...plan });
+        if (note) unexpected.push({ ...stream, ...note });
+      } catch (error) {
+        planned.push({ ...stream, status: "failed", error: asRelightError(error) });
+      }
+    });
+    return { planned, found };
+  });
+  const nowhere = missingStreams(
+    options.streams ?? [],
+    accounts,
+    done.map(({ found }) => found),
+  );
+  const losses = selectedLosses([...known.values()], accounts, options);
+  return { results: [...done.flatMap(({ planned }) => planned), ...nowhere], unexpected, failedAccounts, losses };
+}
+
+interface StreamPlan extends Pick<PlannedStream, "how" | "newMessages"> {
+  readonly note?: Loss | undefined;
+}
+
+async function planStream(
+  { repository, damaged, expectPurges }: Pick<StoreContext, "repository" | "damaged" | "expectPurges">,
+  { session }: NamedSession,
+  listed: StreamInfo,
+  before: StreamEntry | undefined,
+): Promise<StreamPlan> {
+  const intact = before && (await readIntact(repository, before.record, damaged));
+  const known = intact?.record;
+  const now = (): string => new Date().toISOString();
+  const { seen, isUnchanged } = await compareWithBackup({ session, started: now(), now }, listed, known);
+  const { info } = seen;
+  const { state } = info;
+  if (intact?.isWhole && isUnchanged) return { how: "unchanged", newMessages: 0 };
+  if (known === undefined) return { how: "whole", newMessages: state.messages };
+  const text = otherStream(known, info);
+  if (text !== undefined) return { how: "whole", newMessages: state.messages, note: newBranch(known, info, text) };
+  const exact = await exactState(session, seen, { known, now });
+  const note = exact && findLoss(known, exact, { expectPurges, now });
+  return { how: "continued", newMessages: Math.max(0, Math.min(state.messages, state.last_seq - known.through)), note };
+}

@@ -1,0 +1,76 @@
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { limitedReport } from "../../archive/limited-report.ts";
+import { archiveName } from "../../formats/directory/backup-json.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
+import { versionRules } from "../../jetstream/version-rules.ts";
+import { scratchDirectory } from "../../system/files/scratch-directory.ts";
+import { takeProvenArchive } from "../stream/take-proven-archive.ts";
+import { ArchiveReading } from "./archive-reading.ts";
+import { hasGaps, messagesThere } from "./live-messages.ts";
+import type { MessageSink } from "./read-messages.ts";
+
+export interface SnapshotReading<Sink> {
+  /** Opens a sink for each attempt: it gets the whole stream. */
+  readonly openSink: () => Sink;
+  readonly signal?: AbortSignal | undefined;
+  /** Directory for the snapshot. */
+  readonly scratch: string;
+}
+
+export interface ReadSnapshot<Sink> {
+  /** The sink of the last attempt. */
+  readonly sink: Sink;
+  readonly live: SequenceRanges;
+  readonly lastSequence: number;
+}
+
+/**
+ * Reads a whole stream from a server snapshot while verifying it. The sink gets messages before the snapshot is known
+ * to be complete. The data goes through a file, because a server gives up on a slow reader.
+ */
+export async function readBySnapshot<Sink extends MessageSink & { readonly taken: SequenceRanges }>(
+  session: Session,
+  info: StreamInfo,
+  { openSink, signal, scratch }: SnapshotReading<Sink>,
+): Promise<ReadSnapshot<Sink>> {
+  const path = await scratchDirectory(scratch);
+  try {
+    const stream = info.config.name;
+    const foreseen = await foreseenLive(session, info);
+    let sink = openSink();
+    const read = (file: string, live: SequenceRanges): ArchiveReading => {
+      if (sink.taken.count > 0) sink = openSink();
+      return new ArchiveReading(file, live, sink);
+    };
+    const readMeanwhile = (file: string): ArchiveReading => read(file, foreseen);
+    const options = { stream, path, fileName: archiveName, consumers: false, signal, readMeanwhile };
+    const { received } = await takeProvenArchive(session, options, info);
+    const archive = join(path, received.fileName);
+    const { bytes, report } = received.checked;
+    const stored = { stream, path, archive, archiveBytes: bytes, container: "s2", config: received.config } as const;
+    const { live, lastSequence } = limitedReport({ ...stored, manifest: undefined, state: received.state }, report);
+    if (live.ranges.difference(sink.taken).count > 0) {
+      const again = read(archive, live.ranges);
+      again.available(bytes);
+      await again.finish();
+    }
+    return { sink, live: live.ranges, lastSequence };
+  } finally {
+    await rm(path, { recursive: true, force: true });
+  }
+}
+
+/**
+ * Returns the current live sequences and all future ones. A v1 archive lists its deletions only at its end, so we ask
+ * the server first. The result is empty if there are too many deletions to list.
+ */
+async function foreseenLive(session: Session, info: StreamInfo): Promise<SequenceRanges> {
+  const isKnown = versionRules(session.api.serverVersion).writes === "v2" || !hasGaps(info.state);
+  const state = (isKnown ? info : await streamWithDeleted(session.api, info))?.state;
+  if (state === undefined) return new SequenceRanges();
+  return messagesThere(state).union(SequenceRanges.from([[state.last_seq + 1, Number.MAX_SAFE_INTEGER]]));
+}

@@ -1,0 +1,161 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { isRelightError } from "../../errors.ts";
+import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import { EntryBatcher } from "../../formats/archive/entry-batcher.ts";
+import { Kernels } from "../../formats/kernels/kernels.ts";
+import { readBySubject } from "../../jetstream/capture/read-by-subject.ts";
+import { overwritesMessages } from "../../jetstream/limit-of.ts";
+import { unlessTooLarge } from "../../jetstream/link-limit.ts";
+import { shortNameList } from "../../name-list.ts";
+import type { StreamRecord } from "../../repository/stream-record.ts";
+import { type ExactState, seeStream } from "./live-messages.ts";
+import { type MessageSink, readFromSequence } from "./read-messages.ts";
+import type { StoreContext } from "./store-context.ts";
+import type { StreamSink } from "./stream-sink.ts";
+import { placeInBatch } from "./unfinished-writes.ts";
+
+export interface ReadStream extends ExactState, Pick<StreamRecord, "through" | "exactThrough"> {
+  readonly sink: StreamSink;
+  /** What the result may lack, because the publishers were faster than the link. */
+  readonly incomplete?: string | undefined;
+}
+
+/** A server may say that no message is left while it stores the next one. So one pass can still miss a key. */
+const mostPasses = 12;
+/** Publishers that never pause can be inside a batch at the end of many passes. */
+const mostBatchPasses = 40;
+/** A reader that is slower than the publishers must stop somewhere: this long after its planned end. */
+const overtimeMs = 2_000;
+
+/**
+ * Reads on after the end of a reading, until no write is caught halfway. A key or an object that is overwritten all the
+ * time has no value up to any fixed sequence, not even in a snapshot. And an atomic batch is only right as a whole.
+ *
+ * `hasMissed`: messages may have been overwritten before they were read.
+ */
+export async function readOn(
+  context: StoreContext,
+  read: ReadStream,
+  { hasMissed }: { readonly hasMissed: boolean },
+): Promise<ReadStream> {
+  const { sink, through, info } = read;
+  const { objects } = sink.writes;
+  const isBehind = hasMissed && overwritesMessages(info.config);
+  if (!isBehind && !(sink.writes.last.isOpen && sink.writes.last.sequence >= through)) return read;
+  sink.cut();
+  const readRest = async (): Promise<Pick<ReadStream, "incomplete">> => {
+    const values = isBehind ? await (objects ? readObjects : readKeys)(context, read) : undefined;
+    return { incomplete: (await finishBatch(context, read)) ?? values };
+  };
+  const { incomplete } = (await unlessTooLarge(readRest())) ?? {
+    incomplete: "writes during the backup may be missing, because they may be too large for a leaf connection",
+  };
+  const later = sink.taken.above(through);
+  if (later.count === 0) return { ...read, incomplete };
+  const live = objects?.withWholeObjects(read.live, through) ?? read.live.union(later);
+  return { ...read, live, incomplete, through: later.last, exactThrough: through };
+}
+
+/**
+ * "whole": no message was skipped, so the pass has whatever replaced the messages that earlier passes missed.
+ * "caught-up": the server had no message left for a moment. "behind": the publishers are faster.
+ */
+type PassEnd = "whole" | "caught-up" | "behind";
+
+/** Reads what came since the last pass, and what comes meanwhile. `until` ends the pass early. */
+async function readPass(
+  { session, signal, now }: StoreContext,
+  { sink, through, info: { config } }: ReadStream,
+  until?: MessageSink & { readonly isDone: boolean },
+): Promise<PassEnd> {
+  const { info } = await seeStream(session, config.name, now);
+  const last = Math.max(through, sink.taken.last);
+  let deadline: number | undefined;
+  const isEnough = (sequence: number): boolean => {
+    if (sequence >= info.state.last_seq) deadline ??= performance.now() + overtimeMs;
+    return until?.isDone || performance.now() > (deadline ?? Number.POSITIVE_INFINITY);
+  };
+  const further = overwritesMessages(config) ? 2 ** 32 : 0;
+  const isAll = await readFromSequence(session, info, last + 1, { sink: until ?? sink, signal, further, isEnough });
+  const read = sink.taken.above(last);
+  if (read.count >= Math.max(info.state.last_seq, read.last) - last) return "whole";
+  return isAll ? "caught-up" : "behind";
+}
+
+/** Gets a value of every key. Returns what may be missing. */
+async function readKeys(context: StoreContext, read: ReadStream): Promise<string | undefined> {
+  const { session, signal } = context;
+  const { sink, info, through } = read;
+  const except = new Set<string>();
+  sink.writes.subjects = except;
+  let end: PassEnd = "caught-up";
+  for (let pass = 0; pass < mostPasses && end === "caught-up"; pass++) end = await readPass(context, read);
+  if (end !== "behind") return undefined;
+  const batcher = new EntryBatcher(Kernels.create(), (batch) => sink.messages(batch));
+  const after = Math.max(through, sink.taken.last);
+  const hasAll = await readBySubject(session.api, info, { except, after, sink: batcher, signal }).catch(
+    (error: unknown) => {
+      if (isRelightError(error, "PERMISSION_DENIED")) return false;
+      throw error;
+    },
+  );
+  batcher.flush();
+  return hasAll ? undefined : "keys may be missing, because they are overwritten faster than they can be read";
+}
+
+/** Gets a whole version of every object. Returns what may be missing. */
+async function readObjects(context: StoreContext, read: ReadStream): Promise<string | undefined> {
+  const { sink, info, through } = read;
+  let names: readonly string[] = [];
+  let caughtUp = 0;
+  for (let pass = 0; pass < mostPasses; pass++) {
+    const end = await readPass(context, read);
+    names = (await sink.writes.objects?.unfinished(context.session.api, info.config.name, through)) ?? [];
+    if (end === "caught-up") caughtUp++;
+    if (names.length === 0 && (end === "whole" || caughtUp > 2)) return undefined;
+  }
+  if (names.length === 0 && caughtUp > 0) return undefined;
+  const which = names.length > 0 ? `: ${shortNameList(names)}` : "";
+  return `objects may be missing, because they are put again faster than they can be read${which}`;
+}
+
+/** Reads up to the commit of an atomic batch. Returns what is missing. */
+async function finishBatch(context: StoreContext, read: ReadStream): Promise<string | undefined> {
+  const { sink, info, through } = read;
+  const overwrites = overwritesMessages(info.config);
+  const isPartial = (): boolean => {
+    const { sequence, position, isOpen } = sink.writes.last;
+    // The next batch may have overwritten a part of this one before it was read.
+    return isOpen || (overwrites && sequence > through && sink.taken.above(sequence - position).count < position);
+  };
+  let idle = 0;
+  for (let pass = 0; pass < mostBatchPasses && isPartial(); pass++) {
+    const { sequence: last, isOpen } = sink.writes.last;
+    await readPass(context, read, isOpen ? upToCommit(sink, overwrites) : undefined);
+    if (sink.writes.last.sequence > last) continue;
+    // The stream itself ends here, for example because its last message was deleted.
+    if (++idle === 5) return undefined;
+    await sleep(100);
+  }
+  return sink.writes.last.isOpen ? "it ends inside an atomic batch, because the publishers never pause" : undefined;
+}
+
+/** Passes messages on up to the next commit. If keys of the batch were overwritten meanwhile, it passes on all. */
+function upToCommit(sink: StreamSink, overwrites: boolean): MessageSink & { readonly isDone: boolean } {
+  const { sequence, position } = sink.writes.last;
+  let hasGap = overwrites && sink.taken.above(sequence - position).count < position;
+  let next = sequence + 1;
+  const until = {
+    isDone: false,
+    room: () => sink.room(),
+    messages: (batch: EntryBatch): void => {
+      let count = 0;
+      for (; count < batch.count && !until.isDone; count++) {
+        hasGap ||= overwrites && batch.rows.sequence[count] !== next++;
+        until.isDone = !hasGap && !placeInBatch(batch, count).isOpen;
+      }
+      sink.messages({ ...batch, count });
+    },
+  };
+  return until;
+}

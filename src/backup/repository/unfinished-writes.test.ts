@@ -1,0 +1,116 @@
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { describe, it } from "node:test";
+import { jsRequest } from "../../../test/support/js-request.ts";
+import { headerBlock, publishAll, publishOne } from "../../../test/support/publish.ts";
+import { RepositoryStory } from "../../../test/support/repository-story.ts";
+import { createConsumer, createStream } from "../../../test/support/stream-setup.ts";
+import { testedVersions } from "../../../test/support/tested-versions.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { backupToRepository } from "./backup-to-repository.ts";
+
+interface Restored {
+  readonly subject: string;
+  readonly payload: string;
+}
+
+/** Makes backups while `write` is called again and again, and returns the messages that each one restores. */
+async function backUpDuring(
+  story: RepositoryStory,
+  { session, runs }: { readonly session: Session; readonly runs: number },
+  write: (round: number) => Promise<unknown>,
+): Promise<readonly (readonly Restored[])[]> {
+  await write(0);
+  const busy = { writes: true };
+  const writing = (async () => {
+    for (let round = 1; busy.writes; round++) await write(round);
+  })();
+  const ids: string[] = [];
+  try {
+    for (let run = 0; run < runs; run++) {
+      const { snapshot } = await backupToRepository(story.repository, session, { tool: "test" });
+      assert.deepEqual(snapshot.unexpected, []);
+      ids.push(snapshot.id);
+    }
+  } finally {
+    busy.writes = false;
+    await writing;
+  }
+  const [name = ""] = await story.server.session.api.streamNames();
+  await story.server.session.api.deleteStream(name);
+  const all: Restored[][] = [];
+  for (const snapshot of ids) {
+    await story.restore({ snapshot });
+    const messages: Restored[] = [];
+    for (let seq = 1; ; ) {
+      const query = { seq, next_by_subj: ">" };
+      const answer = await story.server.nc.request(`$JS.API.STREAM.MSG.GET.${name}`, JSON.stringify(query), {
+        timeout: 60_000,
+      });
+      const { message } = answer.json<{ message?: { seq: number; subject: string; data?: string } }>();
+      if (!message) break;
+      messages.push({ subject: message.subject, payload: Buffer.from(message.data ?? "", "base64").toString() });
+      seq = message.seq + 1;
+    }
+    all.push(messages);
+    await story.server.session.api.deleteStream(name);
+  }
+  return all;
+}
+
+for (const version of testedVersions(["2.15"], "2.12", "2.14")) {
+  describe(`a backup of writers that never pause, on nats-server ${version}`, () => {
+    it("RP-43: has a whole version of an object that is put again and again, over a slow link", async () => {
+      await using story = await RepositoryStory.start(version);
+      const { nc } = story.server;
+      await createStream(nc, { name: "OBJ_f", subjects: ["$O.f.C.>", "$O.f.M.>"], allow_rollup_hdrs: true });
+      const { session } = await story.server.through({ delayMs: 15, bytesPerSecond: 4_000_000 });
+      const backups = await backUpDuring(story, { session, runs: 2 }, async (round) => {
+        await publishAll(nc, Array(3).fill({ subject: `$O.f.C.v${round}`, payload: randomBytes(2000) }));
+        const payload = JSON.stringify({ name: "hot", nuid: `v${round}`, chunks: 3 });
+        await publishOne(nc, { subject: "$O.f.M.aG90", payload, headers: [["Nats-Rollup", "sub"]] });
+        await jsRequest(nc, "STREAM.PURGE.OBJ_f", { filter: `$O.f.C.v${round - 1}` });
+      });
+      for (const messages of backups) {
+        const metas = messages.filter(({ subject }) => subject === "$O.f.M.aG90");
+        assert.equal(metas.length, 1);
+        const { nuid } = JSON.parse(metas[0]?.payload ?? "");
+        assert.equal(messages.filter(({ subject }) => subject === `$O.f.C.${nuid}`).length, 3);
+      }
+    });
+
+    it("RP-43: has every key, although no consumer may read them and the link is slow", async () => {
+      await using story = await RepositoryStory.start(version);
+      const { nc } = story.server;
+      await createStream(nc, { name: "S", subjects: ["S.>"], max_msgs_per_subject: 1, max_consumers: 1 });
+      await createConsumer(nc, "S", { durable_name: "app" });
+      const { session } = await story.server.through({ delayMs: 15 });
+      const keys = Array.from({ length: 200 }, (_, key) => ({ subject: `S.${key}` }));
+      const [messages = []] = await backUpDuring(story, { session, runs: 1 }, () => publishAll(nc, keys));
+      assert.deepEqual(messages.map(({ subject }) => subject).sort(), keys.map(({ subject }) => subject).sort());
+    });
+
+    for (const limit of [{ max_msgs: 600 }, { max_msgs_per_subject: 1 }]) {
+      it(`RP-44: never ends inside an atomic batch, with ${Object.keys(limit)}`, async () => {
+        await using story = await RepositoryStory.start(version);
+        const { nc, session } = story.server;
+        await createStream(nc, { name: "S", subjects: ["S.>"], allow_atomic: true, ...limit });
+        const size = 200;
+        const backups = await backUpDuring(story, { session, runs: 4 }, async (round) => {
+          const part = (at: number) =>
+            [
+              ["Nats-Batch-Id", `b${round}`],
+              ["Nats-Batch-Sequence", `${at}`],
+            ] as const;
+          for (let at = 1; at < size; at++) nc.publish(`S.${at}`, `${round}`, { headers: headerBlock(part(at)) });
+          const headers = [...part(size), ["Nats-Batch-Commit", "1"]] as const;
+          await publishOne(nc, { subject: `S.${size}`, payload: `${round}`, headers });
+        });
+        for (const messages of backups) {
+          const last = messages.at(-1)?.payload;
+          assert.equal(messages.filter(({ payload }) => payload === last).length, size);
+        }
+      });
+    }
+  });
+}

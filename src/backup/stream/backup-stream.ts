@@ -1,0 +1,91 @@
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { RelightError } from "../../errors.ts";
+import { archiveName, backupJsonName } from "../../formats/directory/backup-json.ts";
+import { formatManifest, type Manifest, manifestName } from "../../formats/directory/manifest.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { StagedDirectory, writeDurably } from "../../system/files/staged-directory.ts";
+import { describeBackup, restoreOrigins } from "./describe-backup.ts";
+import type { StreamMovement } from "./stream-movement.ts";
+import { type TakeOptions, takeProvenArchive } from "./take-proven-archive.ts";
+import { whileConnecting } from "./while-connecting.ts";
+
+export interface StreamBackupOptions extends Omit<TakeOptions, "connection" | "path" | "fileName"> {
+  readonly directory: string;
+  /** Replace an existing backup in `directory`, once the new one is verified. */
+  readonly force?: boolean | undefined;
+  /** Name and version of the tool, for the manifest. */
+  readonly tool: string;
+}
+
+export interface StreamBackupResult {
+  readonly directory: string;
+  readonly manifest: Manifest;
+  readonly movements: readonly StreamMovement[];
+  readonly notes: readonly string[];
+  /** A killed restore left the stream half-made, so the backup is incomplete. */
+  readonly halfMade: boolean;
+}
+
+/**
+ * Backs up one stream into a directory that `nats stream restore` accepts, and verifies it: decodes the whole archive
+ * while it arrives, checks every checksum, and compares its sequences with those of the stream. The directory appears
+ * only if all of this succeeds. Servers before 2.15 cannot make a snapshot of a stream in memory, so it is read message
+ * by message.
+ *
+ * Leaves nothing behind when it throws. Throws STREAM_NOT_FOUND, STREAM_OFFLINE, SNAPSHOT_UNSUPPORTED, SNAPSHOT_FAILED,
+ * SNAPSHOT_STALLED, SNAPSHOT_INCOMPLETE, SOURCE_CHANGED, ARCHIVE_DAMAGED, BACKUP_EXISTS, FILE_SYSTEM, CONNECTION_LOST,
+ * CANCELLED.
+ */
+export async function backupStream(session: Session, options: StreamBackupOptions): Promise<StreamBackupResult> {
+  const { stream, signal } = options;
+  const started = new Date();
+  // Ask for the stream first: a wrong name must not even leave a temporary directory.
+  const connection = session.dedicate();
+  const before = await whileConnecting(connection, () => session.api.streamInfo(stream));
+  refuseLargeSequences(before);
+  await using staged = await whileConnecting(connection, () =>
+    StagedDirectory.create(options.directory, {
+      replace: options.force ?? false,
+      isReplaceable: (names) => names.includes(backupJsonName) || names.includes(manifestName),
+    }),
+  );
+  const taken = await takeProvenArchive(
+    session,
+    { ...options, connection, path: staged.path, fileName: archiveName },
+    before,
+  );
+
+  const description = describeBackup(session, {
+    first: before,
+    taken,
+    started,
+    origins: await restoreOrigins(session.api),
+    consumersRequested: options.consumers ?? true,
+    tool: options.tool,
+  });
+  const { backupJson, manifest, movements, notes, halfMade } = description;
+  await writeDurably(join(staged.path, backupJsonName), backupJson);
+  // Read the file back to be sure that it was written correctly.
+  if ((await readFile(join(staged.path, backupJsonName), "utf8")) !== backupJson) {
+    throw new RelightError("FILE_SYSTEM", `${backupJsonName} was changed while it was written`);
+  }
+  await writeDurably(join(staged.path, manifestName), formatManifest(manifest));
+  signal?.throwIfAborted();
+  await staged.commit();
+  return { directory: staged.target, manifest, movements, notes, halfMade };
+}
+
+/** JavaScript numbers are not exact from 2^53 on. A stream only reaches this with a large first_seq. */
+function refuseLargeSequences({ config, state }: StreamInfo): void {
+  if (Number.isSafeInteger(state.last_seq) && Number.isSafeInteger(state.first_seq)) return;
+  throw new RelightError(
+    "SNAPSHOT_UNSUPPORTED",
+    `"${config.name}" has sequences of 2^53 or more, which Relight cannot read`,
+    {
+      context: { stream: config.name },
+      hint: "Back it up (nats backup stream) and restore it with the nats CLI.",
+    },
+  );
+}

@@ -1,0 +1,149 @@
+import { rename, rm } from "node:fs/promises";
+import { join } from "node:path";
+import {
+  type CapturedContent,
+  capturedConsumers,
+  capturedState,
+  longestState,
+  rolledBackNotes,
+  withoutServersMetadata,
+} from "../../archive/captured-state.ts";
+import { ArchiveCheck, type RunningCheck } from "../../archive/check/archive-check.ts";
+import { RelightError } from "../../errors.ts";
+import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
+import { type Captured, captureStream } from "../../jetstream/capture/capture-stream.ts";
+import type { CaptureMethod } from "../../jetstream/capture/choose-method.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { hasSnapshots } from "../../jetstream/version-rules.ts";
+import { SpoolFile } from "../../system/files/spool-file.ts";
+import { fileSystemError } from "../../system/files/staged-directory.ts";
+import { CaptureWriter } from "./capture-writer.ts";
+import type { ReceivedArchive, ReceiveOptions } from "./receive-archive.ts";
+
+export interface CaptureArchiveOptions extends ReceiveOptions {
+  /** The consumers, as their leaders reported them before the stream was read. */
+  readonly consumerInfos: readonly ConsumerInfo[];
+  /** Use no direct gets, even if that is slower. */
+  readonly exact: boolean;
+  /** Methods of reading to try. Default: those for a stream with a leader. */
+  readonly methods?: readonly CaptureMethod[] | undefined;
+  /** Why the stream is read message by message. Default: the server cannot make a snapshot of it. */
+  readonly why?: string | undefined;
+}
+
+/** True if the server cannot make a snapshot of the stream, so that its messages must be read one by one. */
+export function needsCapture(session: Session, { config }: StreamInfo): boolean {
+  return !hasSnapshots(session.api.serverVersion, config);
+}
+
+const progressEveryMs = 100;
+
+/**
+ * Reads a stream message by message, writes a v2 archive, and verifies that file. Leaves no file on failure.
+ * Throws SNAPSHOT_UNSUPPORTED, SNAPSHOT_STALLED, SOURCE_CHANGED, STREAM_NOT_FOUND, CONNECTION_LOST, CANCELLED,
+ * FILE_SYSTEM, and what the check throws.
+ */
+export async function captureArchive(session: Session, options: CaptureArchiveOptions): Promise<ReceivedArchive> {
+  const { api, apiOptions } = session;
+  const { stream, signal, consumerInfos } = options;
+  const partial = join(options.path, "archive.partial");
+  let check: RunningCheck | undefined;
+  let ticker: NodeJS.Timeout | undefined;
+  let done = false;
+  try {
+    const info = await api.streamInfo(stream);
+    const began = new Date();
+    const { state } = info;
+    const consumers = capturedConsumers(consumerInfos, state.last_seq);
+    await using file = await SpoolFile.create(partial, { isTemporary: options.readMeanwhile !== undefined });
+    const writer = new CaptureWriter(file, [longestState(state, consumers.length), ...consumers]);
+    options.onEvent?.({ kind: "started", stream, messages: state.messages, bytes: state.bytes });
+    const report = (): void => {
+      options.onEvent?.({
+        kind: "progress",
+        stream,
+        receivedBytes: writer.contentBytes,
+        decodedBytes: writer.storedBytes,
+        expectedBytes: options.expectedBytes,
+        messages: writer.messages,
+      });
+    };
+    ticker = setInterval(report, progressEveryMs);
+    const captured = await captureStream(api, info, {
+      sink: writer,
+      exact: options.exact,
+      methods: options.methods,
+      inboxPrefix: apiOptions.inboxPrefix,
+      comingBackMs: options.idleTimeoutMs,
+      signal,
+    });
+    if (captured.methods.includes("direct-get") && writer.messages > state.messages) {
+      const message = `a replica or a mirror returned messages of "${stream}" that its leader no longer has`;
+      throw new RelightError("SNAPSHOT_INCOMPLETE", message, { context: { stream } });
+    }
+    await writer.finish([capturedState(state, writer, consumers.length), ...consumers]);
+    report();
+    await file.finish();
+    check = options.readMeanwhile?.(partial) ?? ArchiveCheck.start(partial, { streamName: stream });
+    check.available(file.bytes);
+    const checked = await check.finish();
+    if (checked.bytes !== file.bytes) {
+      throw new RelightError("FILE_SYSTEM", `${file.bytes} bytes were written, ${checked.bytes} read back`);
+    }
+    const fileName = options.fileName("v2");
+    try {
+      await rename(partial, join(options.path, fileName));
+    } catch (error) {
+      throw fileSystemError(`cannot rename ${partial}`, error);
+    }
+    done = true;
+    return {
+      fileName,
+      config: withoutServersMetadata(info.config),
+      state,
+      end: { status: 0, description: "", bytes: checked.bytes, chunks: 0 },
+      checked,
+      notes: captureNotes({
+        captured,
+        writer,
+        began,
+        consumerInfos,
+        why:
+          options.why ?? `because nats-server ${api.serverVersion.text} cannot make a snapshot of a stream in memory`,
+      }),
+      checks: captureChecks(captured),
+    };
+  } finally {
+    clearInterval(ticker);
+    if (!done) {
+      await check?.cancel();
+      await rm(partial, { force: true });
+    }
+  }
+}
+
+function captureNotes(input: {
+  readonly captured: Captured;
+  readonly writer: CapturedContent;
+  readonly began: Date;
+  readonly consumerInfos: readonly ConsumerInfo[];
+  readonly why: string;
+}): string[] {
+  const { captured, began, consumerInfos, why } = input;
+  const seconds = ((Date.now() - began.getTime()) / 1000).toFixed(1);
+  const notes = [
+    `captured message by message (${captured.methods.join(", ") || "no messages"}), ${why}: messages after ${began.toISOString()} are not included; deletes and acks are ` +
+      `exact to within the ${seconds} s that this took`,
+    ...rolledBackNotes(consumerInfos),
+  ];
+  if (captured.interruptions.length > 0) {
+    notes.push(
+      `reading was interrupted ${captured.interruptions.length} times and continued: ${captured.interruptions.join("; ")}`,
+    );
+  }
+  return notes;
+}
+
+function captureChecks({ methods }: Captured): string[] {
+  return methods.includes("consumer") ? ["deliveries numbered without a gap"] : [];
+}

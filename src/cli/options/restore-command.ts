@@ -1,0 +1,109 @@
+import { resolve } from "node:path";
+import type { Command, Option } from "commander";
+import { type Environment, expandPath } from "../../jetstream/connection/file-reference.ts";
+import { selectedContext } from "../../jetstream/connection/nats-context.ts";
+import { shellCommand } from "../../shell-command.ts";
+import { connectionHeading, connectionVariables } from "./connection-options.ts";
+
+/** Options that must not be written down. The new command takes them from the environment again. */
+const secret = new Set(["password", "token", "seed", "jwt"]);
+const files = new Set([
+  ...["creds", "nkey", "tlscert", "tlskey", "tlsca", "config"],
+  ...["repository", "passwordFile", "identity"],
+]);
+/** Options of the restore itself, which the new command does not repeat. */
+const notRepeated = new Set(["ifExists", "safetyDir", "updateStreams", "progress", "json", "dryRun"]);
+
+interface Typed {
+  readonly option: Option;
+  readonly value: string | undefined;
+}
+
+/**
+ * Builds a command that restores a directory into the same account later, from any directory and shell. It includes the
+ * connection from the flags, the environment or the selected context. `allFlags` adds the other flags.
+ * `source` holds the arguments of a restore from a repository. They are repeated as typed, because such a restore uses
+ * temporary directories.
+ */
+export function restoreCommand(
+  command: Command,
+  words: readonly string[] = process.argv.slice(2),
+  environment: Environment = process.env,
+  source?: readonly string[],
+): (directory: string, ifExists: string, allFlags: boolean) => string {
+  const typed = typedOptions(command, words);
+  const hasPassword = environment.NATS_PASSWORD || typed.some(({ option }) => option.long === "--password");
+  // A user without a password is a token.
+  const hidden = hasPassword ? secret : new Set([...secret, "user"]);
+  const isConnection = ({ option }: Typed): boolean => option.helpGroupHeading === connectionHeading;
+  const connection = [...typed.filter(isConnection), ...fromEnvironment(command, typed, hidden, environment)];
+  return (directory, ifExists, allFlags) => {
+    const others = typed.filter(
+      (one) => allFlags && !isConnection(one) && !notRepeated.has(one.option.attributeName()),
+    );
+    const repeated = allFlags ? source : undefined;
+    const repository = repeated ? repositoryOf(command, typed, environment) : [];
+    const flags = [...others, ...repository, ...connection].flatMap((one) => wordsOf(one, hidden, environment));
+    const words = repeated ? ["restore", ...repeated] : ["stream", "restore", resolve(directory)];
+    return shellCommand`relight ${words} --if-exists ${ifExists} ${{ typed: flags }}`;
+  };
+}
+
+/** The options that were typed, also those before the command's name. */
+function typedOptions(command: Command, words: readonly string[]): readonly Typed[] {
+  const known: Option[] = [];
+  for (let one: Command | null = command; one; one = one.parent) known.push(...one.options);
+  const typed: Typed[] = [];
+  for (let index = 0; index < words.length; index++) {
+    const word = words[index] as string;
+    if (word === "--") break;
+    const [, long, inside] = /^(--[^=]+)(?:=(.*))?$/s.exec(word) ?? [];
+    const short = long === undefined && /^-[a-zA-Z]/.test(word) ? word.slice(0, 2) : undefined;
+    const option = known.find((one) => (long ? one.long === long : short !== undefined && one.short === short));
+    if (!option) continue;
+    const attached = inside ?? (short && word.length > 2 ? word.slice(2) : undefined);
+    const takes = option.required || option.optional;
+    typed.push({ option, value: takes ? (attached ?? words[++index]) : undefined });
+  }
+  return typed;
+}
+
+function fromEnvironment(
+  command: Command,
+  typed: readonly Typed[],
+  hidden: ReadonlySet<string>,
+  environment: Environment,
+): readonly Typed[] {
+  const given = new Set(typed.map(({ option }) => option.attributeName()));
+  const named = (name: string): Option | undefined => command.options.find((option) => option.long === name);
+  const found: Typed[] = [];
+  const add = (name: string, value: string | undefined): void => {
+    const option = named(name);
+    if (!option || !value || given.has(option.attributeName())) return;
+    given.add(option.attributeName());
+    found.push({ option, value });
+  };
+  for (const { name, variable } of connectionVariables) {
+    if (!hidden.has(name.slice(2))) add(name, environment[variable]);
+  }
+  if (!given.has("context")) add("--context", selectedContext(environment));
+  if (!given.has("context")) add("--server", "nats://127.0.0.1:4222");
+  return found;
+}
+
+/** The repository of the environment, unless one was typed. */
+function repositoryOf(command: Command, typed: readonly Typed[], environment: Environment): readonly Typed[] {
+  const option = command.options.find(({ long }) => long === "--repository");
+  if (!option || typed.some((one) => one.option === option)) return [];
+  return [{ option, value: environment.RELIGHT_REPOSITORY }];
+}
+
+function wordsOf({ option, value }: Typed, hidden: ReadonlySet<string>, environment: Environment): readonly string[] {
+  const name = option.attributeName();
+  const long = option.long ?? `${option.short}`;
+  if (value === undefined) return [long];
+  if (hidden.has(name)) return [long, "..."];
+  if (name === "server") return [long, value.replace(/(^|,)([a-z][\w+.-]*:\/\/)?[^,]*@/gi, "$1$2...@")];
+  const isFile = files.has(name) || (name === "context" && value.endsWith(".json"));
+  return [long, isFile && !/^[a-z][a-z0-9+.-]+:/i.test(value) ? resolve(expandPath(value, environment)) : value];
+}

@@ -1,0 +1,67 @@
+import { RelightError } from "../../errors.ts";
+import { checkLedger, type LedgerChoice, openLedger } from "../ledger/open-ledger.ts";
+import { observeCluster } from "../observe/observe-cluster.ts";
+import type { Ledger } from "../state/ledger.ts";
+import type { Sample } from "../state/picture.ts";
+import { checkNames } from "./check-names.ts";
+import { type ClusterSession, observersOf } from "./cluster-session.ts";
+import { coversOfCluster } from "./covers-of-cluster.ts";
+import { proveCovers } from "./prove-covers.ts";
+import { readBackupCovers, savedStreams } from "./read-backup-covers.ts";
+import { recoverCluster } from "./recover-cluster.ts";
+import type { RecoveryOptions, RecoveryOutcome, RecoveryRequest } from "./recovery-request.ts";
+
+/** The operator's request, before Relight connects or checks anything. */
+export interface ApplyRequest
+  extends Omit<RecoveryRequest, "system" | "account" | "others" | "ledger" | "backups" | "earlier"> {
+  readonly connect: () => Promise<ClusterSession>;
+  readonly ledger: LedgerChoice;
+  readonly backups: readonly string[];
+}
+
+/** What is known when the recovery begins. */
+export interface ApplyStart {
+  readonly sample: Sample;
+  readonly ledger: Ledger | undefined;
+  /** Backups that do not count, with the reasons. */
+  readonly refused: readonly string[];
+}
+
+export interface ApplyOptions extends RecoveryOptions {
+  readonly onStart?: (start: ApplyStart) => void;
+}
+
+/**
+ * Recovers a cluster for an operator: checks the request, connects, proves the backups, and calls {@link
+ * recoverCluster}. Throws USAGE for a wrong request, and what connecting, reading backups and recovering throw.
+ */
+export async function applyRecovery(request: ApplyRequest, options: ApplyOptions): Promise<RecoveryOutcome> {
+  const { connect, words, backups, ...rest } = request;
+  const { signal, onEvent, onStart } = options;
+  await checkLedger(request.ledger);
+  const found = await readBackupCovers(backups, request.repository);
+  await using session = await connect();
+  const { system } = session;
+  if (!system) {
+    throw new RelightError("USAGE", "a recovery needs a credential of the system account, to ask the servers", {
+      hint: "Give --system-context, --system-creds, --system-nkey or --system-user.",
+    });
+  }
+  const { path: ledger, before } = await openLedger(request.ledger, system, request.repository);
+  if (ledger === null) {
+    throw new RelightError("USAGE", "this server belongs to no cluster, so it has no ledger", {
+      hint: "If you still want to recover something here, name a ledger with --ledger.",
+    });
+  }
+  const sample = await observeCluster({ ...observersOf(session), signal });
+  checkNames(words, { sample, ledger: before, inBackups: savedStreams(found) });
+  const onReading = (count: number, bytes: number): void => onEvent?.({ kind: "reading-backups", count, bytes });
+  const { refused } = coversOfCluster(await proveCovers(found, sample, { signal, onReading }), sample);
+  onStart?.({ sample, ledger: before, refused });
+  const { session: account, others } = session;
+  // `await` keeps the connections open until the recovery has ended.
+  return await recoverCluster(
+    { ...rest, words, backups, system, account, others, ledger, earlier: sample },
+    { signal, onEvent },
+  );
+}

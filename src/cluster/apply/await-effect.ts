@@ -1,0 +1,81 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { RelightError } from "../../errors.ts";
+import { shortTextList } from "../../name-list.ts";
+import type { PlanStep } from "../plan/cluster-plan.ts";
+import type { PlanRequest } from "../plan/plan-request.ts";
+import { type View, viewOf } from "../plan/view.ts";
+import type { ClusterObserver } from "./cluster-observer.ts";
+import { judgeStep } from "./judge-step.ts";
+import { isBack, whatChanged } from "./what-changed.ts";
+
+export interface AwaitedEffect {
+  readonly step: PlanStep;
+  /** The view that the step was planned from. */
+  readonly before: View;
+  readonly request: PlanRequest;
+  readonly observer: ClusterObserver;
+  readonly signal: AbortSignal | undefined;
+  /** Called when the missing effects change. */
+  readonly onLack: (text: string) => void;
+}
+
+/**
+ * How long to wait without progress if the cluster lost something during the step, in ms. The effect may never come
+ * then.
+ */
+const struckMs = 20_000;
+/** The same if the server that is being removed is back as a member. Older versions admit it again at once. */
+const backMs = 5_000;
+/** The most missing effects that are listed. */
+const shown = 3;
+
+/**
+ * Observes the cluster until a step has had its effect in enough looks in a row. Gives up if there is no progress for
+ * the time that the step allows, or for a shorter time if the cluster lost something. Returns what was seen. Throws
+ * STEP_UNVERIFIED.
+ */
+export async function awaitEffect({
+  step,
+  before,
+  request,
+  observer,
+  signal,
+  onLack,
+}: AwaitedEffect): Promise<readonly string[]> {
+  const { pollMs, giveUpMs, text } = step.verify;
+  const began = Date.now();
+  let earlier = observer.last ?? (await observer.look());
+  let lackedAt = began;
+  let lacked = "";
+  for (let row = 0; ; ) {
+    await sleep(Math.min(pollMs, 500), undefined, { signal });
+    const later = await observer.look();
+    const picture = { ...request.picture, earlier, later };
+    const view = viewOf({ ...request, picture, now: later.takenAt });
+    const { lacks, looks: needed, copying } = judgeStep(step, before, view);
+    earlier = later;
+    row = lacks.length === 0 ? row + 1 : 0;
+    if (row >= needed) return [`${text}: seen after ${((Date.now() - began) / 1000).toFixed(1)} s`];
+    const now = lacks.length === 0 ? "" : shortTextList(lacks, shown);
+    if (now !== lacked) {
+      lacked = now;
+      lackedAt = Date.now();
+      if (now !== "") onLack(now);
+    }
+    const stuckMs = Date.now() - lackedAt;
+    const struck = whatChanged(before.request.picture.later, later).length > 0;
+    const isMemberAgain = isBack(step, later) && view.servers.get(step.target.server ?? "")?.member;
+    const patience = Math.min(giveUpMs, isMemberAgain ? backMs : struck ? struckMs : giveUpMs);
+    // Effects that come and go for this long are not progress. Copying a large stream may take hours, though.
+    const tooLong = !copying && Date.now() - began > 10 * giveUpMs;
+    if (lacks.length > 0 && (stuckMs > patience || tooLong)) {
+      throw new RelightError(
+        "STEP_UNVERIFIED",
+        `${step.id} could not be verified: no progress for ${Math.round(stuckMs / 1000)} s (${shortTextList(lacks, shown)})`,
+        {
+          context: { step: step.id, lacks },
+        },
+      );
+    }
+  }
+}

@@ -1,0 +1,108 @@
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { rm } from "node:fs/promises";
+import { after, describe, it } from "node:test";
+import { stepOf } from "../../../test/support/check-plan.ts";
+import { RepositoryStory } from "../../../test/support/repository-story.ts";
+import {
+  backup,
+  n3Gone,
+  now,
+  replicated,
+  type Situation,
+  sketchRequest,
+  three,
+  unanswered,
+  withSpare,
+} from "../../../test/support/sketch-situation.ts";
+import { createStream } from "../../../test/support/stream-setup.ts";
+import { backupStream } from "../../backup/stream/backup-stream.ts";
+import { noteBegun } from "../plan/note-done.ts";
+import { planCluster } from "../plan/plan-cluster.ts";
+import { viewOf } from "../plan/view.ts";
+import { emptyLedger } from "../state/ledger.ts";
+import { BackupsAtHand } from "./backups-at-hand.ts";
+import { coversOfCluster } from "./covers-of-cluster.ts";
+import { withEarlierBackups } from "./earlier-backups.ts";
+import { dropFetched } from "./fetch-cover.ts";
+import { planWithDoubts } from "./plan-recovery.ts";
+import { readBackupCovers } from "./read-backup-covers.ts";
+
+// 2.9 does not name the account, so its backups fit the sketched cluster.
+const story = await RepositoryStory.start("2.9");
+const { server, repository } = story;
+const fetched = server.path("fetched");
+await createStream(server.nc, { name: "ONE", subjects: ["ONE.>"] });
+await story.publish("ONE", 20);
+await story.backUp();
+await backupStream(server.session, { stream: "ONE", directory: server.path("one"), tool: "test" });
+await server.session.api.deleteStream("ONE");
+await createStream(server.nc, { name: "ONE", subjects: ["ONE.>"] });
+await story.backUp();
+
+/** The removal of the server of ONE, as it is planned once the backups were read. */
+async function removal() {
+  const gone = { servers: withSpare, ...n3Gone, streams: [unanswered("ONE")] };
+  const atHand = new BackupsAtHand(await readBackupCovers([], repository), new Set(), fetched);
+  const situation = async () => ({ ...gone, backups: await atHand.covers(sketchRequest(gone).picture.later, {}) });
+  const first = await situation();
+  const request = sketchRequest(first);
+  const { spoiled } = await atHand.secure(stepOf(first, "peer-remove:n3"), planCluster(request), request, {});
+  return { spoiled, step: stepOf(await situation(), "peer-remove:n3") };
+}
+
+describe("the backups of a recovery", () => {
+  after(() => story[Symbol.asyncDispose]());
+  const emptied = { servers: three, streams: [replicated("ONE", ["+n1"], "n1", { lastSeq: 0 })] };
+
+  it("CA-16: are copied from a repository before a removal, and stay until they are restored", async () => {
+    const ledger = noteBegun(emptyLedger, (await removal()).step, now);
+    await dropFetched(fetched, ledger);
+    const { covers } = await withEarlierBackups({ covers: [], refused: [] }, ledger, server.path("none"));
+    const { account, messages, path, takenAt } = covers[0]?.cover ?? assert.fail();
+    assert.deepEqual([account, messages, takenAt], ["APP", 20, ledger.streams[0]?.owed?.takenAt]);
+    await dropFetched(fetched, emptyLedger);
+    assert.equal(existsSync(path), false);
+  });
+
+  it("CA-16: are reported before a removal if the repository has lost their messages", async () => {
+    const { inRepository = [] } = await readBackupCovers([], repository);
+    for (const { entry } of inRepository) {
+      for (const { pack } of (await repository.readRecord(entry.record)).segments)
+        await rm(server.path(`repository/packs/${pack}`));
+    }
+    assert.equal((await removal()).spoiled.length, 1);
+  });
+
+  it("CP-116: show that a stream was created again and backed up since, until a person accepts that", async () => {
+    const found = await readBackupCovers([], repository);
+    const { covers: backups } = coversOfCluster(found, sketchRequest(emptied).picture.later);
+    const times = { "APP/ONE": "2999-01-01T00:00:00.000Z" };
+    const steps = (changes: Partial<Situation>): readonly string[] =>
+      planWithDoubts(sketchRequest({ ...emptied, backups, ...changes })).steps.map(({ id }) => id);
+    assert.deepEqual(steps({}), ["ask:missing:APP/ONE"]);
+    assert.deepEqual(steps({ words: { restore: ["APP/ONE"] } }), ["delete-stub:APP/ONE", "restore:APP/ONE"]);
+    assert.deepEqual(steps({ ledger: (ledger) => ({ ...ledger, accepted: times }) }), []);
+    const seenDeleted = steps({ ledger: (ledger) => ({ ...ledger, accepted: times, deletedOnRequest: times }) });
+    assert.deepEqual(seenDeleted, ["ask:missing:APP/ONE"]);
+  });
+
+  it("count only in their own domain", async () => {
+    const found = await readBackupCovers([], repository);
+    const { later } = sketchRequest(emptied).picture;
+    const inHub = { ...later, servers: later.servers.map((one) => ({ ...one, domain: "hub" })) };
+    const inRepository = found.inRepository?.map((one) => ({ ...one, entry: { ...one.entry, account: "@hub" } })) ?? [];
+    assert.equal(coversOfCluster(found, inHub).covers.length, 0);
+    assert.equal(coversOfCluster({ ...found, inRepository }, inHub).covers.length, 2);
+  });
+
+  it("show a loss even if they cannot be restored", async () => {
+    const atHand = new BackupsAtHand(await readBackupCovers([server.path("one")]), new Set(), fetched);
+    assert.equal(atHand.missedWithoutBackup(viewOf(sketchRequest(emptied)))[0]?.key, "APP/ONE");
+  });
+
+  it("keep a plan from calling a stream whole that has less, even if it may be another stream", () => {
+    const backups = [backup("ONE", 500, { created: "2025-01-01T00:00:00Z" })];
+    assert.equal(planWithDoubts(sketchRequest({ ...emptied, backups })).complete, false);
+  });
+});

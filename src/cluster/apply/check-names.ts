@@ -1,0 +1,69 @@
+import { RelightError } from "../../errors.ts";
+import { nameList } from "../../name-list.ts";
+import type { OperatorWords } from "../plan/plan-request.ts";
+import { type Ledger, streamKey } from "../state/ledger.ts";
+import { isMeant } from "../state/peer-id.ts";
+import type { Sample } from "../state/picture.ts";
+import { isSeen, seenOr } from "../state/unseen.ts";
+
+/** The facts that names are checked against. */
+export interface KnownNames {
+  readonly sample: Sample;
+  readonly ledger: Ledger | undefined;
+  /** Names of the streams that have a backup. */
+  readonly inBackups: readonly string[];
+}
+
+/**
+ * Checks the names that the operator gave, because a mistyped name must not be ignored. Throws USAGE for an unknown
+ * name.
+ */
+export function checkNames(words: OperatorWords, known: KnownNames): void {
+  checkServers(words, known);
+  checkStreams(words, known);
+}
+
+function checkServers({ gone, drain }: OperatorWords, { sample, ledger }: KnownNames): void {
+  // Without the system account, the servers are unknown and nothing is planned.
+  if (!isSeen(sample.sight.system)) return;
+  const members = isSeen(sample.meta) ? seenOr(sample.meta.peers, []) : [];
+  const servers = [...sample.servers, ...members, ...(ledger?.servers ?? [])];
+  refuseUnknown({ "--gone": gone, "--drain": drain }, (word) => servers.some((server) => isMeant(word, server)), {
+    message: (names) => `no server ${names} is known in this cluster`,
+    // The peer id stands for a server without a name.
+    hint: `Known servers: ${nameList([...new Set(servers.map(({ name, peer }) => name ?? peer))].sort())}.`,
+  });
+}
+
+function checkStreams({ released, restore }: OperatorWords, { sample, ledger, inBackups }: KnownNames): void {
+  const { accounts } = sample;
+  const remembered = ledger?.streams ?? [];
+  const streams = new Set([
+    ...accounts.flatMap(({ name, streams }) => streams.map((stream) => streamKey(name, stream.name))),
+    ...remembered.map(({ account, name }) => streamKey(account, name)),
+  ]);
+  const names = new Set([...accounts.map(({ name }) => name), ...remembered.map(({ account }) => account)]);
+  const isKnown = (word: string): boolean => {
+    const account = word.slice(0, word.indexOf("/"));
+    const stream = word.slice(account.length + 1);
+    if (!names.has(account)) return false;
+    if (stream === "*" || streams.has(word) || inBackups.includes(stream)) return true;
+    // If an account could not list its streams, the stream may be there.
+    return accounts.some(({ name, inventory }) => name === account && !isSeen(inventory));
+  };
+  refuseUnknown({ "--release": released, "--restore": restore }, isKnown, {
+    message: (unknown) => `no stream ${unknown} is known here, nor in a backup`,
+    hint: `Name streams as the plan does: ACCOUNT/STREAM. The accounts are ${nameList([...names].sort())}.`,
+  });
+}
+
+function refuseUnknown(
+  flags: Readonly<Record<string, readonly string[]>>,
+  isKnown: (word: string) => boolean,
+  { message, hint }: { readonly message: (names: string) => string; readonly hint: string },
+): void {
+  for (const [flag, words] of Object.entries(flags)) {
+    const unknown = words.filter((word) => !isKnown(word));
+    if (unknown.length > 0) throw new RelightError("USAGE", `${flag}: ${message(nameList(unknown))}`, { hint });
+  }
+}

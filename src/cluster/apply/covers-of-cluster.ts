@@ -1,0 +1,47 @@
+import { splitAccountName } from "../../backup/repository/account-name.ts";
+import type { Manifest } from "../../formats/directory/manifest.ts";
+import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
+import { neverRestorable } from "../../restore/plan/never-restorable.ts";
+import type { BackupCover } from "../plan/plan-request.ts";
+import type { Sample } from "../state/picture.ts";
+import { isSeen } from "../state/unseen.ts";
+import type { BackupCovers, FoundCover } from "./read-backup-covers.ts";
+
+/**
+ * Selects the backups that this plan can use, and gives the reasons against the others. A stream of the same name on
+ * another cluster is a different stream, and a backup that no server here can restore does not count. Pure.
+ */
+export function coversOfCluster(
+  { covers, refused, inRepository = [] }: BackupCovers,
+  { servers, takenAt }: Sample,
+): { readonly covers: readonly BackupCover[]; readonly refused: readonly string[] } {
+  const here = servers.flatMap(({ cluster }) => (typeof cluster === "string" ? [cluster] : []));
+  const versions = new Map<string, ServerVersion>();
+  for (const { version, answers } of servers) {
+    const parsed = answers === true && isSeen(version) ? parseServerVersion(version) : undefined;
+    if (parsed) versions.set(parsed.text, parsed);
+  }
+  const whyNot = ({ cluster, stored, facts }: FoundCover): string | null => {
+    // Only the content of a manifest is looked at.
+    const manifest = stored.manifest ?? (facts && ({ content: facts } as Manifest));
+    if (cluster !== null && here.length > 0 && !here.includes(cluster)) return `it belongs to the cluster ${cluster}`;
+    for (const version of versions.values()) {
+      const refusal = neverRestorable({ ...stored, manifest }, version, Date.parse(takenAt));
+      if (refusal) return `it cannot be restored on this cluster: ${refusal.text}`;
+    }
+    return null;
+  };
+  const isDomainKnown = servers.some(({ domain }) => isSeen(domain));
+  const ofDomain = inRepository.filter(({ entry }) => {
+    const { domain } = splitAccountName(entry.account);
+    return !isDomainKnown || servers.some((server) => server.domain === domain);
+  });
+  const judged = covers.map((one) => ({ ...one, why: whyNot(one) }));
+  return {
+    covers: [...judged.filter(({ why }) => why === null), ...ofDomain].map(({ cover }) => cover),
+    refused: [
+      ...refused,
+      ...judged.flatMap(({ cover, why }) => (why === null ? [] : [`${cover.path} (${cover.stream}): ${why}`])),
+    ],
+  };
+}

@@ -1,0 +1,78 @@
+import { keepsUp } from "../../jetstream/keeps-up.ts";
+import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import { candidates } from "../plan/candidates.ts";
+import type { PlanStep } from "../plan/cluster-plan.ts";
+import { isGivenUp } from "../plan/find-losses.ts";
+import type { View } from "../plan/view.ts";
+import { isSeen, seenOr } from "../state/unseen.ts";
+import { lessThanBefore } from "./less-than-before.ts";
+
+/**
+ * What is still missing after a server was removed. It must have left the meta group and every other group, and its
+ * streams must be whole. Peers on other dead servers do not count, because they have their own steps. Neither do
+ * streams that no server held when the step was planned: they are restored later.
+ */
+export function judgeRemoval({ target }: PlanStep, before: View, now: View): readonly string[] {
+  const { server, peer } = target;
+  if (server === null) return [];
+  const lacks: string[] = [];
+  if (now.meta.kind !== "led") return [now.meta.why || "no server leads the meta group"];
+  const standing = now.servers.get(server);
+  const back = standing?.kind === "alive" || standing?.kind === "starting" || standing?.kind === "disabled";
+  if (standing?.member) lacks.push(back ? `${server} is back and is a member again` : `${server} is still a member`);
+  const given = new Set(
+    before.streams
+      .filter((stream) => stream.kind === "lost" || stream.kind === "unplaced" || isGivenUp(before, stream))
+      .map(({ key }) => key),
+  );
+  const had = new Set(before.streams.filter(({ group }) => group?.includes(server)).map(({ key }) => key));
+  for (const stream of now.streams) {
+    if (given.has(stream.key) || stream.seen === null) continue;
+    // If another server of the stream died meanwhile, waiting does not help. The next plan deals with it.
+    const struck = stream.dead.some((name) => isAnswering(before, name));
+    if (stream.peers.some((one) => one.name === server || one.peer === peer))
+      lacks.push(`${stream.key} still has the peer ${server}`);
+    else if (had.has(stream.key)) {
+      lacks.push(...(struck ? lessThanBefore(stream, before) : streamLacks(stream, before, now)));
+    }
+    lacks.push(...consumerLacks(stream, server, struck));
+  }
+  return lacks;
+}
+
+function streamLacks(stream: StreamStanding, before: View, now: View): readonly string[] {
+  const { key, leader, alive, dead, peers, group, wanted, moving, seen } = stream;
+  // The stream has no quorum because of other dead servers. Their removal makes it whole.
+  if (leader === null && dead.length > 0) return [];
+  if (leader === null) return [`${key} has no leader`];
+  const lacks: string[] = [...lessThanBefore(stream, before)];
+  if (moving) lacks.push(`${key} is changing${seen?.desired ? `: ${seen.desired.description}` : ""}`);
+  for (const { name, standing } of peers) {
+    if (alive.includes(name ?? "") && isSeen(standing) && !keepsUp(standing)) {
+      lacks.push(`${name} of ${key} is ${standing.lag > 0 ? `${standing.lag} entries behind` : "not current yet"}`);
+    }
+  }
+  const size = group?.length ?? 0;
+  // If no server has room for the replica, the next plan says so.
+  if (dead.length === 0 && wanted !== null && size < wanted && candidates(now, stream, group ?? []).names.length > 0) {
+    lacks.push(`${key} has ${size} of ${wanted} peers`);
+  }
+  return lacks;
+}
+
+const isAnswering = ({ servers }: View, name: string): boolean =>
+  ["alive", "starting"].includes(servers.get(name)?.kind ?? "");
+
+function consumerLacks({ key, seen, leader }: StreamStanding, server: string, struck: boolean): readonly string[] {
+  if (seen === null || leader === null) return [];
+  return seenOr(seen.consumers, []).flatMap((consumer) => {
+    const name = `consumer ${key} > ${consumer.name}`;
+    const peers = seenOr(consumer.peers, []);
+    if (peers.some((peer) => peer.name === server)) return [`${name} still has the peer ${server}`];
+    if (struck) return [];
+    // A consumer that does not answer has no known leader either. The next plan deals with it.
+    return isSeen(consumer.leader) && consumer.leader === null && consumer.durable === true
+      ? [`${name} has no leader`]
+      : [];
+  });
+}

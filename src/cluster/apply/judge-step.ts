@@ -1,0 +1,169 @@
+import { keepsUp } from "../../jetstream/keeps-up.ts";
+import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import { candidates } from "../plan/candidates.ts";
+import type { PlanStep } from "../plan/cluster-plan.ts";
+import type { View } from "../plan/view.ts";
+import { isSeen, seenOr } from "../state/unseen.ts";
+import { judgeRemoval } from "./judge-removal.ts";
+import { lessThanBefore } from "./less-than-before.ts";
+
+/** The progress of a step that was begun. Pure. */
+export interface Judgement {
+  /** The missing effects, for a person. Empty if this look shows that the step is done. */
+  readonly lacks: readonly string[];
+  /** How many looks in a row must show that the step is done. */
+  readonly looks: number;
+  /** Data is being copied to a replica, which may take hours. */
+  readonly copying: boolean;
+}
+
+/**
+ * Compares the present state with the step's intended effect. `before` is the view that the step was planned from,
+ * `now` is the newest. Steps that verify themselves, such as backups, have no missing effects.
+ */
+export function judgeStep(step: PlanStep, before: View, now: View): Judgement {
+  const lacking = (lacks: readonly string[], looks = 1): Judgement => {
+    return { lacks, looks, copying: lacks.length > 0 && isCopying(step, now) };
+  };
+  switch (step.verify.done) {
+    case "member-gone-and-healed":
+      return lacking(judgeRemoval(step, before, now), 3);
+    case "leader-stable":
+      return step.target.consumer === null
+        ? lacking(ofStream(step, now, leaderLacks), 3)
+        : lacking(consumerLacks(step, now), 3);
+    case "replicas-current":
+      return lacking(
+        ofStream(step, now, (stream) => replicaLacks(step, before, now, stream)),
+        3,
+      );
+    case "survivor-leads":
+      return lacking(ofStream(step, now, (stream) => survivorLacks(step, before, stream)));
+    case "peer-dropped":
+      return lacking(
+        ofStream(step, now, (stream) => droppedLacks(step, stream)),
+        3,
+      );
+    case "server-empty":
+      return lacking(serverLacks(step, now), 3);
+    case "one-meta-leader":
+      return lacking(now.meta.kind === "led" ? [] : [now.meta.why || "no server leads the meta group"]);
+    case "stream-gone":
+      return lacking(goneLacks(step, now));
+    case "content-equal":
+      return lacking(ofStream(step, now, leaderLacks));
+    case "backup-proven":
+    case "member-current":
+    case "offline-flagged":
+    case "person":
+      return lacking([]);
+  }
+}
+
+/**
+ * Whether a replica is catching up or a group is changing, for the step's stream. For a server's step, all streams
+ * count.
+ */
+function isCopying({ target }: PlanStep, { streams }: View): boolean {
+  return streams.some(({ account, name, moving, peers }) => {
+    if (target.stream !== null && (account !== target.account || name !== target.stream)) return false;
+    return moving || peers.some(({ standing }) => isSeen(standing) && !standing.offline && !keepsUp(standing));
+  });
+}
+
+const keyOf = ({ target }: PlanStep): string => `${target.account}/${target.stream}`;
+
+/** Only streams that their account lists. Those that only the ledger remembers do not exist. */
+function find(step: PlanStep, { streams }: View): StreamStanding | undefined {
+  return streams.find(({ key, seen }) => key === keyOf(step) && seen !== null);
+}
+
+/** Only a complete list proves that the stream is gone. */
+function goneLacks(step: PlanStep, now: View): readonly string[] {
+  const account = now.request.picture.later.accounts.find(({ name }) => name === step.target.account);
+  if (account === undefined || !isSeen(account.inventory))
+    return [`account ${step.target.account} does not list its streams`];
+  return find(step, now) === undefined ? [] : [`${keyOf(step)} is still there`];
+}
+
+function ofStream(step: PlanStep, now: View, judge: (stream: StreamStanding) => readonly string[]): readonly string[] {
+  const stream = find(step, now);
+  return stream === undefined ? [`${keyOf(step)} does not answer`] : judge(stream);
+}
+
+function leaderLacks({ key, leader, alive, dead, peers }: StreamStanding): readonly string[] {
+  if (leader === null) return [`${key} has no leader`];
+  const behind = peers.filter(({ name, standing }) => {
+    return alive.includes(name ?? "") && !dead.includes(name ?? "") && isSeen(standing) && !keepsUp(standing);
+  });
+  return behind.map(({ name, standing }) => `${name} of ${key} is ${isSeen(standing) ? standing.lag : "?"} behind`);
+}
+
+function consumerLacks({ target }: PlanStep, now: View): readonly string[] {
+  const stream = now.streams.find(({ account, name }) => account === target.account && name === target.stream);
+  const consumers = stream?.seen === undefined || stream.seen === null ? [] : seenOr(stream.seen.consumers, []);
+  const consumer = consumers.find(({ name }) => name === target.consumer);
+  return consumer && seenOr(consumer.leader, null) !== null ? [] : [`${target.consumer} has no leader`];
+}
+
+function replicaLacks(step: PlanStep, before: View, now: View, stream: StreamStanding): readonly string[] {
+  const { key, group, moving, seen } = stream;
+  const lacks = [...leaderLacks(stream)];
+  const wanted = step.arguments.replicas ?? stream.settings?.replicas ?? stream.wanted ?? 1;
+  const size = group?.length ?? 0;
+  if (moving) lacks.push(`${key} is moving${seen?.desired ? `: ${seen.desired.description}` : ""}`);
+  // If no server has room for another replica, the next plan says so.
+  const room = candidates(now, stream, group ?? []).names.length;
+  if (size < wanted && (step.arguments.replicas !== null || room > 0))
+    lacks.push(`${key} has ${size} of ${wanted} peers`);
+  if (step.kind === "move" && step.target.server !== null && group?.includes(step.target.server)) {
+    lacks.push(`${key} is still on ${step.target.server}`);
+  }
+  if (step.kind === "peer-remove" && step.target.server !== null && group?.includes(step.target.server)) {
+    lacks.push(`${key} still has the peer ${step.target.server}`);
+  }
+  return [...lacks, ...lessThanBefore(stream, before)];
+}
+
+function droppedLacks({ target, arguments: { lastSeq } }: PlanStep, stream: StreamStanding): readonly string[] {
+  const { key, group, alive, quorum, leader, state } = stream;
+  if (target.server !== null && group?.includes(target.server)) return [`${key} still has the peer ${target.server}`];
+  // Too few of the other peers may be alive to elect a leader. A later step scales the stream down.
+  if (leader === null) return alive.length < quorum ? [] : [`${key} has no leader`];
+  const less = state === null || state.lastSeq < (lastSeq ?? 0);
+  return less ? [`${key} ends at sequence ${state?.lastSeq ?? "?"}, but ended at ${lastSeq} before`] : [];
+}
+
+function survivorLacks(step: PlanStep, before: View, stream: StreamStanding): readonly string[] {
+  const { key, leader, alive, state } = stream;
+  if (leader === null || !alive.includes(leader)) return [`${key} has no leader that answers`];
+  const wanted = step.arguments.lastSeq;
+  if (state === null) return [`${key} does not report its state`];
+  if (wanted !== null && state.lastSeq < wanted)
+    return [`${key} ends at sequence ${state.lastSeq}, but ended at ${wanted} before`];
+  const was = before.streams.find((one) => one.key === key)?.replicas[0]?.state;
+  // Compare counts only if the first sequence is the same. Otherwise limits may have removed messages meanwhile.
+  if (was && was.firstSeq === state.firstSeq && state.messages < was.messages) {
+    return [`${key} has ${state.messages} messages, but had ${was.messages} before`];
+  }
+  if (
+    stream.settings !== null &&
+    step.arguments.replicas !== null &&
+    stream.settings.replicas > step.arguments.replicas
+  ) {
+    return [`${key} is not scaled down yet`];
+  }
+  return [];
+}
+
+function serverLacks({ target }: PlanStep, now: View): readonly string[] {
+  const { server } = target;
+  const on = now.streams.filter(({ group, replicas }) => {
+    return group?.includes(server ?? "") || replicas.some((replica) => replica.server === server);
+  });
+  const lacks = on.map(({ key }) => `${key} is still on ${server}`);
+  return [
+    ...lacks,
+    ...now.streams.flatMap((stream) => (stream.moving ? [`${stream.key} is moving`] : leaderLacks(stream))),
+  ];
+}

@@ -1,0 +1,59 @@
+import type { ClusterPlan } from "../plan/cluster-plan.ts";
+import type { Sample } from "../state/picture.ts";
+import { isSeen } from "../state/unseen.ts";
+import type { LeftOver } from "./recovery-request.ts";
+import { unheardAccounts, whatChanged } from "./what-changed.ts";
+
+/**
+ * How long to wait for a cluster to settle after a loss, in ms. A leader hears from a dead server for 10 s more, a
+ * leader that was cut off claims to lead for 24 s, and the older of two looks is 12 s old.
+ */
+export const patienceMs = 45_000;
+
+/** Tells a short disturbance, which any cluster can have during a recovery, from a state that only a person can end. */
+export class Patience {
+  #since: number | null = null;
+  /** The last look in which something could be done, or nothing had to be. */
+  #calm: Sample | null = null;
+
+  /**
+   * Judges a plan and the look that it was made from. `settled`: continue. `wait`: do nothing and look again. `over`:
+   * the cluster did not settle in time.
+   */
+  judge(plan: ClusterPlan, sample: Sample, nowMs = Date.now()): "settled" | "wait" | "over" {
+    // If the servers have never answered, the credential is wrong or missing. Waiting does not help.
+    if (this.#calm === null && !isSeen(sample.sight.system)) return "over";
+    const leaderless = isSeen(sample.meta) && sample.meta.leader === null;
+    // The meta group had a leader a moment ago, so it is electing one. Steps for a group without a leader do not apply.
+    const electing = leaderless && this.#calm !== null && isSeen(this.#calm.meta) && this.#calm.meta.leader !== null;
+    // An account may be silent because its connection moved to another server. Its credential is not missing.
+    const unheard = this.#calm !== null && unheardAccounts(this.#calm, sample).length > 0;
+    if (plan.outlook !== "hold" && !electing && !unheard) {
+      this.#since = null;
+      this.#calm = sample;
+      return "settled";
+    }
+    this.#since ??= nowMs;
+    return nowMs - this.#since < patienceMs ? "wait" : plan.outlook === "hold" ? "over" : this.#accept(sample);
+  }
+
+  /** What got worse since something could last be done, for a person. Empty if nothing did. */
+  changes(now: Sample): readonly string[] {
+    return this.#calm === null ? [] : whatChanged(this.#calm, now);
+  }
+
+  /** The same changes as leftovers, to explain why the recovery stopped. `step`: the last step that was begun. */
+  left(now: Sample, step: string | undefined): readonly LeftOver[] {
+    const changes = this.changes(now);
+    if (changes.length === 0) return [];
+    const text = `since ${step === undefined ? "it began" : `the last step (${step})`}: ${changes.join("; ")}`;
+    return [{ step: null, text, cure: "Fix this and run the command again. It continues where it stopped." }];
+  }
+
+  /** A state that lasts this long is permanent. The plan now decides what to do about it. */
+  #accept(sample: Sample): "settled" {
+    this.#since = null;
+    this.#calm = sample;
+    return "settled";
+  }
+}

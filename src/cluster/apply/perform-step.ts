@@ -1,0 +1,174 @@
+import { resolve } from "node:path";
+import { asRelightError, type ErrorCode, isRelightError, RelightError } from "../../errors.ts";
+import type { RestoreTarget } from "../../restore/plan/restore-plan.ts";
+import { changeLedgerFile } from "../ledger/ledger-file.ts";
+import type { SharedRecovery } from "../ledger/shared-recovery.ts";
+import type { PlanStep } from "../plan/cluster-plan.ts";
+import { noteBegun, noteDone } from "../plan/note-done.ts";
+import type { BackupCover, PlanRequest } from "../plan/plan-request.ts";
+import { viewOf } from "../plan/view.ts";
+import { emptyLedger, findStream, type Ledger, type LedgerStream, streamKey } from "../state/ledger.ts";
+import type { GivenUpStream } from "../state/owed-restores.ts";
+import type { AuditLog } from "./audit-log.ts";
+import { awaitEffect } from "./await-effect.ts";
+import type { ClusterObserver } from "./cluster-observer.ts";
+import { needsConfirmation } from "./next-step.ts";
+import type { RecoveryOptions, RecoveryRequest, StepRecord } from "./recovery-request.ts";
+import { carryOut } from "./steps/carry-out.ts";
+
+export interface StepExecution {
+  readonly request: Pick<RecoveryRequest, "system" | "account" | "ledger" | "tool" | "liftInactiveThreshold">;
+  readonly options: RecoveryOptions;
+  readonly planned: PlanRequest;
+  readonly observer: ClusterObserver;
+  readonly log: AuditLog;
+  readonly newBackups: string;
+  /** Where the ledger's pending work is kept for other hosts. */
+  readonly shared?: SharedRecovery | undefined;
+  /** The last sequence in the backup of each stream restored so far. Streams that copy from them need it. */
+  readonly restored?: Map<string, number>;
+  /**
+   * The account's state before this group of steps began. While a stream is being restored, the server does not list
+   * it.
+   */
+  readonly target?: (() => Promise<RestoreTarget>) | undefined;
+}
+
+export interface StepResult {
+  readonly record: StepRecord;
+  readonly covers: readonly BackupCover[];
+  readonly error: RelightError | null;
+}
+
+/** After these errors it is not known whether the step took effect. */
+const ambiguous: ReadonlySet<ErrorCode> = new Set(["TIMEOUT", "CONNECTION_LOST", "CANCELLED"]);
+/** After these errors a restore has sent nothing. */
+const untouched: ReadonlySet<ErrorCode> = new Set([
+  "RESTORE_REFUSED",
+  "PLAN_OUTDATED",
+  "STREAM_EXISTS",
+  "BACKUP_NOT_FOUND",
+  "BACKUP_INVALID",
+  "ARCHIVE_DAMAGED",
+]);
+
+/**
+ * Carries out one step and waits for its effect. Records the step in the audit log before and after, and in the ledger.
+ * Throws FILE_SYSTEM, LOCKED.
+ */
+export async function performStep(step: PlanStep, execution: StepExecution): Promise<StepResult> {
+  const { request, options, planned, observer, log, newBackups, restored, target, shared } = execution;
+  const began = new Date();
+  const seconds = (): number => (Date.now() - began.getTime()) / 1000;
+  const evidence = [...step.evidence];
+  const say = (text: string): void => options.onEvent?.({ kind: "progress", step, text, seconds: seconds() });
+  await log.write({ event: "step-begun", step });
+  options.onEvent?.({ kind: "step-begun", step });
+  const undoNote = await noteBefore(request.ledger, step);
+  let covers: readonly BackupCover[] = [];
+  let error: RelightError | null = null;
+  let begun = false;
+  let sent = false;
+  const share = (): Promise<void> | undefined =>
+    shared?.share().catch((thrown: unknown) => {
+      // A stream must not stay deleted because the repository fails.
+      if (needsConfirmation(step) || isRelightError(thrown, "LOCKED")) throw thrown;
+    });
+  try {
+    await share();
+    begun = true;
+    const view = viewOf(planned);
+    const done = await carryOut({
+      step,
+      view,
+      system: request.system,
+      account: request.account,
+      newBackups,
+      restored,
+      target,
+      tool: request.tool,
+      liftInactiveThreshold: request.liftInactiveThreshold,
+      note: (change) => changeLedgerFile(request.ledger, change).then(share),
+      signal: options.signal,
+      say,
+    });
+    sent = true;
+    covers = done.covers ?? [];
+    evidence.push(...done.evidence);
+    const effect = { step, before: view, request: planned, observer, signal: options.signal, onLack: say };
+    if (step.verify.done !== "backup-proven") evidence.push(...(await withoutEffect(step, awaitEffect(effect))));
+    await changeLedgerFile(request.ledger, (ledger) => noteDone(ledger, step, new Date().toISOString()));
+  } catch (thrown) {
+    error = options.signal?.aborted
+      ? new RelightError("CANCELLED", `${step.id} was cancelled`, { cause: thrown })
+      : asRelightError(thrown);
+    // The server refused the request, so the step did not take effect.
+    const refused = step.kind === "restore" ? untouched.has(error.code) : !sent && !ambiguous.has(error.code);
+    if (refused || !begun) await changeLedgerFile(request.ledger, undoNote);
+  }
+  // The next step, or the end of the run, tries again and reports a failure.
+  await shared?.share().catch(() => {});
+  const record: StepRecord = {
+    id: step.id,
+    kind: step.kind,
+    target: step.target,
+    why: step.why,
+    risk: step.risk,
+    precondition: step.precondition,
+    undo: step.undo,
+    arguments: step.arguments,
+    state: error === null ? "done" : error.code === "CANCELLED" ? "unknown" : "failed",
+    begunAt: began.toISOString(),
+    seconds: seconds(),
+    evidence,
+    error: error === null ? null : { code: error.code, message: error.message, hint: error.hint },
+  };
+  await log.write({
+    event: error === null ? "step-done" : record.state === "failed" ? "step-failed" : "step-cancelled",
+    step,
+    evidence,
+    outcome: error === null ? "done and verified" : `${error.code}: ${error.message}`,
+  });
+  options.onEvent?.({ kind: "step-ended", step: record });
+  return { record, covers, error };
+}
+
+/** A step-down counts as done even if no leader was elected. The next plan continues from there. */
+async function withoutEffect(step: PlanStep, effect: Promise<readonly string[]>): Promise<readonly string[]> {
+  try {
+    return await effect;
+  } catch (error) {
+    if (step.kind !== "step-down" || !isRelightError(error, "STEP_UNVERIFIED")) throw error;
+    return [`no leader was elected: ${error.message}`];
+  }
+}
+
+/** An absolute path: the next run may start in another directory. */
+const withAbsolutePath = (one: GivenUpStream): GivenUpStream =>
+  one.backup === null ? one : { ...one, backup: { ...one.backup, backup: resolve(one.backup.backup) } };
+
+/** Records a step in the ledger before it is sent. Returns the function that removes the record again. */
+async function noteBefore(path: string, step: PlanStep): Promise<(ledger: Ledger) => Ledger> {
+  const { server } = step.target;
+  let before: Ledger = emptyLedger;
+  await changeLedgerFile(path, (ledger) => {
+    before = ledger;
+    return noteBegun(ledger, { ...step, givesUp: step.givesUp.map(withAbsolutePath) }, new Date().toISOString());
+  });
+  const noted = new Set([step.target, ...step.givesUp].map(({ account, stream }) => `${account}/${stream}`));
+  const isNoted = ({ account, name }: LedgerStream): boolean => noted.has(streamKey(account, name));
+  return (ledger) => ({
+    ...ledger,
+    accepted: Object.fromEntries([
+      ...Object.entries(ledger.accepted ?? {}).filter(([key]) => !noted.has(key)),
+      ...Object.entries(before.accepted ?? {}).filter(([key]) => noted.has(key)),
+    ]),
+    servers: ledger.servers.map(
+      (one) => before.servers.find(({ name }) => name === one.name && name === server) ?? one,
+    ),
+    // Remove streams that the ledger did not have before.
+    streams: ledger.streams.flatMap((one) =>
+      isNoted(one) ? (findStream(before, one.account, one.name) ?? []) : [one],
+    ),
+  });
+}

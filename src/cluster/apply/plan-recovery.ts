@@ -1,0 +1,121 @@
+import { RelightError } from "../../errors.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { mergeLedgerFile } from "../ledger/ledger-file.ts";
+import { checkLedger, type LedgerChoice, type OpenedLedger, openLedger } from "../ledger/open-ledger.ts";
+import { recoveryPlaces } from "../ledger/recovery-places.ts";
+import { takePicture } from "../observe/take-picture.ts";
+import type { ClusterPlan } from "../plan/cluster-plan.ts";
+import { lessThanBackups } from "../plan/less-than-backup.ts";
+import { cureOf } from "../plan/missing-streams.ts";
+import { planCluster } from "../plan/plan-cluster.ts";
+import { defaultThresholds, type OperatorWords, type PlanRequest } from "../plan/plan-request.ts";
+import { ask } from "../plan/simple-steps.ts";
+import { viewOf } from "../plan/view.ts";
+import type { Ledger } from "../state/ledger.ts";
+import { emptyLedger } from "../state/ledger.ts";
+import { mergeLedger } from "../state/merge-ledger.ts";
+import { unsettledStreams } from "../state/owed-restores.ts";
+import type { Picture } from "../state/picture.ts";
+import { checkNames } from "./check-names.ts";
+import { type ClusterSession, observersOf } from "./cluster-session.ts";
+import { coversOfCluster } from "./covers-of-cluster.ts";
+import { withEarlierBackups } from "./earlier-backups.ts";
+import { proveCovers } from "./prove-covers.ts";
+import { readBackupCovers, savedStreams } from "./read-backup-covers.ts";
+
+/** The operator's request for a plan. */
+export interface PlanningRequest {
+  readonly connect: () => Promise<ClusterSession>;
+  readonly ledger: LedgerChoice;
+  readonly backups: readonly string[];
+  /** A repository whose last backups count too. */
+  readonly repository?: Repository | undefined;
+  readonly words: OperatorWords;
+  /** Streams ("ACCOUNT/STREAM") whose present state is correct. */
+  readonly accept: readonly string[];
+  readonly signal: AbortSignal;
+  /** Called before the wait for the second look. */
+  readonly onWait: (ms: number) => void;
+  /** Called before unproven archives are read, which can take long. */
+  readonly onReading: (backups: number, bytes: number) => void;
+}
+
+export interface PlannedRecovery {
+  readonly plan: ClusterPlan;
+  readonly picture: Picture;
+  readonly ledger: Ledger;
+  /** The ledger's file before this run. Nothing is added to it without the system account. */
+  readonly file: OpenedLedger;
+}
+
+/**
+ * Plans the recovery of a cluster. Changes nothing in the cluster, and adds what it saw to the ledger. Throws USAGE for
+ * a wrong request, and what connecting and reading backups throw.
+ */
+export async function planRecovery(request: PlanningRequest): Promise<PlannedRecovery> {
+  const { words, accept, signal, onWait, onReading } = request;
+  await checkLedger(request.ledger);
+  const given = await readBackupCovers(request.backups, request.repository);
+  await using session = await request.connect();
+  const connection = session.system ?? session.account?.connection;
+  if (!connection?.info?.cluster) {
+    throw new RelightError("USAGE", "this server belongs to no cluster, so there is nothing to plan", {
+      hint: "See its state with relight cluster status. Restore lost streams with relight stream restore <backup>.",
+    });
+  }
+  const known = await openLedger(request.ledger, connection, request.repository);
+  const found =
+    known.path === null ? given : await withEarlierBackups(given, known.before, recoveryPlaces(known.path).newBackups);
+  const inBackups = savedStreams(found);
+  const picture = await takePicture({
+    ...observersOf(session),
+    enough: (sample) => {
+      checkNames(words, { sample, ledger: known.before, inBackups });
+      // Without the system account, a second look shows nothing new.
+      return session.system === undefined;
+    },
+    onWait,
+    signal,
+  });
+  const file = session.system ? known : { ...known, path: null };
+  const ledger =
+    file.path === null
+      ? mergeLedger(emptyLedger, picture)
+      : await mergeLedgerFile(file.path, picture, accept, inBackups);
+  const needed = unsettledStreams(known.before, words.restore);
+  const proven = await proveCovers(found, picture.later, { needed, signal, onReading });
+  const { covers: backups, refused } = coversOfCluster(proven, picture.later);
+  const now = new Date().toISOString();
+  const plan = planWithDoubts({ picture, ledger, backups, words, thresholds: defaultThresholds, now });
+  return { plan: withNotes(plan, known.path !== null, refused), picture, ledger, file };
+}
+
+/** A stream with less than its backup has no step if a person may have created it again. Then that person decides. */
+export function planWithDoubts(request: PlanRequest): ClusterPlan {
+  const plan = planCluster(request);
+  if (plan.outlook !== "whole") return plan;
+  const steps = lessThanBackups(viewOf(request))
+    .filter(({ standing }) => standing !== null)
+    .map(({ account, name, key, text }) =>
+      ask(`missing:${key}`, text, cureOf(key), { target: { account, stream: name } }),
+    );
+  if (steps.length === 0) return plan;
+  return { ...plan, steps, outlook: "blocked", complete: false, summary: "Relight cannot go on without a person." };
+}
+
+function withNotes(plan: ClusterPlan, hasLedger: boolean, refused: readonly string[]): ClusterPlan {
+  const notes = [...plan.notes, ...refused.map((text) => `Not counted as a backup: ${text}.`)];
+  if (plan.steps.some(({ kind }) => kind === "restore")) {
+    notes.push(
+      "The archives of the backups were not read for this plan. `relight cluster apply` reads them before its first step that " +
+        "cannot be undone. To read them now, use `relight archive verify`, or `relight verify` for a repository.",
+    );
+  }
+  if (!hasLedger) {
+    notes.push(
+      "Without a ledger, Relight does not know what an unresponsive stream held, so it cannot tell whether a backup covers it. " +
+        "It also cannot tell whether a stream vanished or was created again, or how long something has been stuck.",
+    );
+  }
+  return { ...plan, notes };
+}

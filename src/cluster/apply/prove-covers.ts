@@ -1,0 +1,83 @@
+import { openArchive } from "../../archive/open-archive.ts";
+import { proveArchive } from "../../archive/prove-archive.ts";
+import { asRelightError } from "../../errors.ts";
+import type { Sample } from "../state/picture.ts";
+import { reusesSequences } from "../state/stream-identity.ts";
+import { seenOr } from "../state/unseen.ts";
+import { type BackupCovers, coverFromFacts, type FoundCover } from "./read-backup-covers.ts";
+
+export interface ProveCoversOptions {
+  /** Prove every backup, including those of healthy streams. */
+  readonly all?: boolean;
+  /** Names of streams whose backups are needed although they look healthy, see `unsettledStreams`. */
+  readonly needed?: ReadonlySet<string>;
+  readonly signal?: AbortSignal | undefined;
+  /** Called before unproven archives are read, which can take long. */
+  readonly onReading?: ((backups: number, bytes: number) => void) | undefined;
+}
+
+/**
+ * Results by archive, kept for the life of the process because a recovery asks at every look. A string is the reason
+ * why the archive is no valid backup.
+ */
+const proofs = new Map<string, FoundCover | string>();
+
+/**
+ * Reads the archives of backups without proof, such as those of the `nats` CLI. If an archive is complete, the backup
+ * counts as proven. Skips backups that cannot be needed, because the stream is healthy and holds at least as much.
+ * Throws CANCELLED.
+ */
+export async function proveCovers(
+  { covers, refused, inRepository = [] }: BackupCovers,
+  sample: Sample,
+  { all = false, needed = new Set(), signal, onReading }: ProveCoversOptions = {},
+): Promise<BackupCovers> {
+  const wanted = covers.filter(
+    (one) => !one.cover.proven && (all || needed.has(one.cover.stream) || mayBeNeeded(one, sample)),
+  );
+  const unread = wanted.filter((one) => !proofs.has(keyOf(one)));
+  if (unread.length > 0) {
+    onReading?.(
+      unread.length,
+      unread.reduce((sum, { stored }) => sum + stored.archiveBytes, 0),
+    );
+  }
+  const settled: FoundCover[] = [];
+  const bad = [...refused];
+  for (const one of covers) {
+    if (!wanted.includes(one)) {
+      settled.push(one);
+      continue;
+    }
+    const proof = proofs.get(keyOf(one)) ?? (await prove(one, signal));
+    proofs.set(keyOf(one), proof);
+    if (typeof proof === "string") bad.push(`${one.cover.path} (${one.cover.stream}): ${proof}`);
+    else settled.push(proof);
+  }
+  return { covers: settled, inRepository, refused: bad };
+}
+
+const keyOf = ({ stored, cover }: FoundCover): string =>
+  `${stored.archive} ${stored.archiveBytes} ${cover.takenAt} ${cover.account}`;
+
+function mayBeNeeded({ cover, stored }: FoundCover, { accounts }: Sample): boolean {
+  const told = { ...cover, firstSeq: 0, lastTime: String(stored.state?.last_ts ?? cover.takenAt) };
+  const streams = accounts.flatMap((account) => account.streams).filter(({ name }) => name === cover.stream);
+  const well = streams.filter(({ leader, state }) => {
+    const counters = seenOr(state, null);
+    if (seenOr(leader, null) === null || reusesSequences(counters, told)) return false;
+    return (counters?.lastSeq ?? 0) >= Math.max(cover.lastSeq, 1);
+  });
+  return streams.length === 0 || well.length < streams.length;
+}
+
+async function prove(found: FoundCover, signal: AbortSignal | undefined): Promise<FoundCover | string> {
+  try {
+    await using archive = await openArchive(found.stored);
+    const { facts } = await proveArchive(archive.stored, { signal });
+    return coverFromFacts(found, facts, archive.stored.config);
+  } catch (error) {
+    signal?.throwIfAborted();
+    return asRelightError(error).message;
+  }
+}

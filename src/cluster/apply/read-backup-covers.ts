@@ -1,0 +1,139 @@
+import { stat } from "node:fs/promises";
+import type { StoredStream } from "../../archive/read-backup.ts";
+import { withUnarchived } from "../../archive/unarchived-consumers.ts";
+import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { isDirectory } from "../../system/files/is-directory.ts";
+import { settingsOf } from "../observe/picture-stream.ts";
+import type { BackedUpConsumer, BackupCover } from "../plan/plan-request.ts";
+import { type RepositoryCover, readRepositoryCovers } from "./repository-covers.ts";
+
+/** The backups that `--backups` and `--repository` offer to a plan. */
+export interface BackupCovers {
+  readonly covers: readonly FoundCover[];
+  readonly inRepository?: readonly RepositoryCover[];
+  /** Backups that do not count, with the reasons, for a person. */
+  readonly refused: readonly string[];
+}
+
+export interface FoundCover {
+  readonly cover: BackupCover;
+  /** The cluster where the backup was made. Null if the backup does not say. */
+  readonly cluster: string | null;
+  /** The stored stream behind the cover. */
+  readonly stored: StoredStream;
+  /** What its archive holds, if there is no manifest and the archive was read. */
+  readonly facts?: ArchiveFacts;
+}
+
+/**
+ * Reads which streams could be restored from account directories of both layouts and from backups of single streams. A
+ * backup counts as proven if it has a manifest and the archive that the manifest describes. `proveCovers` reads the
+ * others when they may be needed.
+ *
+ * Throws BACKUP_NOT_FOUND, BACKUP_INVALID, ARCHIVE_DAMAGED, FILE_SYSTEM if a path as a whole is unusable, and what
+ * reading the repository throws.
+ */
+export async function readBackupCovers(paths: readonly string[], repository?: Repository): Promise<BackupCovers> {
+  const covers: FoundCover[] = [];
+  const refused: string[] = [];
+  for (const path of paths) {
+    const { streams, failures } = await storedIn(path);
+    refused.push(...failures);
+    for (const stored of streams) {
+      const found = await coverOf(stored);
+      if (typeof found === "string") refused.push(`${stored.path} (${stored.stream}): ${found}`);
+      else covers.push(stored.path === path ? { ...found, cover: { ...found.cover, role: "single" } } : found);
+    }
+  }
+  if (repository === undefined) return { covers, refused };
+  const kept = await readRepositoryCovers(repository);
+  return { covers, inRepository: kept.covers, refused: [...refused, ...kept.refused] };
+}
+
+async function storedIn(
+  path: string,
+): Promise<{ readonly streams: readonly StoredStream[]; readonly failures: readonly string[] }> {
+  const { readAccountBackup, readBackup } = await import("../../archive/read-backup.ts");
+  const { isConfigurationLayout, readConfiguration } = await import("../../archive/read-configuration.ts");
+  // `readBackup` throws the error for a missing path.
+  if (!(await isDirectory(path))) return { streams: await readBackup(path), failures: [] };
+  if (await isConfigurationLayout(path)) {
+    const { streams } = await readConfiguration(path);
+    return {
+      streams: streams.flatMap(({ data }) => (data ? [data] : [])),
+      failures: streams
+        .filter(({ data }) => data === undefined)
+        .map(({ stream }) => `${path} (${stream}): it has only the configuration, and no messages`),
+    };
+  }
+  const { streams, failures } = await readAccountBackup(path);
+  return {
+    streams,
+    failures: failures.map(({ path: bad, error }) =>
+      error.message.includes(bad) ? error.message : `${bad}: ${error.message}`,
+    ),
+  };
+}
+
+/** Names of the streams that have a backup. */
+export const savedStreams = ({ covers, inRepository = [] }: BackupCovers): readonly string[] =>
+  [...covers, ...inRepository].map(({ cover }) => cover.stream);
+
+/** The consumers as they are restored. Their leaders may have reported later positions. */
+export function consumersOf({ consumers, format }: ArchiveFacts): readonly BackedUpConsumer[] {
+  return consumers.map(({ name, config, state }) => {
+    // A server reads no position from a v1 archive for a consumer in memory.
+    const startsAnew = format === "v1" && config.mem_storage === true;
+    return { name, ackFloor: startsAnew ? 0 : (state?.ack_floor.stream_seq ?? 0) };
+  });
+}
+
+/** Describes what a stored stream covers, or returns the reason why it does not count. */
+async function coverOf(stored: StoredStream): Promise<FoundCover | string> {
+  const { stream, path, manifest, config, state } = stored;
+  if (manifest?.edit !== undefined) return "it was made from another backup and may lack some of its data";
+  const cover: BackupCover = {
+    // Neither the manifest nor the `nats` CLI records the stream's account.
+    account: null,
+    stream,
+    path,
+    created: stored.created ?? null,
+    takenAt: (await stat(stored.archive)).mtime.toISOString(),
+    lastSeq: numberOf(state?.last_seq),
+    messages: numberOf(state?.messages),
+    consumers: null,
+    settings: config ? settingsOf(config) : null,
+    proven: false,
+  };
+  if (manifest === undefined) return { cluster: null, stored, cover };
+  const { content, server, times, created = null } = manifest;
+  const proven = { ...cover, created, takenAt: times.started, settings: settingsOf(manifest.config as StreamConfig) };
+  return { cluster: server?.cluster ?? null, stored, cover: withFacts(proven, withUnarchived(content, manifest)) };
+}
+
+const numberOf = (value: unknown): number => (typeof value === "number" ? value : 0);
+
+/** The cover of a backup without a manifest, after its archive was read in full. */
+export function coverFromFacts(found: FoundCover, facts: ArchiveFacts, config: StreamConfig | undefined): FoundCover {
+  const { cover, stored } = found;
+  const created = facts.inside?.created ?? cover.created;
+  const settings = cover.settings ?? (config ? settingsOf(config) : null);
+  return { ...found, facts, stored: { ...stored, config }, cover: withFacts({ ...cover, created, settings }, facts) };
+}
+
+const withFacts = (cover: BackupCover, content: ArchiveFacts): BackupCover => ({
+  ...cover,
+  lastSeq: content.streamLastSequence,
+  messages: content.messages,
+  consumers: consumersOf(content),
+  trace: {
+    messages: content.messages,
+    firstSeq: content.firstSequence,
+    lastSeq: content.lastSequence,
+    firstTime: content.firstTime,
+    lastTime: content.lastTime,
+  },
+  proven: true,
+});

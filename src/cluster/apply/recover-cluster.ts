@@ -1,0 +1,40 @@
+import { randomUUID } from "node:crypto";
+import { FileLock } from "../../system/files/file-lock.ts";
+import { readLedgerFile } from "../ledger/ledger-file.ts";
+import { recoveryPlaces } from "../ledger/recovery-places.ts";
+import { unsettledStreams } from "../state/owed-restores.ts";
+import { AuditLog } from "./audit-log.ts";
+import { BackupsAtHand } from "./backups-at-hand.ts";
+import { withEarlierBackups } from "./earlier-backups.ts";
+import { dropFetched } from "./fetch-cover.ts";
+import { readBackupCovers } from "./read-backup-covers.ts";
+import { Recovery } from "./recovery.ts";
+import type { RecoveryOptions, RecoveryOutcome, RecoveryRequest } from "./recovery-request.ts";
+import { openSharedRecovery } from "./share-recovery.ts";
+
+/**
+ * Recovers a cluster in a loop: observe it, make a plan, carry out its first ready step, verify the effect, and note it
+ * in the ledger. The loop ends when nothing is left that Relight may do, or when a step fails or cannot be verified. If
+ * the process is killed, the next run continues where it stopped; with a repository, on any host.
+ *
+ * Failed steps are part of the outcome. Throws only if the recovery cannot begin or cannot be recorded: LOCKED, USAGE
+ * (the ledger belongs to another cluster), FILE_SYSTEM, BACKUP_NOT_FOUND, BACKUP_INVALID, ARCHIVE_DAMAGED.
+ */
+export async function recoverCluster(
+  request: RecoveryRequest,
+  options: RecoveryOptions = {},
+): Promise<RecoveryOutcome> {
+  const usual = recoveryPlaces(request.ledger);
+  const { audit = usual.audit, newBackups = usual.newBackups } = request;
+  const places = { audit, newBackups, lock: usual.lock };
+  await using _ = await FileLock.take(places.lock, { waitMs: 0, what: "this cluster's recovery" });
+  const log = await AuditLog.open(places.audit, randomUUID());
+  const shared = await openSharedRecovery(request, newBackups, options);
+  const known = await readLedgerFile(request.ledger);
+  const given = await readBackupCovers(request.backups ?? [], request.repository);
+  const found = await withEarlierBackups(given, known, newBackups);
+  const backups = new BackupsAtHand(found, unsettledStreams(known, request.words.restore), usual.fetched);
+  const outcome = await new Recovery(request, options, { places, log, backups, shared }).run();
+  await dropFetched(usual.fetched, await readLedgerFile(request.ledger));
+  return outcome;
+}

@@ -1,0 +1,125 @@
+import type { NatsConnection } from "@nats-io/nats-core";
+import type { Session } from "../../jetstream/session.ts";
+import type { Repository } from "../../repository/repository.ts";
+import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
+import type { OperatorWords, PlanRequest, Thresholds } from "../plan/plan-request.ts";
+import type { Sample } from "../state/picture.ts";
+
+/** What a recovery works with. Durations are in ms. */
+export interface RecoveryRequest {
+  /** A connection of the system account. Without it there can be no plan. */
+  readonly system: NatsConnection;
+  /** The account whose streams are recovered. Steps of accounts without a session are left to the operator. */
+  readonly account: Session | undefined;
+  /** Further accounts whose streams are recovered. */
+  readonly others?: readonly Session[];
+  readonly words: OperatorWords;
+  /** Streams ("ACCOUNT/STREAM") whose present state is correct, even if the ledger says otherwise. */
+  readonly accept?: readonly string[];
+  /** Directories with backups from which lost streams may be restored. */
+  readonly backups?: readonly string[];
+  /** A repository whose last backups count too. It keeps the pending work, so that any host can finish it. */
+  readonly repository?: Repository | undefined;
+  /** Restore durable consumers without their `inactive_threshold`. */
+  readonly liftInactiveThreshold?: boolean | undefined;
+  readonly thresholds?: Thresholds;
+  /** The file that records what the cluster holds and what was done to it. */
+  readonly ledger: string;
+  /** The audit log. Default: beside the ledger, see `recoveryPlaces`. */
+  readonly audit?: string | undefined;
+  /** The directory for backups that the recovery makes. Default: beside the ledger. */
+  readonly newBackups?: string;
+  /** A look taken at least 12 s ago. It saves the wait between the first two looks. */
+  readonly earlier?: Sample | undefined;
+  /** Ids of the steps that may be carried out. Default: all. */
+  readonly only?: ReadonlySet<string> | undefined;
+  /** Asked once before each step that cannot be undone. Default: yes. */
+  readonly confirm?: ((step: PlanStep, plan: ClusterPlan) => Promise<boolean>) | undefined;
+  /**
+   * Asked before every step, with the current plan and its request. Returns the reason to stop, or null to continue.
+   * Default: continue.
+   */
+  readonly forbid?: (plan: ClusterPlan, planned: PlanRequest) => Promise<LeftOver | null>;
+  /** Who started the recovery and why, for the audit log. */
+  readonly occasion?: string;
+  /** The longest total wait for time to pass and for servers to return. Default: 15 minutes. */
+  readonly maxWaitMs?: number;
+  /** The tool name in the manifests of backups that the recovery makes. */
+  readonly tool: string;
+}
+
+export interface RecoveryOptions {
+  /** Stops the recovery between two steps. A step in progress is abandoned only if that is safe. */
+  readonly signal?: AbortSignal | undefined;
+  readonly onEvent?: ((event: RecoveryEvent) => void) | undefined;
+}
+
+export type RecoveryEvent =
+  /** The recovery waits before it takes the second look. */
+  | { readonly kind: "looking"; readonly waitMs: number }
+  /** Backups without proof, such as those of the `nats` CLI, are being read. */
+  | { readonly kind: "reading-backups"; readonly count: number; readonly bytes: number }
+  /** `missing`: the streams that are gone or hold less than they should, such as "APP/ORDERS". */
+  | { readonly kind: "planned"; readonly plan: ClusterPlan; readonly missing?: readonly string[] }
+  | { readonly kind: "waiting"; readonly step: PlanStep; readonly giveUpMs: number }
+  | { readonly kind: "step-begun"; readonly step: PlanStep }
+  /** What a step in progress is still waiting for. */
+  | { readonly kind: "progress"; readonly step: PlanStep; readonly text: string; readonly seconds: number }
+  /** The cluster lost something during or between steps, so it is observed again. */
+  | { readonly kind: "changed"; readonly changes: readonly string[] }
+  /** The recovery goes on, but a person should know this. */
+  | { readonly kind: "warning"; readonly text: string }
+  | { readonly kind: "step-ended"; readonly step: StepRecord };
+
+/** Evidence of a step that begins with this is shown in the result. */
+export const warningMark = "warning: ";
+
+/** One step that was begun: the plan's reasons for it, and its result. */
+export interface StepRecord
+  extends Pick<PlanStep, "id" | "kind" | "target" | "why" | "risk" | "precondition" | "undo" | "arguments"> {
+  /** `done`: carried out and verified. `unknown`: begun, but its result is not known. */
+  readonly state: "done" | "failed" | "unknown";
+  readonly begunAt: string;
+  readonly seconds: number;
+  /** The facts behind the step, and the facts seen after it. */
+  readonly evidence: readonly string[];
+  readonly error: { readonly code: string; readonly message: string; readonly hint: string } | null;
+}
+
+/** The result of a recovery: plain JSON data. */
+export interface RecoveryOutcome {
+  readonly format: "relight-cluster-recovery";
+  readonly formatVersion: 1;
+  readonly begunAt: string;
+  /** The duration of the recovery, in seconds. */
+  readonly seconds: number;
+  readonly status: /** There was nothing to do. */
+    | "whole"
+    /** Every step was carried out and verified. */
+    | "recovered"
+    /** Something is left for a person, or has to wait. */
+    | "left"
+    /** A step failed. Steps of other streams that do not depend on it were still carried out. */
+    | "failed"
+    | "cancelled";
+  /** One sentence for a person. */
+  readonly summary: string;
+  readonly steps: readonly StepRecord[];
+  /** Ids of the steps that failed and did not succeed on another attempt. */
+  readonly failed: readonly string[];
+  /** What is left and how to solve it. Empty if everything is done. */
+  readonly left: readonly LeftOver[];
+  /** The last plan. Null if none could be made. */
+  readonly plan: ClusterPlan | null;
+  readonly ledger: string;
+  readonly audit: string;
+}
+
+export interface LeftOver {
+  /** The account whose credential is missing, if that is the reason. */
+  readonly account?: string;
+  /** The step's id. Null if the text is not about a step. */
+  readonly step: string | null;
+  readonly text: string;
+  readonly cure: string;
+}

@@ -1,0 +1,311 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { RelightError } from "../../errors.ts";
+import type { SharedRecovery } from "../ledger/shared-recovery.ts";
+import { defaultGapMs } from "../observe/take-picture.ts";
+import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
+import { fewerReplicas } from "../plan/fewer-replicas.ts";
+import { type MissingStream, missingStreams } from "../plan/missing-streams.ts";
+import { planCluster } from "../plan/plan-cluster.ts";
+import { defaultThresholds, type PlanRequest } from "../plan/plan-request.ts";
+import { viewOf } from "../plan/view.ts";
+import { streamKey } from "../state/ledger.ts";
+import type { AuditLog } from "./audit-log.ts";
+import type { BackupsAtHand } from "./backups-at-hand.ts";
+import { ClusterObserver, committedGapMs } from "./cluster-observer.ts";
+import { Consent } from "./consent.ts";
+import { manualChecks } from "./manual-checks.ts";
+import { type Allowances, isForServer, leftOf, nextStep } from "./next-step.ts";
+import { outcomeOf } from "./outcome-of.ts";
+import { Patience, patienceMs } from "./patience.ts";
+import { performStep } from "./perform-step.ts";
+import { performTogether, type TargetOf } from "./perform-together.ts";
+import type { LeftOver, RecoveryOptions, RecoveryOutcome, RecoveryRequest, StepRecord } from "./recovery-request.ts";
+import { rememberLook } from "./remember-look.ts";
+import { sessionOf, sessionsByAccount } from "./sessions-by-account.ts";
+import { endSharedRecovery } from "./share-recovery.ts";
+import { isAnswer, Tally } from "./tally.ts";
+import { isBack, whatChanged } from "./what-changed.ts";
+
+const defaultMaxWaitMs = 900_000;
+/**
+ * Steps that the meta leader does not commit: after them, the next plan needs two looks with the full gap between them.
+ */
+const uncommitted: ReadonlySet<PlanStep["kind"]> = new Set(["back-up-first", "salvage", "step-down", "meta-rescue"]);
+
+interface RecoveryParts {
+  readonly places: { readonly audit: string; readonly newBackups: string };
+  readonly log: AuditLog;
+  readonly backups: BackupsAtHand;
+  readonly shared: SharedRecovery | undefined;
+}
+
+/** One run of {@link recoverCluster}. */
+export class Recovery {
+  readonly #request: RecoveryRequest;
+  readonly #options: RecoveryOptions;
+  readonly #places: RecoveryParts["places"];
+  readonly #log: AuditLog;
+  readonly #observer: ClusterObserver;
+  readonly #began = new Date();
+  readonly #steps: StepRecord[] = [];
+  readonly #tally = new Tally();
+  readonly #patience = new Patience();
+  readonly #consent: Consent;
+  /** Leftovers that a person has to check although the next plan no longer mentions them. */
+  readonly #asked = new Map<string, LeftOver>();
+  readonly #backups: BackupsAtHand;
+  readonly #shared: SharedRecovery | undefined;
+  /** By account: the names of restored streams, with the last sequence in their backup. */
+  readonly #restored = new Map<string, Map<string, number>>();
+  #gapMs = defaultGapMs;
+  #plan: ClusterPlan | null = null;
+  #planned: PlanRequest | null = null;
+  /** Streams that were given up without a backup, because the operator released them. */
+  readonly #released = new Set<string>();
+  /** Streams with fewer replicas than configured, which the operator accepted. */
+  #fewer: string | null = null;
+
+  constructor(request: RecoveryRequest, options: RecoveryOptions, { places, log, backups, shared }: RecoveryParts) {
+    this.#request = request;
+    this.#options = options;
+    this.#places = places;
+    this.#log = log;
+    this.#backups = backups;
+    this.#shared = shared;
+    this.#consent = new Consent(request.confirm);
+    this.#observer = new ClusterObserver({
+      account: request.account?.api,
+      others: request.others?.map(({ api }) => api),
+      system: request.system,
+      earlier: request.earlier,
+      signal: options.signal,
+      onWait: (waitMs) => options.onEvent?.({ kind: "looking", waitMs }),
+    });
+  }
+
+  async run(): Promise<RecoveryOutcome> {
+    const { words, occasion } = this.#request;
+    const evidence = [JSON.stringify(words), ...(occasion === undefined ? [] : [occasion])];
+    await this.#log.write({ event: "begun", evidence });
+    const outcome = await this.#go().catch((error: unknown) => {
+      if (!this.#options.signal?.aborted) throw error;
+      return this.#outcome("cancelled", []);
+    });
+    await this.#log.write({ event: "ended", outcome: `${outcome.status}: ${outcome.summary}` });
+    return outcome;
+  }
+
+  async #go(): Promise<RecoveryOutcome> {
+    let waitUntil = Date.now() + (this.#request.maxWaitMs ?? defaultMaxWaitMs);
+    let waited = "";
+    for (;;) {
+      this.#options.signal?.throwIfAborted();
+      const { plan, planned } = await this.#replan();
+      const { step, together, isOverdue, wait, waits, left } = nextStep(plan, this.#allowances(planned));
+      const verdict = this.#patience.judge(plan, planned.picture.later);
+      if (verdict === "over" || (verdict === "wait" && Date.now() >= waitUntil)) {
+        return this.#outcome("left", [...this.#patience.left(planned.picture.later, this.#steps.at(-1)?.id), ...left]);
+      }
+      if (verdict === "wait") {
+        this.#gapMs = defaultGapMs;
+        const hold = plan.outlook === "hold" ? plan.steps[0] : undefined;
+        const what = hold ?? this.#patience.changes(planned.picture.later);
+        waited = await this.#wait(what, waited, Math.min(patienceMs, waitUntil - Date.now()));
+        continue;
+      }
+      // The step that holds a restore back may work at the second attempt.
+      if (isOverdue && this.#tally.again()) continue;
+      if (step !== null) {
+        waited = "";
+        const forbidden = (await this.#request.forbid?.(plan, planned)) ?? null;
+        if (forbidden !== null) return this.#outcome("left", [...left, forbidden]);
+        if (await this.#secureBackups(step, plan, planned)) continue;
+        if (await this.#consent.ask(step, plan, planned)) {
+          this.#gapMs = defaultGapMs;
+          continue;
+        }
+        const began = Date.now();
+        // Steps that need a confirmation each are carried out one by one.
+        const batch = this.#consent.isNeeded(step, planned) ? [step] : [step, ...together];
+        const before = this.#steps.length;
+        const failures = await performTogether(batch, (one, targetOf) => this.#perform(one, plan, planned, targetOf));
+        this.#steps.push(...inOrderOf(batch, this.#steps.splice(before)));
+        waitUntil += Date.now() - began;
+        if (failures.some(({ error }) => error.code === "CANCELLED")) return this.#outcome("cancelled", left);
+        // Another host has taken over. What this run would do next is out of date.
+        for (const { error } of failures) if (error.code === "LOCKED") throw error;
+        for (const { step: failed, error } of failures) {
+          if (await this.#continuesAfter(failed, error, planned)) continue;
+          return this.#outcome(error.code === "PLAN_OUTDATED" ? "left" : "failed", left);
+        }
+        continue;
+      }
+      const giveUpMs = waitUntil - Date.now();
+      const idle = wait === null || giveUpMs <= 0 || this.#forbids(wait);
+      // Retry failed steps once nothing else can be done. A short wait comes first, a wait for a server does not.
+      if ((idle || isForServer(wait)) && this.#tally.again()) continue;
+      if (wait === null) return this.#outcome(left.length > 0 ? "left" : "recovered", left);
+      if (idle) return this.#outcome("left", [...left, ...waits.map(leftOf)]);
+      waited = await this.#wait(wait, waited, giveUpMs);
+    }
+  }
+
+  #allowances({ picture, ledger }: PlanRequest): Allowances {
+    const { done, failed } = this.#tally;
+    const deleted = ledger.streams.flatMap(({ account, name, deletedAt }) =>
+      deletedAt ? [streamKey(account, name)] : [],
+    );
+    const accounts = sessionsByAccount(picture.later, this.#request);
+    const { declined } = this.#consent;
+    return { accounts, only: this.#request.only, done, failed, declined, deleted: new Set(deleted) };
+  }
+
+  /**
+   * Waits a moment for a step, or for changes in the cluster to pass. Reports the wait if it is a new one. Returns its
+   * id.
+   */
+  async #wait(what: PlanStep | readonly string[], waited: string, giveUpMs: number): Promise<string> {
+    const { signal, onEvent } = this.#options;
+    const step = "id" in what ? what : null;
+    const id = step?.id ?? String(what);
+    if (waited !== id) {
+      await this.#log.write(step ? { event: "waiting", step } : { event: "waiting", outcome: id });
+      onEvent?.(step ? { kind: "waiting", step, giveUpMs } : { kind: "changed", changes: what as readonly string[] });
+    }
+    await sleep(Math.min(1_000, step?.verify.pollMs ?? 1_000), undefined, { signal });
+    return id;
+  }
+
+  /** Whether the recovery continues after this step failed. */
+  async #continuesAfter(step: PlanStep, error: RelightError, { picture }: PlanRequest): Promise<boolean> {
+    const now = await this.#observer.look();
+    // If it was back before the request was sent, nothing has happened that is worth another look.
+    const back = error.code === "STEP_UNVERIFIED" && isBack(step, now) ? [`${step.target.server} answers again`] : [];
+    const changes = [...back, ...whatChanged(picture.later, now)];
+    const verdict = this.#tally.fail(step, error, changes.length > 0);
+    // The step may have taken effect after all. The next plan shows it.
+    if (verdict === "look-again") {
+      const at = this.#steps.findLastIndex(({ id }) => id === step.id);
+      this.#steps[at] = { ...(this.#steps[at] as StepRecord), state: "unknown" };
+      this.#options.onEvent?.({ kind: "changed", changes });
+    }
+    if (verdict !== "go-on" || !isAnswer(error)) this.#gapMs = defaultGapMs;
+    return verdict !== "stop";
+  }
+
+  /** True if the backups that the plan relies on have changed. A new plan is needed then. */
+  async #secureBackups(step: PlanStep, plan: ClusterPlan, planned: PlanRequest): Promise<boolean> {
+    const { spoiled, changed } = await this.#backups.secure(step, plan, planned, this.#options);
+    this.#ask(spoiled);
+    for (const { text } of spoiled) await this.#log.write({ event: "planned", outcome: text });
+    return changed;
+  }
+
+  #ask(asked: readonly LeftOver[]): void {
+    for (const one of asked) if (one.step !== null) this.#asked.set(one.step, one);
+  }
+
+  /** True for a wait for a server that is not in the given plan: its author has not agreed to it. */
+  #forbids({ id }: PlanStep): boolean {
+    return isForServer({ id }) && this.#request.only !== undefined && !this.#request.only.has(id);
+  }
+
+  /** Makes a new plan. Returns it with the request that it was made from. */
+  async #replan(): Promise<{ readonly plan: ClusterPlan; readonly planned: PlanRequest }> {
+    const picture = await this.#observer.picture(this.#gapMs);
+    const backups = await this.#backups.covers(picture.later, {
+      signal: this.#options.signal,
+      onReading: (count, bytes) => this.#options.onEvent?.({ kind: "reading-backups", count, bytes }),
+    });
+    const { ledger, settled } = await rememberLook(this.#request.ledger, picture, {
+      covers: backups,
+      saved: this.#backups.streams,
+      // `accept` refers to the streams as the first look found them, so it applies only once.
+      accept: this.#plan === null ? (this.#request.accept ?? []) : [],
+    });
+    this.#ask(settled);
+    const planned: PlanRequest = {
+      picture,
+      ledger,
+      backups,
+      words: this.#request.words,
+      thresholds: this.#request.thresholds ?? defaultThresholds,
+      now: new Date().toISOString(),
+    };
+    const plan = planCluster(planned);
+    const changed = signature(plan) !== (this.#plan === null ? "" : signature(this.#plan));
+    this.#plan = plan;
+    this.#planned = planned;
+    this.#fewer = fewerReplicas(viewOf(planned));
+    if (changed) {
+      await this.#log.write({ event: "planned", outcome: plan.summary, evidence: plan.steps.map(shortly) });
+      this.#options.onEvent?.({ kind: "planned", plan, missing: this.#missing().map(({ key }) => key) });
+    }
+    return { plan, planned };
+  }
+
+  #restoredIn(account: string): Map<string, number> {
+    const known = this.#restored.get(account) ?? new Map<string, number>();
+    this.#restored.set(account, known);
+    return known;
+  }
+
+  async #perform(
+    step: PlanStep,
+    plan: ClusterPlan,
+    planned: PlanRequest,
+    targetOf: TargetOf,
+  ): Promise<RelightError | null> {
+    const account = sessionOf(step, planned.picture.later, this.#request);
+    const { record, covers, error } = await performStep(step, {
+      request: { ...this.#request, account },
+      target: account && (() => targetOf(account)),
+      options: this.#options,
+      planned,
+      observer: this.#observer,
+      log: this.#log,
+      newBackups: this.#places.newBackups,
+      shared: this.#shared,
+      restored: this.#restoredIn(step.target.account ?? ""),
+    });
+    this.#steps.push(record);
+    this.#backups.add(covers);
+    if (error !== null) return error;
+    this.#tally.done.add(step.id);
+    for (const { account: of, stream, backup } of step.givesUp)
+      if (backup === null) this.#released.add(`${of}/${stream}`);
+    if (step.kind === "restore") this.#ask(manualChecks(step, plan, viewOf(planned)));
+    this.#gapMs = uncommitted.has(step.kind) ? defaultGapMs : committedGapMs;
+    return null;
+  }
+
+  #missing(): readonly MissingStream[] {
+    const view = this.#planned && viewOf(this.#planned);
+    return view === null ? [] : [...missingStreams(view), ...this.#backups.missedWithoutBackup(view)];
+  }
+
+  async #outcome(status: RecoveryOutcome["status"], left: readonly LeftOver[]): Promise<RecoveryOutcome> {
+    const found = [...left, ...(await endSharedRecovery(this.#shared))];
+    return outcomeOf(status, {
+      missing: this.#missing(),
+      released: [...this.#released].sort(),
+      begun: this.#began,
+      fewer: this.#fewer,
+      steps: this.#steps,
+      tally: this.#tally,
+      asked: this.#asked,
+      found,
+      plan: this.#plan,
+      ledger: this.#request.ledger,
+      audit: this.#places.audit,
+    });
+  }
+}
+
+/** Sorts the records in the order of the plan. Steps that run at the same time end in any order. */
+function inOrderOf(batch: readonly PlanStep[], records: readonly StepRecord[]): readonly StepRecord[] {
+  return batch.flatMap(({ id }) => records.filter((record) => record.id === id));
+}
+
+const shortly = ({ id, state }: PlanStep): string => `${id} ${state}`;
+const signature = ({ outlook, steps }: ClusterPlan): string => JSON.stringify([outlook, steps.map(shortly)]);

@@ -1,0 +1,45 @@
+import { changeLedgerFile, refuseForeignLedger } from "../ledger/ledger-file.ts";
+import type { BackupCover } from "../plan/plan-request.ts";
+import { acceptStreams } from "../state/accept-streams.ts";
+import type { Ledger } from "../state/ledger.ts";
+import { mergeLedger } from "../state/merge-ledger.ts";
+import type { Picture } from "../state/picture.ts";
+import type { LeftOver } from "./recovery-request.ts";
+import { settleRestored } from "./settle-restored.ts";
+
+interface LookContext {
+  readonly covers: readonly BackupCover[];
+  /** Names of the streams that have any backup. */
+  readonly saved: readonly string[];
+  readonly accept: readonly string[];
+}
+
+export interface RememberedLook {
+  readonly ledger: Ledger;
+  /** Interrupted restores that turned out to be complete, for a person to check. */
+  readonly settled: readonly LeftOver[];
+}
+
+/**
+ * Adds a look and the operator's accepted streams to the ledger's file. Throws USAGE (the ledger belongs to another
+ * cluster), LOCKED, FILE_SYSTEM.
+ */
+export async function rememberLook(
+  path: string,
+  picture: Picture,
+  { covers, saved, accept }: LookContext,
+): Promise<RememberedLook> {
+  let settled: readonly LeftOver[] = [];
+  const ledger = await changeLedgerFile(path, (known) => {
+    refuseForeignLedger(path, known, picture);
+    const restored = settleRestored(known, picture.later, covers);
+    settled = restored.settled.map((key) => ({
+      step: `restore:${key}`,
+      text: `${key} was restored by a run that was interrupted, and has received messages since`,
+      cure: "Check that all its consumers exist.",
+    }));
+    const { ledger: before } = restored;
+    return mergeLedger(accept.length === 0 ? before : acceptStreams(before, accept, picture.later, saved), picture);
+  });
+  return { ledger, settled };
+}

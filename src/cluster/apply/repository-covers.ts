@@ -1,0 +1,69 @@
+import { splitAccountName } from "../../backup/repository/account-name.ts";
+import { isAmong } from "../../jetstream/created-time.ts";
+import { keyOf, latestEntries } from "../../repository/latest-entries.ts";
+import { isDamage } from "../../repository/read-snapshots.ts";
+import type { Repository } from "../../repository/repository.ts";
+import type { StreamEntry } from "../../repository/snapshot.ts";
+import type { StreamRecord } from "../../repository/stream-record.ts";
+import { settingsOf } from "../observe/picture-stream.ts";
+import type { BackupCover } from "../plan/plan-request.ts";
+
+/** A backup that is in a repository. Its record says all that a plan needs, so no message was read. */
+export interface RepositoryCover {
+  readonly cover: BackupCover;
+  readonly repository: Repository;
+  readonly entry: StreamEntry;
+}
+
+/**
+ * The last backup of every stream, and of the earlier streams of its name. Backups go on after a loss, so the last one
+ * may be of the empty stream that took the place. Throws what the repository throws, except for damaged records.
+ */
+export async function readRepositoryCovers(
+  repository: Repository,
+): Promise<{ readonly covers: readonly RepositoryCover[]; readonly refused: readonly string[] }> {
+  const covers: RepositoryCover[] = [];
+  const refused: string[] = [];
+  const { address } = repository.store;
+  const add = (entry: StreamEntry, record: StreamRecord, role: "single" | "superseded", isListed = false): void => {
+    const cover = coverOf(record, `${address} (${keyOf(entry)} of ${entry.takenAt})`);
+    // A run that finds a stream unchanged writes no new record.
+    covers.push({ repository, entry, cover: { ...cover, takenAt: entry.takenAt, role, isListed } });
+  };
+  const read = async (entry: StreamEntry): Promise<void> => {
+    try {
+      const last = await repository.readRecord(entry.record);
+      add(entry, last, "single", entry.vanishedAt === null);
+      // A recovery does not undo a purge.
+      for (const { record: place, packs } of last.before.filter(({ isContinued }) => !isContinued)) {
+        const record = await repository.readRecord(place);
+        // Only a server makes a stream begin again under the same creation time.
+        const role = isAmong(record.created, [last.created]) ? "single" : "superseded";
+        add({ ...entry, record: place, packs, takenAt: record.takenAt }, record, role);
+      }
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      refused.push(`${address} (${keyOf(entry)}): ${error.message}`);
+    }
+  };
+  const entries = [...(await latestEntries(repository)).values()];
+  for (let at = 0; at < entries.length; at += atOnce) await Promise.all(entries.slice(at, at + atOnce).map(read));
+  return { covers, refused };
+}
+
+/** Records are read one by one, so that a damaged one does not hide the others. So many requests run together. */
+const atOnce = 16;
+
+function coverOf(record: StreamRecord, path: string): BackupCover {
+  const { account } = splitAccountName(record.account);
+  const { stream, created, takenAt, config, state, consumers, live, through } = record;
+  const { messages, first_seq: firstSeq, last_seq: lastSeq, first_ts: firstTime, last_ts: lastTime } = state;
+  return {
+    // Servers before 2.10 do not name the account.
+    account: account === "" ? null : account,
+    ...{ stream, path, created, takenAt, messages: live.count, lastSeq: through, proven: true },
+    consumers: consumers.map(({ name, ack_floor }) => ({ name, ackFloor: ack_floor.stream_seq })),
+    settings: settingsOf(config),
+    trace: { messages, firstSeq, lastSeq, firstTime, lastTime },
+  };
+}

@@ -1,0 +1,92 @@
+/** Nodes that return: with their disk, without it, after their removal, or all with the wrong volume. */
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { assertRecovered, stepsDone } from "../../../../test/support/cluster-harness/recovery-outcome.ts";
+import { RecoveryScene } from "../../../../test/support/cluster-harness/recovery-scene.ts";
+import { isWide, scenarioVersions } from "../../../../test/support/cluster-harness/scenario-versions.ts";
+
+for (const version of scenarioVersions(["2.9", "2.10", "2.15"], ["2.15"])) {
+  describe(`a node that returns to a cluster of ${version}`, () => {
+    it("F39, F49: with its old name and an empty disk: R3 replicas fill up by themselves, and the empty R1 is restored", async () => {
+      await using scene = await RecoveryScene.start({ version });
+      const wiped = await scene.loadThreeAndOne();
+      await scene.backUp();
+      await scene.remember();
+      await scene.cluster.wipe(wiped);
+      await scene.cluster.node(wiped).launch();
+      await scene.cluster.ready();
+      const outcome = await scene.recover();
+      assertRecovered(outcome);
+      assert.deepEqual(stepsDone(outcome), ["delete-stub:APP/ONE", "restore:APP/ONE"]);
+      await scene.assertSame("THREE");
+      await scene.assertRestored("ONE");
+    });
+
+    if (!isWide) return;
+
+    it("F32: with its disk: Relight waited for it and changed nothing", async () => {
+      await using scene = await RecoveryScene.start({ version });
+      const down = await scene.loadThreeAndOne();
+      await scene.backUp();
+      await scene.remember();
+      await scene.cluster.node(down).terminate("SIGTERM");
+      const waiting = await scene.recover({}, { earlier: await scene.missed(down), maxWaitMs: 5_000 });
+      assert.deepEqual(waiting.steps, []);
+      assert.equal(waiting.status, "left", waiting.summary);
+      await scene.cluster.node(down).launch();
+      await scene.cluster.ready();
+      const outcome = await scene.recover();
+      assert.equal(outcome.status, "whole", outcome.summary);
+      await scene.assertSame("THREE");
+      await scene.assertSame("ONE");
+    });
+
+    it("F35: with its name and disk after its removal: the recovered data stays", async () => {
+      await using scene = await RecoveryScene.start({ version });
+      const dead = await scene.loadThreeAndOne();
+      await scene.cluster.add();
+      await scene.cluster.ready();
+      await scene.backUp();
+      await scene.remember();
+      await scene.cluster.node(dead).terminate("SIGTERM");
+      assertRecovered(await scene.recover({ gone: [dead] }, { earlier: await scene.missed(dead) }));
+      await scene.cluster.node(dead).launch();
+      // 2.15 keeps the server out, although it calls itself healthy. Older versions accept it again after a moment.
+      const { light, reason } = await scene.statusOf(dead);
+      const again = /is a member again under its old name/.test(reason);
+      assert.ok(again ? version !== "2.15" : /is back under its old name/.test(reason), reason);
+      assert.equal(light, again ? "yellow" : "red");
+      const outcome = await scene.recover({}, { maxWaitMs: 30_000 });
+      assert.deepEqual(stepsDone(outcome), []);
+      // Up to 2.9, it may serve its old R1 beside the new one. Relight then asks a person to stop it.
+      if (version === "2.9" && outcome.status !== "whole") {
+        assert.match(JSON.stringify(outcome.left), new RegExp(`${dead}|lead`));
+        await scene.cluster.discard(dead);
+      }
+      await scene.assertSame("THREE");
+      await scene.assertRestored("ONE");
+    });
+
+    it("F49, F13: with all other nodes and empty stores, which looks like F42 to F44: a person has to check before the restore, and the R3 first gets one replica", async () => {
+      await using scene = await RecoveryScene.start({ version });
+      await scene.loadThreeAndOne();
+      await scene.backUp();
+      await scene.remember();
+      const names = scene.cluster.servers.map(({ name }) => name);
+      for (const name of names) await scene.cluster.wipe(name);
+      await Promise.all(names.map((name) => scene.cluster.node(name).launch()));
+      await scene.cluster.ready();
+      const stuck = await scene.recover({}, { maxWaitMs: 60_000 });
+      assert.deepEqual(stuck.steps, []);
+      assert.ok(
+        stuck.left.some(({ step }) => step === "ask:census"),
+        JSON.stringify(stuck.left),
+      );
+      const outcome = await scene.recover({ restore: ["APP/THREE", "APP/ONE"] });
+      assertRecovered(outcome);
+      assert.deepEqual(stepsDone(outcome), ["restore:APP/ONE", "restore:APP/THREE", "scale-up:APP/THREE"]);
+      await scene.assertRestored("THREE");
+      await scene.assertRestored("ONE");
+    });
+  });
+}

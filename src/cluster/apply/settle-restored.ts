@@ -1,0 +1,61 @@
+import { forDebt } from "../plan/best-backup.ts";
+import { noteDone } from "../plan/note-done.ts";
+import type { BackupCover } from "../plan/plan-request.ts";
+import { type Ledger, streamKey, withStream } from "../state/ledger.ts";
+import { restoredUpTo } from "../state/owed-restores.ts";
+import type { Sample } from "../state/picture.ts";
+import { reusesSequences } from "../state/stream-identity.ts";
+import { seenOr } from "../state/unseen.ts";
+
+/**
+ * Finds restores that were interrupted after the server had received everything: the stream has every message of the
+ * backup, and newer ones. They are noted as done, so that they are not repeated. Also returns the keys of those whose
+ * backup does not list its consumers, because a person has to check them. Pure.
+ */
+export function settleRestored(
+  ledger: Ledger,
+  sample: Sample,
+  covers: readonly BackupCover[],
+): { readonly ledger: Ledger; readonly settled: readonly string[] } {
+  let changed = ledger;
+  const settled: string[] = [];
+  for (const { streams } of sample.accounts) {
+    for (const { account, name, state: told, leader, config } of streams) {
+      const known = ledger.streams.find((one) => one.account === account && one.name === name);
+      const state = seenOr(told, null);
+      if (known?.restoringAt == null || state === null || seenOr(leader, null) === null) continue;
+      const { owed } = known;
+      const own = covers
+        .filter((one) => one.stream === name && (one.account === null || one.account === account))
+        .sort((a, b) => b.lastSeq - a.lastSeq);
+      // Backups go on during a recovery, so the one that reaches furthest may not be the one that was restored.
+      const cover = owed ? forDebt(own, owed) : own[0];
+      if (cover === undefined) continue;
+      const meanwhile = owed?.meanwhile ?? [];
+      const since = state.lastSeq - restoredUpTo({ lastSeq: cover.lastSeq, meanwhile });
+      const sent = meanwhile.reduce((sum, one) => sum + one.messages, cover.messages);
+      if (since <= 0 || state.messages < sent + since || reusesSequences(state, cover.trace)) continue;
+      const replicas = "replicas" in config ? config.replicas : null;
+      const target = { server: null, peer: null, account, stream: name, consumer: null };
+      const given = {
+        replicas,
+        quorumNeeded: null,
+        backup: null,
+        created: cover.created,
+        takenAt: cover.takenAt,
+        newer: null,
+        preferred: null,
+        lastSeq: null,
+        fewerWillDo: null,
+      };
+      changed = noteDone(changed, { kind: "restore", target, arguments: given }, sample.takenAt);
+      // The server creates the consumers last, so some may be missing.
+      changed = withStream(changed, streamKey(account, name), (one) => ({
+        ...one,
+        owedConsumers: [...(cover.consumers ?? []), ...(one.owedConsumers ?? [])],
+      }));
+      if (cover.consumers === null) settled.push(streamKey(account, name));
+    }
+  }
+  return { ledger: changed, settled };
+}

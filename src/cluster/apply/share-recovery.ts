@@ -1,0 +1,33 @@
+import { asRelightError } from "../../errors.ts";
+import { readLedgerFile } from "../ledger/ledger-file.ts";
+import { SharedRecovery } from "../ledger/shared-recovery.ts";
+import type { LeftOver, RecoveryOptions, RecoveryRequest } from "./recovery-request.ts";
+
+/** Takes over the pending work in the request's repository. Undefined: there is none. Throws the repository's errors. */
+export async function openSharedRecovery(
+  { repository, system, ledger }: Pick<RecoveryRequest, "repository" | "system" | "ledger">,
+  newBackups: string,
+  { onEvent }: RecoveryOptions,
+): Promise<SharedRecovery | undefined> {
+  const onWarning = (text: string): void => onEvent?.({ kind: "warning", text });
+  const cluster = system.info?.cluster;
+  if (repository && cluster) return await SharedRecovery.open({ repository, cluster, ledger, newBackups, onWarning });
+  if ((await readLedgerFile(ledger))?.shared?.pending.length) {
+    onWarning("this recovery began with -r. Give -r again, or other hosts will not learn what this run does.");
+  }
+  return undefined;
+}
+
+/** Writes the end of a run to the repository. Returns what another host would not know. */
+export async function endSharedRecovery(shared: SharedRecovery | undefined): Promise<readonly LeftOver[]> {
+  const left: LeftOver[] = (shared?.damaged ?? []).map((name) => ({
+    step: null,
+    text: `${name} in the repository is damaged, and may list work that an earlier recovery did not finish`,
+    cure: "Run the command on the host that began that recovery, or check the streams yourself. Then delete that object.",
+  }));
+  await shared?.share({ hasEnded: true }).catch((thrown: unknown) => {
+    const { message, hint } = asRelightError(thrown);
+    left.push({ step: null, text: `the repository does not know what this run has done: ${message}`, cure: hint });
+  });
+  return left;
+}

@@ -1,0 +1,92 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { isRelightError, RelightError } from "../../../errors.ts";
+import { ApiErrorCode } from "../../../jetstream/api-error-codes.ts";
+import { pingServers } from "../../observe/ask-servers.ts";
+import { isUnseen } from "../../state/unseen.ts";
+import {
+  accountOf,
+  ask,
+  type CarriedOut,
+  planOutdated,
+  type StepContext,
+  streamOf,
+  systemApi,
+} from "./step-context.ts";
+
+/** Retries of a removal while the meta group is busy with another change, and the pause between them. */
+const again = { times: 5, ms: 1_000 };
+/** How long the servers may take to answer a ping, in ms. */
+const pingMs = 700;
+
+/**
+ * Removes a server from the meta group by its peer id, since the leader does not know the names of servers that it has
+ * not heard from since its start. First checks again that the server does not answer: the operator may have taken an
+ * hour to confirm.
+ */
+export async function removeServer(context: StepContext): Promise<CarriedOut> {
+  const { server, peer } = context.step.target;
+  if (server === null || peer === null) throw new RelightError("INTERNAL", `${context.step.id} names no server`);
+  const answers = await pingServers(context.system, { longestMs: pingMs });
+  if (isUnseen(answers)) throw planOutdated("the servers no longer answer on the system account");
+  if (answers.some((answer) => answer.server.name === server))
+    throw planOutdated(`${server} answers, so it is not gone`);
+  const body = context.view.rules.removesByPeerId ? { peer: "", peer_id: peer } : { peer: server };
+  for (let tries = 1; ; tries++) {
+    try {
+      const answer = await ask(systemApi(context), "SERVER.REMOVE", body);
+      return { evidence: [`${answers.length} servers answered a ping, but not ${server}`, answer] };
+    } catch (error) {
+      const code = isRelightError(error, "API_ERROR") ? error.context.errCode : undefined;
+      // An earlier request took effect although it was not answered.
+      if (code === ApiErrorCode.notAMember) return { evidence: [`${server} is no longer a member`] };
+      if (code !== ApiErrorCode.memberChangeInProgress || tries > again.times) throw error;
+      await sleep(again.ms);
+    }
+  }
+}
+
+/**
+ * Removes a peer from one stream's group. If no server can replace it, older servers return an error but still remove
+ * it.
+ */
+export async function removePeer(context: StepContext): Promise<CarriedOut> {
+  const { server, peer } = context.step.target;
+  const { api } = accountOf(context);
+  try {
+    return { evidence: [await ask(api, `STREAM.PEER.REMOVE.${streamOf(context)}`, { peer: server ?? peer })] };
+  } catch (error) {
+    const code = isRelightError(error, "API_ERROR") ? error.context.errCode : undefined;
+    const dropped = code === ApiErrorCode.peerRemapFailed && context.view.rules.streamPeerRemoveDropsAnyway;
+    if (!dropped || context.step.verify.done !== "peer-dropped") throw error;
+    return { evidence: ["no server can take its place yet"] };
+  }
+}
+
+/** Moves everything off a living server (2.15). */
+export async function evacuate(context: StepContext): Promise<CarriedOut> {
+  const { peer } = context.step.target;
+  return { evidence: [await ask(systemApi(context), "SERVER.EVACUATE", { peer: "", peer_id: peer })] };
+}
+
+/**
+ * Lowers the quorum of a meta group without a leader (2.15). Each server that gets the request answers for itself.
+ * Throws API_ERROR with their answers if none of them did it.
+ */
+export async function rescueMeta({ system, step }: StepContext): Promise<CarriedOut> {
+  const { quorumNeeded } = step.arguments;
+  if (quorumNeeded === null) throw new RelightError("INTERNAL", `${step.id} does not say which quorum`);
+  const said: string[] = [];
+  let done = 0;
+  const body = JSON.stringify({ quorum_needed: quorumNeeded });
+  const replies = await system.requestMany("$JS.API.META.RESCUE", body, { strategy: "timer", maxWait: 2_000 });
+  for await (const reply of replies) {
+    const answer = reply.json<{ server?: string; new_quorum?: number; error?: { description?: string } }>();
+    if (answer.error) said.push(`a server refused the rescue: ${answer.error.description ?? "no reason given"}`);
+    else {
+      done++;
+      said.push(`${answer.server} lowered its quorum to ${answer.new_quorum}`);
+    }
+  }
+  if (done > 0) return { evidence: said };
+  throw new RelightError("API_ERROR", said.join("; ") || "no server answered the rescue");
+}

@@ -1,0 +1,80 @@
+import assert from "node:assert/strict";
+import { after, describe, it } from "node:test";
+import { stepOf } from "../../../../test/support/check-plan.ts";
+import { eventually } from "../../../../test/support/eventually.ts";
+import {
+  backup,
+  now,
+  remembered,
+  replicated,
+  sketchRequest,
+  three,
+} from "../../../../test/support/sketch-situation.ts";
+import { StoryServer } from "../../../../test/support/story-server.ts";
+import { createStream } from "../../../../test/support/stream-setup.ts";
+import { RelightError } from "../../../errors.ts";
+import { noteBegun } from "../../plan/note-done.ts";
+import { viewOf } from "../../plan/view.ts";
+import { deleteStub } from "./delete-stub.ts";
+import type { StepContext } from "./step-context.ts";
+
+const server = await StoryServer.start("2.10");
+const { api } = server.session;
+const timeout = (): Promise<never> => Promise.reject(new RelightError("TIMEOUT", "no answer"));
+
+/** A stub with one message that the plan has not seen. */
+async function stub(name: string) {
+  await createStream(server.nc, { name, subjects: [name] });
+  const empty = await api.streamInfo(name);
+  await server.nc.request(name, "new", { timeout: 60_000 });
+  const streams = [replicated(name, ["+n1"], "n1", { lastSeq: 0 })];
+  const situation = { servers: three, streams, memory: [remembered(name, ["n1"])], backups: [backup(name)] };
+  const step = stepOf(situation, `delete-stub:APP/${name}`);
+  const request = sketchRequest(situation);
+  let ledger = noteBegun(request.ledger, step, now);
+  const context: StepContext = {
+    ...{ step, view: viewOf({ ...request, ledger }), system: server.nc, account: server.session },
+    ...{ newBackups: server.path(name), tool: "test", signal: undefined, say: () => {} },
+    note: async (change) => {
+      ledger = change(ledger);
+    },
+  };
+  return { context, empty, saved: () => ledger.streams[0]?.owed?.meanwhile?.map(({ messages }) => messages) };
+}
+
+describe("the deletion of a stub", () => {
+  after(() => server[Symbol.asyncDispose]());
+
+  for (const slow of ["streamInfo", "updateStream"] as const) {
+    it(`CA-15: does not happen if ${slow} gets no answer`, async ({ mock }) => {
+      const { context } = await stub(slow);
+      mock.method(api, slow, timeout, { times: 1 });
+      await assert.rejects(deleteStub(context), { code: "TIMEOUT" });
+      assert.equal((await api.streamInfo(slow)).state.messages, 1);
+    });
+  }
+
+  it("CA-15: saves a message that arrives after the stub was seen empty", async ({ mock }) => {
+    const { context, empty, saved } = await stub("LATE");
+    mock.method(api, "streamInfo", async () => ({ ...empty, cluster: { leader: "n1" } }), { times: 1 });
+    await deleteStub(context);
+    assert.deepEqual(saved(), [1]);
+  });
+
+  it("CA-15: leaves it to a mirror to copy its newer messages again, under the sequences of its origin", async () => {
+    await stub("ORIGIN");
+    const { context, saved } = await stub("COPY");
+    await api.deleteStream("COPY");
+    await createStream(server.nc, { name: "COPY", mirror: { name: "ORIGIN" } });
+    await eventually(async () => assert.equal((await api.streamInfo("COPY")).state.messages, 1));
+    await deleteStub(context);
+    assert.equal(saved(), undefined);
+  });
+
+  it("CA-15: keeps each message once if a run was killed after it saved them", async () => {
+    const { context, saved } = await stub("TWICE");
+    await assert.rejects(deleteStub({ ...context, note: (change) => context.note(change).then(timeout) }));
+    await deleteStub({ ...context, newBackups: server.path("again") });
+    assert.deepEqual(saved(), [1]);
+  });
+});

@@ -1,0 +1,70 @@
+import { type ErrorCode, isRelightError } from "../../../errors.ts";
+import type { StreamInfo } from "../../../jetstream/api-types.ts";
+import { withMeanwhile } from "../../state/owed-restores.ts";
+import { warningMark } from "../recovery-request.ts";
+import { blockPublishers, setAside } from "./set-aside.ts";
+import { accountOf, ask, type CarriedOut, owedOf, planOutdated, type StepContext, streamOf } from "./step-context.ts";
+
+const silence: ReadonlySet<ErrorCode> = new Set(["TIMEOUT", "STREAM_OFFLINE", "JETSTREAM_UNAVAILABLE"]);
+
+/**
+ * Deletes the remains of a lost stream, and saves the messages that arrived there first. If the stream's servers are
+ * dead, the server applies the deletion without answering.
+ */
+export async function deleteStub(context: StepContext): Promise<CarriedOut> {
+  const { api } = accountOf(context);
+  const info = await lookAt(context);
+  const seen = typeof info === "string" ? info : await saveMessages(context, info);
+  // Delete the stream even if it was not found: on 2.10, an interrupted restore leaves a name that is listed and taken.
+  try {
+    return { evidence: [seen, await ask(api, `STREAM.DELETE.${streamOf(context)}`)] };
+  } catch (error) {
+    if (isRelightError(error, "STREAM_NOT_FOUND")) return { evidence: [seen, "it was already deleted"] };
+    throw error;
+  }
+}
+
+const keyOf = ({ step: { target } }: StepContext): string => `${target.account}/${target.stream}`;
+
+/** The stream, or why there is none. Throws if a stream with a leader does not answer: it may hold new messages. */
+async function lookAt(context: StepContext): Promise<StreamInfo | string> {
+  const { api } = accountOf(context);
+  const stream = streamOf(context);
+  const isLed = context.view.standings.get(keyOf(context))?.leader != null;
+  try {
+    if (isLed) return await api.streamInfo(stream);
+    return await api.request<StreamInfo>(`STREAM.INFO.${stream}`, undefined, { timeoutMs: 2_000 });
+  } catch (error) {
+    if (!isRelightError(error)) throw error;
+    if (error.code !== "STREAM_NOT_FOUND" && (isLed || !silence.has(error.code))) throw error;
+    return `it did not answer: ${error.message}`;
+  }
+}
+
+/** Returns what the stream held, in words. Throws if it has messages that could not be saved. */
+async function saveMessages(context: StepContext, info: StreamInfo): Promise<string> {
+  const { step, view } = context;
+  const stream = streamOf(context);
+  const { lastSeq, newer } = step.arguments;
+  let { state } = info;
+  const held = `it held ${state.messages} messages and ended at sequence ${state.last_seq}`;
+  // A restore that was cut off has left nothing that the backup lacks.
+  if (lastSeq !== null && state.last_seq <= lastSeq) return held;
+  if (state.messages > 0 && !view.request.words.restore.includes(keyOf(context)) && owedOf(context) === null) {
+    throw planOutdated(`${stream} holds ${state.messages} messages, so it is not an empty stub`);
+  }
+  // An empty stream would go on acknowledging messages until it is deleted.
+  if (state.messages === 0 && info.cluster?.leader && (await blockPublishers(context, info.config))) {
+    ({ state } = await accountOf(context).api.streamInfo(stream));
+  }
+  if (state.messages === 0) return held;
+  const aside = { ...(await setAside(context)), firstTime: state.first_ts };
+  // Messages that are in the backup too must not be restored twice.
+  const isNewer = Date.parse(state.first_ts) > Date.parse(step.givesUp[0]?.backup?.takenAt ?? "");
+  const saved = `the ${aside.messages} messages that it held were saved to ${aside.backup}`;
+  // A mirror must keep the sequences of its origin, and copies the newer messages from there.
+  if (info.config.mirror) return saved;
+  if (newer !== "follow" || !isNewer) return `${warningMark}${saved}, and are not added to the restored stream`;
+  await context.note((ledger) => withMeanwhile(ledger, step.target, aside));
+  return saved;
+}

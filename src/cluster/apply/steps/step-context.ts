@@ -1,0 +1,89 @@
+import { join } from "node:path";
+import type { NatsConnection } from "@nats-io/nats-core";
+import { RelightError } from "../../../errors.ts";
+import { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
+import type { Session } from "../../../jetstream/session.ts";
+import type { RestoreTarget } from "../../../restore/plan/restore-plan.ts";
+import type { PlanStep } from "../../plan/cluster-plan.ts";
+import type { BackupCover } from "../../plan/plan-request.ts";
+import type { View } from "../../plan/view.ts";
+import type { Ledger, OwedRestore } from "../../state/ledger.ts";
+
+/** What a step needs to be carried out. */
+export interface StepContext {
+  readonly step: PlanStep;
+  /** The view that the plan was made from. */
+  readonly view: View;
+  readonly system: NatsConnection;
+  readonly account: Session | undefined;
+  /** The directory for backups that the step makes. */
+  readonly newBackups: string;
+  readonly tool: string;
+  /** Restore durable consumers without their `inactive_threshold`. */
+  readonly liftInactiveThreshold?: boolean | undefined;
+  /** The last sequence in the backup of each stream restored so far. Streams that copy from them need it. */
+  readonly restored?: Map<string, number> | undefined;
+  /** The account's state before this group of steps began. */
+  readonly target?: (() => Promise<RestoreTarget>) | undefined;
+  /** Records facts in the ledger before a step makes them invisible to the next run. */
+  readonly note: (change: (ledger: Ledger) => Ledger) => Promise<unknown>;
+  readonly signal: AbortSignal | undefined;
+  /** Reports progress to a person. */
+  readonly say: (text: string) => void;
+}
+
+/** What was learned while a step was carried out. The next look shows whether it took effect. */
+export interface CarriedOut {
+  readonly evidence: readonly string[];
+  /** Backups that the step made. */
+  readonly covers?: readonly BackupCover[];
+}
+
+/** How long to wait for an answer, in ms. A request without an answer may still have taken effect. */
+const answerMs = 4_000;
+
+/**
+ * Sends one JetStream API request. A missing answer is not an error, since the next look shows whether the request took
+ * effect. Throws API errors such as API_ERROR. Nothing was changed then.
+ */
+export async function ask(api: JetStreamApi, subject: string, body?: unknown): Promise<string> {
+  try {
+    await api.request(subject, body, { timeoutMs: answerMs });
+    return `${api.prefix}.${subject} was answered`;
+  } catch (error) {
+    const unknown = error instanceof RelightError && (error.code === "TIMEOUT" || error.code === "CONNECTION_LOST");
+    if (!unknown || api.connection.isClosed()) throw error;
+    return `${api.prefix}.${subject} was not answered within ${answerMs / 1000} s; the next look shows whether it took effect`;
+  }
+}
+
+/** The API of the system account. It always reaches this cluster, whatever domain the account uses. */
+export const systemApi = ({ system }: StepContext): JetStreamApi => new JetStreamApi(system);
+
+/** Throws INTERNAL if the account of the step has no session. */
+export function accountOf({ account, step }: StepContext): Session {
+  if (account === undefined) throw new RelightError("INTERNAL", `${step.id} needs a session of its account`);
+  return account;
+}
+
+/** The name of the step's stream. */
+export function streamOf({ step }: StepContext): string {
+  const { stream } = step.target;
+  if (stream === null) throw new RelightError("INTERNAL", `${step.id} names no stream`);
+  return stream;
+}
+
+/** The directory for a new backup. Each has its own, because an older backup may be the better copy. */
+export function placeOf(context: StepContext, what: string = context.step.kind): string {
+  const time = new Date().toISOString().replace(/[-:]|\.\d+/g, "");
+  return join(context.newBackups, `${streamOf(context)}.${what}-${time}`);
+}
+
+/** The restore that the ledger still owes for the step's stream, as of the plan. Null: none. */
+export const owedOf = ({ step, view }: StepContext): OwedRestore | null =>
+  view.memory.get(`${step.target.account}/${step.target.stream}`)?.owed ?? null;
+
+/** The error for a step that was not carried out because something differs from the plan. */
+export function planOutdated(text: string): RelightError {
+  return new RelightError("PLAN_OUTDATED", text);
+}

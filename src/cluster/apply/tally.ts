@@ -1,0 +1,84 @@
+import type { ErrorCode, RelightError } from "../../errors.ts";
+import type { PlanStep } from "../plan/cluster-plan.ts";
+import { streamKey } from "../state/ledger.ts";
+
+/** A failed step of one stream. It does not stop the steps of other streams. */
+export interface Failure {
+  readonly step: string;
+  readonly error: Pick<RelightError, "code" | "message" | "hint">;
+}
+
+/** Steps that change only their own stream. If one fails, the others are as safe as before. */
+const ofOneStream: ReadonlySet<PlanStep["kind"]> = new Set([
+  "restore",
+  "delete-stub",
+  "scale-up",
+  "back-up-first",
+  "salvage",
+]);
+/** Errors that may not occur on a second attempt: a server died during the step, or did not answer in time. */
+const passing: ReadonlySet<ErrorCode> = new Set([
+  "TIMEOUT",
+  "CONNECTION_LOST",
+  "JETSTREAM_UNAVAILABLE",
+  "STREAM_OFFLINE",
+  "SNAPSHOT_STALLED",
+  "RESTORE_FAILED",
+  "STEP_UNVERIFIED",
+]);
+
+/** True for errors that prove that nothing in the cluster was changed. */
+export const isAnswer = ({ code }: Pick<RelightError, "code">): boolean =>
+  code === "RESTORE_REFUSED" || code === "PLAN_OUTDATED" || code === "ARCHIVE_DAMAGED" || code === "FILE_SYSTEM";
+
+/** The key of the step's stream. Null if the step is not about a stream. */
+export const streamOfStep = ({ account, stream }: PlanStep["target"]): string | null =>
+  account === null || stream === null ? null : streamKey(account, stream);
+
+/** Records which steps of a run were carried out, which failed, and which of those may be retried. */
+export class Tally {
+  /** Ids of the steps that were carried out. None is repeated, except those of a stream that is retried. */
+  readonly done = new Set<string>();
+  /** By stream key. */
+  readonly failed = new Map<string, Failure>();
+  readonly #tried = new Set<string>();
+
+  /**
+   * Records a failure and returns what follows. `go-on`: only this stream is affected, so other steps continue.
+   * `look-again`: the cluster changed during the step, so the failure may mean nothing. Returned once for each step.
+   * `stop`: any other failure.
+   */
+  fail(step: PlanStep, error: Failure["error"], changed: boolean): "go-on" | "look-again" | "stop" {
+    const key = streamOfStep(step.target);
+    if (key !== null && ofOneStream.has(step.kind)) {
+      this.failed.set(key, { step: step.id, error });
+      return "go-on";
+    }
+    if (!changed || this.#tried.has(step.id)) return "stop";
+    this.#tried.add(step.id);
+    return "look-again";
+  }
+
+  /** Allows one retry for streams whose failure may have been temporary. Returns false if there are none. */
+  again(): boolean {
+    const chosen = [...this.failed].filter(([key, { error }]) => passing.has(error.code) && !this.#tried.has(key));
+    for (const [key] of chosen) {
+      this.#tried.add(key);
+      this.failed.delete(key);
+      for (const id of this.done) if (id.endsWith(`:${key}`)) this.done.delete(id);
+    }
+    return chosen.length > 0;
+  }
+
+  /**
+   * Streams whose step was not carried out, because something differed from the plan. This is for a person to check,
+   * and is not a failure.
+   */
+  get deviations(): readonly Failure[] {
+    return [...this.failed.values()].filter(({ error }) => error.code === "PLAN_OUTDATED");
+  }
+
+  get failures(): readonly Failure[] {
+    return [...this.failed.values()].filter(({ error }) => error.code !== "PLAN_OUTDATED");
+  }
+}

@@ -1,0 +1,67 @@
+import type { PlanStep } from "../plan/cluster-plan.ts";
+import { streamKey } from "../state/ledger.ts";
+import type { Sample } from "../state/picture.ts";
+import { isSeen, seenOr } from "../state/unseen.ts";
+
+/** The most streams that are named. */
+const shown = 3;
+
+/**
+ * What got worse between two looks, for a person: silent servers, a new meta leader, streams without their leader.
+ * Pure.
+ */
+export function whatChanged(before: Sample, now: Sample): readonly string[] {
+  const changes: string[] = [];
+  if (isSeen(before.sight.system) && !isSeen(now.sight.system)) {
+    return ["the servers no longer answer on the system account"];
+  }
+  const answered = (sample: Sample): readonly string[] =>
+    sample.servers.filter(({ answers }) => answers === true).map(({ name }) => name);
+  const still = new Set(answered(now));
+  for (const name of answered(before)) if (!still.has(name)) changes.push(`${name} no longer answers`);
+  const led = leaderOf(before);
+  const leads = leaderOf(now);
+  if (led !== null && leads !== led) {
+    changes.push(
+      leads === null ? `the meta group lost its leader ${led}` : `the meta leader was ${led}, and is now ${leads}`,
+    );
+  }
+  for (const name of unheardAccounts(before, now)) changes.push(`account ${name} no longer lists its streams`);
+  const leaderless = lostLeaders(before, now);
+  if (leaderless.length > 0) {
+    const more = leaderless.length > shown ? ` and ${leaderless.length - shown} more` : "";
+    changes.push(`streams that lost their leader: ${leaderless.slice(0, shown).join(", ")}${more}`);
+  }
+  return changes;
+}
+
+/** Whether the server that a step removes from the cluster answers again. */
+export function isBack({ kind, target }: PlanStep, { servers }: Sample): boolean {
+  const isRemoval = kind === "peer-remove" && target.stream === null;
+  return isRemoval && servers.some(({ name, answers }) => name === target.server && answers === true);
+}
+
+/** Accounts that listed their streams before, but no longer do. */
+export function unheardAccounts(before: Sample, now: Sample): readonly string[] {
+  const listing = ({ accounts }: Sample): readonly string[] =>
+    accounts.filter(({ inventory }) => isSeen(inventory)).map(({ name }) => name);
+  const still = new Set(listing(now));
+  return listing(before).filter((name) => !still.has(name));
+}
+
+const leaderOf = ({ meta }: Sample): string | null => (isSeen(meta) ? meta.leader : null);
+
+/** Streams that had a leader and no longer report one. Deleted streams do not count. */
+function lostLeaders(before: Sample, now: Sample): readonly string[] {
+  const led = new Set(streams(before).flatMap(([key, leader]) => (leader === null ? [] : [key])));
+  return streams(now).flatMap(([key, leader]) => (leader === null && led.has(key) ? [key] : []));
+}
+
+function streams({ accounts }: Sample): readonly (readonly [key: string, leader: string | null])[] {
+  return accounts.flatMap((account) =>
+    account.streams.flatMap((stream) => {
+      const { name, leader, answer } = stream;
+      return answer.kind === "not-found" ? [] : [[streamKey(account.name, name), seenOr(leader, null)] as const];
+    }),
+  );
+}

@@ -1,0 +1,186 @@
+import { randomUUID } from "node:crypto";
+import { nameList } from "../../name-list.ts";
+import { FileLock } from "../../system/files/file-lock.ts";
+import { AuditLog } from "../apply/audit-log.ts";
+import { ClusterObserver } from "../apply/cluster-observer.ts";
+import { performStep } from "../apply/perform-step.ts";
+import type { RecoveryEvent, RecoveryRequest, StepRecord } from "../apply/recovery-request.ts";
+import { livingPeers } from "../diagnose/living-peers.ts";
+import { mergeLedgerFile, readLedgerFile } from "../ledger/ledger-file.ts";
+import { recoveryPlaces } from "../ledger/recovery-places.ts";
+import { defaultGapMs } from "../observe/take-picture.ts";
+import type { PlanStep } from "../plan/cluster-plan.ts";
+import { defaultThresholds, noWords, type PlanRequest } from "../plan/plan-request.ts";
+import { emptyLedger } from "../state/ledger.ts";
+import type { Sample, StreamPicture } from "../state/picture.ts";
+import { isSeen, seenOr } from "../state/unseen.ts";
+import { type ChangeOutcome, changeFormat } from "./change-outcome.ts";
+import { planChange } from "./plan-change.ts";
+import type { ChangePlan, StreamChange } from "./stream-change.ts";
+
+export interface ChangeStreamRequest extends Pick<RecoveryRequest, "tool" | "ledger" | "audit"> {
+  readonly change: StreamChange;
+  readonly account: NonNullable<RecoveryRequest["account"]>;
+  /** A connection of the system account. Without it, the planner refuses changes that it cannot judge. */
+  readonly system: RecoveryRequest["system"] | undefined;
+  /** Make the change despite all blockers. */
+  readonly force: boolean;
+  /** Only make the plan. */
+  readonly dryRun: boolean;
+  /** The time between the two looks, in ms. Default: 12 s, or 2 s for a step-down, which cannot lose data. */
+  readonly gapMs?: number | undefined;
+  /** Asked once before the change is made. Default: yes. */
+  readonly confirm?: ((plan: ChangePlan) => Promise<boolean>) | undefined;
+}
+
+export interface ChangeOptions {
+  readonly signal?: AbortSignal | undefined;
+  readonly onEvent?: ((event: RecoveryEvent) => void) | undefined;
+}
+
+const lightGapMs = 2_000;
+/** The most step-downs. A group may elect the same leader again. */
+const elections = 4;
+
+/**
+ * Changes the group of one stream. Looks twice, refuses a change that would lose data or stay incomplete, makes the
+ * change, and waits for its effect. Throws STREAM_NOT_FOUND, USAGE (the server has no replica), LOCKED, FILE_SYSTEM,
+ * and CANCELLED before the request is sent.
+ */
+export async function changeStream(request: ChangeStreamRequest, options: ChangeOptions = {}): Promise<ChangeOutcome> {
+  const { signal, onEvent } = options;
+  const { change, account, system, force } = request;
+  const places = recoveryPlaces(request.ledger);
+  await using _ = await FileLock.take(places.lock, { waitMs: 0, what: "this cluster's recovery" });
+  const observer = new ClusterObserver({
+    account: account.api,
+    system,
+    earlier: undefined,
+    signal,
+    onWait: (waitMs) => onEvent?.({ kind: "looking", waitMs }),
+  });
+  const planned = await plan(request, observer);
+  const changePlan = planChange(planned, change, versionOf(account));
+  const { step, blockers } = changePlan;
+  const forced = force && blockers.length > 0;
+  const outcome = (
+    status: ChangeOutcome["status"],
+    summary: string,
+    record: StepRecord | null = null,
+  ): ChangeOutcome => ({
+    ...changeFormat,
+    status,
+    summary,
+    step,
+    blockers,
+    forced,
+    record,
+    left: [],
+    audit: record === null ? null : (request.audit ?? places.audit),
+  });
+  if (blockers.some(({ code }) => code === "leads-already")) return outcome("nothing", `${blockers[0]?.text}.`);
+  if (blockers.length > 0 && !force) return outcome("refused", `Nothing was changed: ${blockers[0]?.text}.`);
+  if (request.dryRun) return outcome("planned", `It can be done: ${step.why}.`);
+  if (request.confirm && !(await request.confirm(changePlan)))
+    return outcome("declined", "You declined, so nothing was changed.");
+  const log = await AuditLog.open(request.audit ?? places.audit, randomUUID());
+  for (let attempt = 1; ; attempt++) {
+    const { record, error } = await performStep(step, {
+      // A step-down only needs the stream's account. Without the system account, all other changes were refused above.
+      request: {
+        account,
+        system: system ?? account.api.connection,
+        ledger: request.ledger,
+        tool: request.tool,
+      },
+      options: { signal, onEvent },
+      planned,
+      observer,
+      log,
+      newBackups: places.newBackups,
+    });
+    if (error?.code === "CANCELLED")
+      return outcome(
+        "cancelled",
+        "The change was requested, but its result was not awaited. Check it with: relight cluster status.",
+        record,
+      );
+    if (error !== null) return outcome("failed", `${error.message}.`, record);
+    const leader = leaderNow(observer, step);
+    const missed = missedLeader(step, leader, planned);
+    const left = missingReplicas(observer, step);
+    if (missed === null) return { ...outcome("done", summaryOf(step, leader, record), record), left };
+    if (attempt === elections) return outcome("failed", missed, record);
+  }
+}
+
+const versionOf = ({ api }: ChangeStreamRequest["account"]): string | undefined => api.connection.info?.version;
+
+async function plan(
+  { change, ledger, system, gapMs }: ChangeStreamRequest,
+  observer: ClusterObserver,
+): Promise<PlanRequest> {
+  const asked = { backups: [], words: noWords, thresholds: defaultThresholds };
+  // Reports wrong names before the wait for the second look.
+  const first = {
+    format: "relight-cluster-picture",
+    formatVersion: 1,
+    earlier: null,
+    later: await observer.look(),
+  } as const;
+  planChange({ ...asked, picture: first, ledger: emptyLedger, now: first.later.takenAt }, change);
+  const picture = await observer.picture(gapMs ?? (change.verb === "step-down" ? lightGapMs : defaultGapMs));
+  // Without the system account, the picture is incomplete and must not be added to the ledger.
+  const known = system ? await mergeLedgerFile(ledger, picture) : ((await readLedgerFile(ledger)) ?? emptyLedger);
+  return { ...asked, picture, ledger: known, now: new Date().toISOString() };
+}
+
+/** The step's stream in a look. */
+function streamIn(look: Sample | undefined, { target }: PlanStep): StreamPicture | undefined {
+  const account = look?.accounts.find(({ name }) => name === target.account);
+  return account?.streams.find(({ name }) => name === target.stream);
+}
+
+/** The leader of the step's stream in the last look. */
+function leaderNow({ last }: ClusterObserver, step: PlanStep): string | null {
+  const stream = streamIn(last, step);
+  return stream === undefined ? null : seenOr(stream.leader, null);
+}
+
+/** The missing replicas of the stream. A new replica may be on a server that does not answer. */
+function missingReplicas({ last }: ClusterObserver, step: PlanStep): readonly string[] {
+  const stream = streamIn(last, step);
+  if (step.kind === "step-down" || !last || !stream || !isSeen(stream.config)) return [];
+  const { alive, down } = livingPeers(stream, last);
+  const { replicas } = stream.config;
+  if (down.length === 0 && alive.length >= replicas) return [];
+  const dead = down.length > 0 ? `; ${nameList(down)} ${down.length === 1 ? "does" : "do"} not answer` : "";
+  return [
+    `${stream.name} has ${alive.length} of ${replicas} replicas that answer${dead}. For the next step, run: relight cluster plan`,
+  ];
+}
+
+/** Why a step-down did not lead to the intended leader. Null if it did. */
+function missedLeader(step: PlanStep, leader: string | null, { picture }: PlanRequest): string | null {
+  if (step.kind !== "step-down") return null;
+  const before = streamIn(picture.later, step);
+  const { preferred } = step.arguments;
+  if (preferred !== null)
+    return leader === preferred ? null : `${leader ?? "No server"} is the leader now, not ${preferred}.`;
+  return before && leader === seenOr(before.leader, null)
+    ? `The group elected ${leader} again, ${elections} times.`
+    : null;
+}
+
+function summaryOf(step: PlanStep, leader: string | null, { seconds }: StepRecord): string {
+  const took = `verified after ${seconds.toFixed(1)} s`;
+  const { stream, server } = step.target;
+  switch (step.kind) {
+    case "step-down":
+      return `${leader} leads ${stream} now; ${took}.`;
+    case "move":
+      return `${stream} was moved off ${server} with all its data; ${took}.`;
+    default:
+      return `${server} no longer has a replica of ${stream}; ${took}.`;
+  }
+}

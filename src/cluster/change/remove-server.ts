@@ -1,0 +1,219 @@
+import { randomUUID } from "node:crypto";
+import { RelightError } from "../../errors.ts";
+import { shortNameList } from "../../name-list.ts";
+import { shellCommand } from "../../shell-command.ts";
+import { FileLock } from "../../system/files/file-lock.ts";
+import { AuditLog } from "../apply/audit-log.ts";
+import { ClusterObserver } from "../apply/cluster-observer.ts";
+import { coversOfCluster } from "../apply/covers-of-cluster.ts";
+import { performStep } from "../apply/perform-step.ts";
+import { proveCovers } from "../apply/prove-covers.ts";
+import { readBackupCovers } from "../apply/read-backup-covers.ts";
+import { recoverCluster } from "../apply/recover-cluster.ts";
+import type { RecoveryRequest } from "../apply/recovery-request.ts";
+import { openSharedRecovery } from "../apply/share-recovery.ts";
+import { mergeLedgerFile, readLedgerFile } from "../ledger/ledger-file.ts";
+import { recoveryPlaces } from "../ledger/recovery-places.ts";
+import { defaultGapMs } from "../observe/take-picture.ts";
+import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
+import { planCluster } from "../plan/plan-cluster.ts";
+import { defaultThresholds, type OperatorWords, type PlanRequest } from "../plan/plan-request.ts";
+import { emptyLedger } from "../state/ledger.ts";
+import type { Picture, Sample } from "../state/picture.ts";
+import { isUnseen, type UnseenReason } from "../state/unseen.ts";
+import { type ChangeOutcome, changeFormat } from "./change-outcome.ts";
+import type { ChangeOptions } from "./change-stream.ts";
+import { judgeServerRemoval, type ServerRemoval } from "./server-removal.ts";
+
+export interface RemoveServerRequest
+  extends Omit<RecoveryRequest, "words" | "only" | "confirm" | "maxWaitMs" | "newBackups"> {
+  /**
+   * The server's name or peer id, or the name from which an unknown member's id was made. Asking for the removal
+   * confirms that the server will not come back.
+   */
+  readonly server: string;
+  readonly words: Omit<OperatorWords, "gone">;
+  /** Remove the server despite all blockers, unless it answers. */
+  readonly force: boolean;
+  readonly dryRun: boolean;
+  /** The time between the two looks, in ms. Default: 12 s. */
+  readonly gapMs?: number | undefined;
+  /** Asked once before the request is sent, with the consequences for the server's streams. Default: yes. */
+  readonly confirm?: ((step: PlanStep, removal: ServerRemoval) => Promise<boolean>) | undefined;
+}
+
+/** The time between the two looks after a removal, in ms. By then, a lost R1 stream was created again, empty. */
+const afterwardsGapMs = 3_000;
+
+/**
+ * Removes a server from the meta group by its peer id. Looks twice and makes a recovery plan. Removes the server only
+ * if that is the plan's next step, then waits until its streams are whole. Returns the other steps of the plan, and
+ * does not carry them out.
+ *
+ * Throws USAGE (unknown server), LOCKED, FILE_SYSTEM, CANCELLED before the request is sent, and what reading backups
+ * throws.
+ */
+export async function removeServer(request: RemoveServerRequest, options: ChangeOptions = {}): Promise<ChangeOutcome> {
+  const { server: word, system, account, force } = request;
+  const { signal, onEvent } = options;
+  const words: OperatorWords = { ...request.words, gone: [word] };
+  const observerFrom = (earlier: Sample | undefined): ClusterObserver =>
+    new ClusterObserver({
+      account: account?.api,
+      others: request.others?.map(({ api }) => api),
+      system,
+      earlier,
+      signal,
+      onWait: (waitMs) => onEvent?.({ kind: "looking", waitMs }),
+    });
+  const observer = observerFrom(request.earlier);
+  const { planned, plan } = await judge(request, words, observer);
+  const removal = judgeServerRemoval(word, planned, plan);
+  const { server, step, blockers, absolute, fates } = removal;
+  const forced = force && blockers.length > 0 && !absolute;
+  const outcome = (
+    status: ChangeOutcome["status"],
+    summary: string,
+    more: Partial<ChangeOutcome> = {},
+  ): ChangeOutcome => ({
+    ...changeFormat,
+    status,
+    summary,
+    step: step && { ...step, evidence: [...fates, ...step.evidence] },
+    blockers,
+    forced,
+    record: null,
+    left: [],
+    audit: null,
+    ...more,
+  });
+  if (server === null) throw unknown(word, planned);
+  if (!server.member) return outcome("nothing", `${server.name} is not a member of the meta group.`);
+  if (step === null || (blockers.length > 0 && !forced)) {
+    return outcome("refused", `${server.name} was not removed, and nothing was changed: ${blockers[0]?.text}.`);
+  }
+  if (request.dryRun) return outcome("planned", `${server.name} can be removed.`);
+  if (request.confirm && !(await request.confirm({ ...step, evidence: [...fates, ...step.evidence] }, removal))) {
+    return outcome("declined", "You declined, so nothing was changed.");
+  }
+  const audit = request.audit ?? recoveryPlaces(request.ledger).audit;
+  if (forced) {
+    const { record, error } = await forceRemoval(request, { step, planned }, observer, options);
+    const summary =
+      error === null
+        ? `${server.name} was removed; verified after ${record.seconds.toFixed(1)} s.`
+        : `${error.message}.`;
+    return outcome(error === null ? "done" : error.code === "CANCELLED" ? "cancelled" : "failed", summary, {
+      record,
+      audit,
+      left: error === null ? leftOf(plan, null, step, request) : [],
+    });
+  }
+  const { earlier } = planned.picture;
+  const { force: _, dryRun: _dry, gapMs: _gap, confirm: _confirm, server: _server, ...rest } = request;
+  // Makes a new plan, because the cluster may have changed while the operator decided.
+  const recovered = await recoverCluster(
+    { ...rest, words, only: new Set([step.id]), maxWaitMs: 0, earlier: earlier ?? undefined },
+    { signal, onEvent },
+  );
+  const record = recovered.steps.findLast(({ id }) => id === step.id) ?? null;
+  const gone = record?.state === "done";
+  // Only two looks after the removal show reliably what it left behind.
+  const afterwards = gone
+    ? (await judge({ ...request, gapMs: afterwardsGapMs }, words, observerFrom(undefined))).plan
+    : recovered.plan;
+  const left = leftOf(plan, afterwards, step, request);
+  if (record === null) return outcome("refused", `${server.name} was not removed: ${recovered.summary}`, { left });
+  if (recovered.status === "cancelled") return outcome("cancelled", recovered.summary, { record, left, audit });
+  if (record.state !== "done") return outcome("failed", `${record.error?.message}.`, { record, left, audit });
+  const whole =
+    left.length === 0 && removal.lost.length === 0 ? "all its streams" : "its streams that have other replicas";
+  // A lost stream with a backup is still to be restored. One without was released.
+  const released = left.length === 0 && removal.lost.length > 0;
+  const given = released ? `; the data of ${shortNameList(removal.lost)} is lost, as you accepted with --release` : "";
+  const summary = `${server.name} was removed, and ${whole} are whole${given}; verified after ${record.seconds.toFixed(1)} s.`;
+  return outcome("done", summary, { record, left, audit });
+}
+
+/**
+ * The remaining steps, and the command that carries them out. Includes the restores of the earlier plan: the empty
+ * streams that replace the lost ones may appear only seconds later.
+ */
+function leftOf(
+  before: ClusterPlan,
+  afterwards: ClusterPlan | null,
+  { id, target }: PlanStep,
+  { backups = [], repository }: RemoveServerRequest,
+): readonly string[] {
+  const lost = before.steps.filter(({ kind }) => kind === "delete-stub" || kind === "restore");
+  const all = new Map([...lost, ...(afterwards?.steps ?? [])].map((one) => [one.id, one]));
+  const steps = [...all.values()].filter((one) => one.kind !== "wait" && one.id !== id);
+  if (steps.length === 0) return [];
+  return [
+    ...steps.map(({ kind, why }) => `${kind}: ${why}`),
+    `To do this, run: ${shellCommand`relight cluster apply --gone ${target.server} --backups ${backups} -r ${repository?.store.address}`}`,
+  ];
+}
+
+async function judge(
+  request: RemoveServerRequest,
+  words: OperatorWords,
+  observer: ClusterObserver,
+): Promise<{ readonly planned: PlanRequest; readonly plan: ClusterPlan }> {
+  const { ledger: path, server: word, gapMs = defaultGapMs } = request;
+  const found = await readBackupCovers(request.backups ?? [], request.repository);
+  const first = observer.last ?? (await observer.look());
+  const asked = { words, thresholds: defaultThresholds };
+  // Reports an unknown server before the wait for the second look.
+  const known = (await readLedgerFile(path)) ?? emptyLedger;
+  const once: PlanRequest = {
+    ...asked,
+    picture: { format: "relight-cluster-picture", formatVersion: 1, earlier: null, later: first },
+    ledger: known,
+    backups: [],
+    now: first.takenAt,
+  };
+  if (judgeServerRemoval(word, once, planCluster(once)).server === null) throw unknown(word, once);
+  let picture = await observer.picture(gapMs);
+  // Servers on a busy machine may answer too late for a look.
+  for (let looks = 0; looks < 3 && isMetaSilent(picture); looks++) picture = await observer.picture(gapMs);
+  const ledger = await mergeLedgerFile(path, picture);
+  const { covers } = coversOfCluster(await proveCovers(found, picture.later), picture.later);
+  const planned: PlanRequest = { ...asked, picture, ledger, backups: covers, now: new Date().toISOString() };
+  return { planned, plan: planCluster(planned) };
+}
+
+const passing: ReadonlySet<UnseenReason> = new Set(["no-answer", "not-told"]);
+const isMetaSilent = ({ earlier, later }: Picture): boolean =>
+  [earlier, later].some((sample) => sample !== null && isUnseen(sample.meta) && passing.has(sample.meta.unseen));
+
+function unknown(word: string, { picture, ledger }: PlanRequest): RelightError {
+  const names = [...new Set([...picture.later.servers, ...ledger.servers].map(({ name }) => name))].sort();
+  return new RelightError("USAGE", `no server ${word} is known in this cluster`, {
+    hint: `Known servers: ${names.join(", ")}.`,
+  });
+}
+
+/** Removes a server against the plan, because the operator forced it. The effect is verified as usual. */
+async function forceRemoval(
+  request: RemoveServerRequest,
+  { step, planned }: { readonly step: PlanStep; readonly planned: PlanRequest },
+  observer: ClusterObserver,
+  { signal, onEvent }: ChangeOptions,
+): Promise<Pick<Awaited<ReturnType<typeof performStep>>, "record" | "error">> {
+  const places = recoveryPlaces(request.ledger);
+  await using _ = await FileLock.take(places.lock, { waitMs: 0, what: "this cluster's recovery" });
+  const log = await AuditLog.open(request.audit ?? places.audit, randomUUID());
+  await log.write({ event: "begun", evidence: [`the operator insists on ${step.id}`] });
+  const shared = await openSharedRecovery(request, places.newBackups, { onEvent });
+  // `await` keeps the lock until the step has ended.
+  return await performStep(step, {
+    request: { system: request.system, account: request.account, ledger: request.ledger, tool: request.tool },
+    options: { signal, onEvent },
+    planned,
+    observer,
+    log,
+    newBackups: places.newBackups,
+    shared,
+  });
+}

@@ -1,0 +1,109 @@
+import { emptyLedger, type Ledger } from "../state/ledger.ts";
+import { byLight, type Light, worstLight } from "../state/light.ts";
+import type { Picture, Sample } from "../state/picture.ts";
+import { type Regression, regressions } from "../state/regressions.ts";
+import { streamIn } from "../state/stream-in.ts";
+import { isSeen, seenOr } from "../state/unseen.ts";
+import { type BlindSpot, whatIsUnseen } from "../state/what-is-unseen.ts";
+import { diagnoseMeta, type MetaVerdict } from "./diagnose-meta.ts";
+import { diagnoseServer, type ServerVerdict } from "./diagnose-server.ts";
+import { diagnoseStreams, type StreamState, type StreamVerdict } from "./diagnose-stream.ts";
+import { removedAndBack } from "./removed-and-back.ts";
+import { differenceText, replicaDifferences } from "./replica-differences.ts";
+import { silentConsumers } from "./silent-consumers.ts";
+
+/** The state of a stream, with other facts for a person. */
+export interface StreamStatus extends StreamVerdict {
+  readonly light: Light;
+  /** The configured number of replicas; null: not known. */
+  readonly replicas: number | null;
+  readonly leader: string | null;
+  readonly messages: number | null;
+  readonly lastSeq: number | null;
+  /** Consumers that deliver nothing, because they have no leader or do not answer. */
+  readonly leaderlessConsumers: readonly string[];
+}
+
+export interface ClusterStatus {
+  readonly light: Light;
+  readonly meta: MetaVerdict;
+  readonly servers: readonly ServerVerdict[];
+  /** The worst come first, then by account and name. */
+  readonly streams: readonly StreamStatus[];
+  /** Removed servers that are back under their old names without being members. */
+  readonly returned: readonly string[];
+  readonly notSeen: readonly BlindSpot[];
+}
+
+const lights: Readonly<Record<StreamState, Light>> = {
+  healthy: "green",
+  short: "yellow",
+  "no-leader": "red",
+  "no-quorum": "red",
+  gone: "red",
+  unknown: "unknown",
+};
+
+/**
+ * The traffic lights for a picture. The ledger tells which servers were removed, and which streams hold less than
+ * before.
+ */
+export function clusterStatus(picture: Picture, ledger: Ledger = emptyLedger): ClusterStatus {
+  const { later } = picture;
+  const less = regressions(ledger, picture);
+  const meta = diagnoseMeta(later);
+  const servers = later.servers.map((server) => diagnoseServer(server, later, ledger));
+  const streams = diagnoseStreams(picture).map((verdict) => worseFor(streamStatus(verdict, picture), less));
+  // A stable sort: within one light they stay in the picture's order.
+  streams.sort((a, b) => byLight(a.light, b.light));
+  // Without a system credential Relight knows nothing about the servers. `notSeen` says so.
+  const blind = !isSeen(later.sight.system);
+  const told = [meta, ...servers].filter(({ light }) => !(blind && light === "unknown"));
+  const light = worstLight([...told, ...streams].map((verdict) => verdict.light));
+  const returned = later.servers.filter((server) => {
+    const back = removedAndBack(server, later, ledger);
+    return back !== null && back.kind !== "member-again";
+  });
+  return { light, meta, servers, streams, returned: returned.map(({ name }) => name), notSeen: whatIsUnseen(later) };
+}
+
+/** A stream that holds less than before, with the same creation time, lost messages even if its replicas are well. */
+function worseFor(status: StreamStatus, less: readonly Regression[]): StreamStatus {
+  const sign = less.find(({ account, stream, kind }) => {
+    return account === status.account && stream === status.stream && (kind === "emptied" || kind === "went-back");
+  });
+  if (sign === undefined || status.light === "red") return status;
+  return { ...status, light: sign.certain ? "red" : "yellow", reason: `${sign.text}; ${status.reason}` };
+}
+
+function streamStatus(verdict: StreamVerdict, { earlier, later }: Picture): StreamStatus {
+  const stream = streamIn(later, verdict.account, verdict.stream);
+  const state = stream && isSeen(stream.state) ? stream.state : undefined;
+  const leaderless = stream ? silentConsumers(stream, streamIn(earlier, verdict.account, verdict.stream)) : [];
+  const light = lights[verdict.state];
+  const differences = stream ? replicaDifferences(streamIn(earlier, verdict.account, verdict.stream), stream) : [];
+  // A working stream is still red if its consumers deliver nothing, or its replicas differ.
+  const faults = [
+    ...(leaderless.length > 0
+      ? [`${leaderless.length} of its consumers ${leaderless.length === 1 ? "has" : "have"} no leader`]
+      : []),
+    ...differences.map((one) => `${one.replica.server} ${differenceText(one)}`),
+  ];
+  const worse = faults.length > 0 && (light === "green" || light === "yellow");
+  return {
+    ...verdict,
+    reason: worse ? [verdict.reason, ...faults].join("; ") : verdict.reason,
+    light: worse ? "red" : light,
+    replicas: stream && isSeen(stream.config) ? stream.config.replicas : null,
+    leader: stream ? seenOr(stream.leader, null) : null,
+    messages: state?.messages ?? null,
+    lastSeq: state?.lastSeq ?? null,
+    leaderlessConsumers: leaderless,
+  };
+}
+
+/** Whether one look already shows that all is well, so that a second one is not needed. */
+export function isPlainlyHealthy(sample: Sample, ledger?: Ledger): boolean {
+  const picture: Picture = { format: "relight-cluster-picture", formatVersion: 1, earlier: null, later: sample };
+  return clusterStatus(picture, ledger).light === "green";
+}

@@ -1,0 +1,79 @@
+import type { Ledger } from "../state/ledger.ts";
+import type { Light } from "../state/light.ts";
+import type { Sample } from "../state/picture.ts";
+import type { ServerPicture } from "../state/server-picture.ts";
+import { isSeen, isUnseen } from "../state/unseen.ts";
+import { removedAndBack } from "./removed-and-back.ts";
+
+export type ServerCondition =
+  | "healthy"
+  /** It answers, but its health check reports errors. */
+  | "unhealthy"
+  /** It answers, and its configuration has no JetStream. */
+  | "no-jetstream"
+  /** It answers, but its JetStream was switched off: no storage left, a failed write, or removed from the cluster. */
+  | "jetstream-off"
+  /** It was removed from the cluster but runs again. */
+  | "returned"
+  /** It does not answer. */
+  | "silent"
+  /** It does not answer, and the cluster calls it offline. */
+  | "offline"
+  | "unknown";
+
+export interface ServerVerdict {
+  readonly server: string;
+  readonly light: Light;
+  readonly condition: ServerCondition;
+  /** One sentence for a person. */
+  readonly reason: string;
+}
+
+const lights: Readonly<Record<ServerCondition, Light>> = {
+  healthy: "green",
+  unhealthy: "yellow",
+  "no-jetstream": "green",
+  "jetstream-off": "red",
+  returned: "red",
+  silent: "red",
+  offline: "red",
+  unknown: "unknown",
+};
+
+/** The condition of one server. `ledger` tells which servers were removed. */
+export function diagnoseServer(server: ServerPicture, sample: Sample, ledger?: Ledger): ServerVerdict {
+  const { meta, servers } = sample;
+  const verdict = (condition: ServerCondition, reason: string): ServerVerdict => {
+    return { server: server.name, light: lights[condition], condition, reason };
+  };
+  if (isUnseen(server.answers)) return verdict("unknown", "not known: only the system account may ask servers");
+  const member = isSeen(meta) && isSeen(meta.peers) ? meta.peers.find(({ name }) => name === server.name) : undefined;
+  if (!server.answers) {
+    const since = server.lastSeen === null ? "" : `; it last answered at ${server.lastSeen.slice(11, 19)} UTC`;
+    if (member && isUnseen(member.standing)) return verdict("silent", `does not answer${since}`);
+    if (member && isSeen(member.standing)) {
+      const { offline, activeMs } = member.standing;
+      const heard = activeMs === null ? "" : `, last heard ${Math.round(activeMs / 1000)} s ago`;
+      const given = offline ? "the cluster calls it offline" : `the cluster does not call it offline yet${heard}`;
+      return verdict(offline ? "offline" : "silent", `does not answer${since}; ${given}`);
+    }
+    const stranger = isSeen(meta) && isSeen(meta.peers) ? "; it is not a member of the meta group" : "";
+    return verdict("silent", `does not answer${since}${stranger}`);
+  }
+  const back = removedAndBack(server, sample, ledger);
+  if (back !== null && back.kind !== "member-again") return verdict("returned", back.text);
+  const { jetstream, health } = server;
+  if (isSeen(jetstream) && !jetstream.enabled) {
+    // Many clusters have servers without JetStream. But if this one is a member, its JetStream was switched off.
+    const spoken = member !== undefined || servers.length === 1;
+    return spoken
+      ? verdict("jetstream-off", "its JetStream is off: no storage left, a failed write, or removed from the cluster")
+      : verdict("no-jetstream", "answers; it runs without JetStream");
+  }
+  if (isUnseen(health))
+    return verdict("unknown", `answers; its health is not known: ${health.detail ?? health.unseen}`);
+  if (!health.ok) return verdict("unhealthy", health.errors.slice(0, 3).join("; "));
+  if (back !== null) return { ...verdict("returned", back.text), light: "yellow" };
+  const leads = isSeen(meta) && meta.leader === server.name ? ", leads the meta group" : "";
+  return verdict("healthy", `healthy${leads}`);
+}

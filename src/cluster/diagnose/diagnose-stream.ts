@@ -1,0 +1,156 @@
+import { nameList } from "../../name-list.ts";
+import type { Picture, Sample } from "../state/picture.ts";
+import { quorumOf, slackOf } from "../state/quorum.ts";
+import type { StreamPicture } from "../state/stream-picture.ts";
+import { isSeen, isUnseen, seenOr } from "../state/unseen.ts";
+import { livingPeers } from "./living-peers.ts";
+import { streamCondition, votersOf } from "./stream-condition.ts";
+
+export type StreamState =
+  /** All wanted replicas are up and current. */
+  | "healthy"
+  /** It works, but lacks a replica, or has one that is behind. */
+  | "short"
+  /** Enough replicas are up, but none leads: an election, or a stuck group. Nothing can be written. */
+  | "no-leader"
+  /** Too few replicas are up to elect a leader, but their data is still there. Nothing can be written. */
+  | "no-quorum"
+  /** No living server holds any of it. Only its servers' disks or a backup can bring it back. */
+  | "gone"
+  /** The state is not known; the reason says why. */
+  | "unknown";
+
+export interface StreamVerdict {
+  readonly account: string;
+  readonly stream: string;
+  readonly state: StreamState;
+  /** One sentence for a person. */
+  readonly reason: string;
+  /** Peers that are down: they did not answer, or, if servers could not be asked, their leader says so. */
+  readonly down: readonly string[];
+  /** Peers that are up and behind. */
+  readonly behind: readonly string[];
+  /** Whether the earlier look shows the same state; null: there was none. Act only on settled states. */
+  readonly settled: boolean | null;
+}
+
+/** The state of every stream in the later look, in its order. */
+export function diagnoseStreams(picture: Picture): readonly StreamVerdict[] {
+  const { earlier, later } = picture;
+  return later.accounts.flatMap(({ name, streams }) => {
+    const before = earlier?.accounts.find((account) => account.name === name)?.streams ?? [];
+    return streams.map((stream): StreamVerdict => {
+      const verdict = diagnoseStream(stream, later);
+      const old = before.find((candidate) => candidate.name === stream.name);
+      const settled =
+        earlier === null ? null : old !== undefined && diagnoseStream(old, earlier).state === verdict.state;
+      return { ...verdict, settled };
+    });
+  });
+}
+
+type Verdict = Omit<StreamVerdict, "settled">;
+
+/** The state of one stream in one look. */
+export function diagnoseStream(stream: StreamPicture, sample: Sample): Verdict {
+  const { down, behind, alive } = livingPeers(stream, sample);
+  const verdict = (state: StreamState, reason: string): Verdict => {
+    return { account: stream.account, stream: stream.name, state, reason, down, behind };
+  };
+  if (stream.claimants.length > 1) {
+    return verdict("unknown", `${nameList(stream.claimants)} each claim to lead it: the network may be split`);
+  }
+  const wanted = isSeen(stream.config) ? stream.config.replicas : undefined;
+  const peers = isSeen(stream.peers) ? stream.peers.length : undefined;
+  const led = seenOr(stream.leader, null) !== null;
+  // If a leader does not name the members, at least the leader itself is up.
+  const count = led && peers === undefined ? Math.max(alive.length, 1) : alive.length;
+  const size = peers ?? (led ? count : alive.length > 0 ? (wanted ?? null) : null);
+  const voters = votersOf(alive, seenOr(stream.replicas, []));
+  const condition = streamCondition({
+    size,
+    alive: count,
+    voters,
+    led,
+    behind: behind.length > 0,
+    wanted: wanted ?? null,
+  });
+  const quorum = quorumOf(size ?? 0);
+  const have = `${count} of ${size} replicas ${count === 1 ? "is" : "are"} up`;
+  const silent = down.length > 0 ? `; down: ${nameList(down)}` : "";
+  switch (condition) {
+    case "lost":
+    case "unplaced":
+      return verdict(...describeUnheld(stream, sample));
+    case "below-quorum": {
+      const empty = count < quorum ? "" : `, but ${count - voters} of them came back empty`;
+      return verdict("no-quorum", `${have}${empty}, ${quorum} are needed${silent}`);
+    }
+    case "leaderless":
+      return verdict("no-leader", `${have}, but none of them leads${silent}`);
+    default:
+      return verdict(...describeLed(stream, { down, behind, wanted, peers }));
+  }
+}
+
+interface Led {
+  readonly down: readonly string[];
+  readonly behind: readonly string[];
+  readonly wanted: number | undefined;
+  readonly peers: number | undefined;
+}
+
+/** Describes a stream with a leader, which can be read and written. */
+function describeLed(stream: StreamPicture, { down, behind, wanted, peers }: Led): readonly [StreamState, string] {
+  const faults: string[] = [];
+  if (down.length > 0) {
+    const last = peers !== undefined && slackOf(peers, peers - down.length) === 0 ? ", one more loss stops it" : "";
+    faults.push(`${nameList(down)} ${down.length === 1 ? "is" : "are"} down${last}`);
+  }
+  if (behind.length > 0) faults.push(`${nameList(behind)} ${behind.length === 1 ? "is" : "are"} behind`);
+  if (wanted !== undefined && peers !== undefined && peers < wanted) {
+    faults.push(`it has ${peers} of ${wanted} replicas`);
+  }
+  const { desired } = stream;
+  if (desired) faults.push(`being changed: ${desired.description || desired.type}`);
+  else if (wanted !== undefined && peers !== undefined && peers > wanted) {
+    faults.push(`being moved: ${peers} replicas for ${wanted}`);
+  }
+  if (faults.length > 0) return ["short", faults.join("; ")];
+  if (isUnseen(stream.config)) return ["unknown", "it has a leader, but its wanted number of replicas is not known"];
+  if (stream.config.replicas === 1) return ["healthy", `one replica, on ${seenOr(stream.leader, "?")}`];
+  if (isUnseen(stream.peers)) return ["unknown", "it has a leader, but its replicas are not known"];
+  return ["healthy", `${stream.config.replicas} replicas, all current`];
+}
+
+/** Describes a stream without a leader that no living server is known to hold. */
+function describeUnheld(stream: StreamPicture, { sight, servers }: Sample): readonly [StreamState, string] {
+  const { answer, replicas } = stream;
+  if (answer.kind === "offline") {
+    return ["gone", "every server that holds it is offline"];
+  }
+  const mute = servers.filter(({ answers, jetstream }) => {
+    return answers === true && isSeen(jetstream) && jetstream.enabled && isUnseen(jetstream.streams);
+  });
+  if (mute.length > 0) {
+    return ["unknown", `it does not answer, and ${nameList(mute.map(({ name }) => name))} did not list its streams`];
+  }
+  if (isSeen(replicas) && replicas.length === 0) {
+    const silent = servers.filter(({ answers }) => answers === false).map(({ name }) => name);
+    if (silent.length > 0 && isSeen(sight.system)) {
+      const where = silent.length === 1 ? silent[0] : `one of ${nameList(silent)}`;
+      const quiet = silent.length === 1 ? "does not answer" : "do not answer";
+      return ["gone", `it was on ${where}, which ${quiet}; no other server holds any of it`];
+    }
+    return ["unknown", "every server answers and none of them holds it, but its account still lists it"];
+  }
+  const why = {
+    answered: "it answers, but does not say which server holds it",
+    timeout: "it does not answer",
+    refused: answer.kind === "refused" ? answer.detail : "",
+    "not-found": "its account does not list it",
+    "not-asked": "its account was not asked",
+  }[answer.kind];
+  const blind = isUnseen(sight.system) ? "; a system-account credential would show which server it is on" : "";
+  return ["unknown", `${why}${blind}`];
+}

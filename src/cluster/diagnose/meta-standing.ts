@@ -1,0 +1,145 @@
+import { nameList } from "../../name-list.ts";
+import { streamKey } from "../state/ledger.ts";
+import type { MetaPicture, Picture, Sample } from "../state/picture.ts";
+import { quorumOf } from "../state/quorum.ts";
+import { isSeen, seenOr } from "../state/unseen.ts";
+import type { ServerStanding } from "./server-standing.ts";
+
+/** The state of the meta group in both looks. */
+export interface MetaStanding {
+  readonly kind: /** Relight sees too little to tell. */
+    | "unseen"
+    /** More than one server may lead: there is a partition, or there was one. */
+    | "two-leaders"
+    /** The leader changed between the looks. */
+    | "electing"
+    /** Neither look shows a leader. */
+    | "down"
+    | "led";
+  /** For a person: why it is not led. */
+  readonly why: string;
+  readonly leader: string | null;
+  readonly size: number;
+  readonly quorum: number;
+  /** Names of the members that answer. */
+  readonly living: readonly string[];
+  readonly rescue: boolean;
+  /** Membership changes are under way. */
+  readonly changing: boolean;
+}
+
+export function metaStanding(picture: Picture, servers: ReadonlyMap<string, ServerStanding>): MetaStanding {
+  const later = isSeen(picture.later.meta) ? picture.later.meta : null;
+  const earlier = picture.earlier !== null && isSeen(picture.earlier.meta) ? picture.earlier.meta : null;
+  const standings = [...servers.values()];
+  const answers = standings.filter(({ kind }) => kind === "alive" || kind === "starting");
+  // Only a leader lists the members. Without one, all servers that answer count as members.
+  const living = later !== null && isSeen(later.peers) ? answers.filter(({ member }) => member) : answers;
+  const size = later?.size ?? 0;
+  const standing = (kind: MetaStanding["kind"], why: string): MetaStanding => ({
+    kind,
+    why,
+    leader: later?.leader ?? null,
+    size,
+    quorum: quorumOf(size),
+    living: living.map(({ name }) => name),
+    rescue: later?.rescue ?? false,
+    // A healthy group also has a pending request now and then. Only if both looks show one, a change is under way.
+    changing: [earlier, later].every((meta) => meta !== null && seenOr(meta.pending, 0) > 0),
+  });
+  if (later === null || earlier === null) return standing("unseen", "the meta group was not seen in both looks");
+  for (const [meta, sample] of [
+    [earlier, picture.earlier],
+    [later, picture.later],
+  ] as const) {
+    const rivals = claimants(meta);
+    if (rivals.length > 1) {
+      return standing("two-leaders", `${rivals.join(" and ")} both claim to lead the meta group (${sample?.takenAt})`);
+    }
+  }
+  if (sizesDiffer(later, picture.later)) {
+    return standing("two-leaders", "the servers do not agree on the size of the meta group: there may be two groups");
+  }
+  if (later.leader === null && earlier.leader === null) {
+    return standing("down", later.whyNoLeader ?? "no server leads the meta group");
+  }
+  if (later.leader !== earlier.leader) {
+    return standing(
+      "electing",
+      `the meta leader changed from ${earlier.leader ?? "none"} to ${later.leader ?? "none"}`,
+    );
+  }
+  // If other servers name another leader, there may be two.
+  const others = [...new Set(later.claims.map(({ leader }) => leader))].filter(
+    (named) => named !== null && named !== later.leader,
+  );
+  if (others.length > 0) {
+    return standing(
+      "two-leaders",
+      `${later.leader} leads the meta group, but other servers name ${others.join(", ")} as its leader`,
+    );
+  }
+  return standing("led", "");
+}
+
+/** Servers that claim to lead the meta group. */
+export function claimants(meta: MetaPicture): readonly string[] {
+  return meta.claims.filter(({ server, leader }) => server === leader).map(({ server }) => server);
+}
+
+/**
+ * Whether servers disagree on the size. Empty servers do not count: after the loss of a disk they report their
+ * configured size.
+ */
+function sizesDiffer(meta: MetaPicture, { servers }: Sample): boolean {
+  const isEmpty = (name: string): boolean => {
+    const jetstream = servers.find((server) => server.name === name)?.jetstream;
+    return jetstream !== undefined && isSeen(jetstream) && seenOr(jetstream.streams, 1) === 0;
+  };
+  const told = meta.claims.filter(({ server }) => !isEmpty(server));
+  // With a leader, a follower may just be a moment behind.
+  return meta.leader === null && new Set(told.map(({ size }) => size)).size > 1;
+}
+
+/** Reasons why Relight must not do anything. */
+export function holdReasons(
+  picture: Picture,
+  meta: MetaStanding,
+  servers: ReadonlyMap<string, ServerStanding>,
+): readonly string[] {
+  const reasons: string[] = [];
+  if (meta.kind === "two-leaders") reasons.push(meta.why);
+  for (const { name, kind } of servers.values()) {
+    if (kind === "contradicted") {
+      reasons.push(`${name} does not answer Relight, but the meta leader hears it: the network may be cut`);
+    }
+  }
+  reasons.push(...(picture.earlier === null ? [] : rivalLeaders(picture.earlier, picture.later)));
+  return reasons;
+}
+
+/**
+ * Streams that two servers claim to lead, or whose replicas name different leaders in both looks: there is a partition,
+ * or two groups have the same name. Different names in only one look mean an election.
+ */
+function rivalLeaders(earlier: Sample, later: Sample): readonly string[] {
+  const claimed = (sample: Sample, both: boolean): ReadonlyMap<string, readonly string[]> => {
+    const found = new Map<string, readonly string[]>();
+    for (const account of sample.accounts) {
+      for (const stream of account.streams) {
+        const told = seenOr(stream.replicas, []).flatMap(({ leader }) => (leader === null ? [] : [leader]));
+        const named = [...new Set(told)].sort();
+        const key = streamKey(account.name, stream.name);
+        if (stream.claimants.length > 1) found.set(key, stream.claimants);
+        else if (both && named.length > 1) found.set(key, named);
+      }
+    }
+    return found;
+  };
+  const sure = new Map([...claimed(earlier, false), ...claimed(later, false)]);
+  const before = claimed(earlier, true);
+  for (const [key, servers] of claimed(later, true)) if (before.has(key) && !sure.has(key)) sure.set(key, servers);
+  return [...sure.entries()]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([key, servers]) => `more than one server may lead ${key}: ${nameList(servers)}`);
+}

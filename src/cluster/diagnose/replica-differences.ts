@@ -1,0 +1,93 @@
+import type { ReplicaPicture, StreamPicture } from "../state/picture.ts";
+import { seenOr } from "../state/unseen.ts";
+
+/** What is wrong with one replica of a stream, by the servers' own counters. */
+export interface ReplicaDifference {
+  readonly kind: /** Its own server reports lost messages. */
+    | "lost"
+    /** It has later messages than its leader, which may have been elected with an empty store. */
+    | "further"
+    /** It ends where its leader ends, but this counter differs. */
+    | "messages"
+    | "firstSeq"
+    | "bytes";
+  readonly replica: ReplicaPicture;
+  /** null: there is no leader, or its server did not report its replica. */
+  readonly leader: ReplicaPicture | null;
+}
+
+const counters = ["messages", "firstSeq", "bytes"] as const;
+
+/**
+ * How the replicas of a stream differ. The flag "current" proves nothing: it was seen on a full replica under an empty
+ * leader.
+ *
+ * Servers answer one after the other while messages arrive, so a difference counts only if two looks under the same
+ * leader show it. Lost messages count at once. Equal counters do not prove equal content. Pure.
+ */
+export function replicaDifferences(
+  earlier: StreamPicture | null | undefined,
+  later: StreamPicture,
+): readonly ReplicaDifference[] {
+  const leader = leaderOf(later);
+  const before = earlier && leader?.server === seenOr(earlier.leader, null) ? earlier : null;
+  return seenOr(later.replicas, []).flatMap((replica): ReplicaDifference[] => {
+    const lost: ReplicaDifference[] = replica.lost > 0 ? [{ kind: "lost", replica, leader }] : [];
+    const kind = leader && before ? lastingDifference(replica, leader, before) : null;
+    return kind === null ? lost : [...lost, { kind, replica, leader }];
+  });
+}
+
+/** Whether a replica has the same counters as its leader in this look, or is only behind. */
+export function isLikeLeader(replica: ReplicaPicture, leader: ReplicaPicture): boolean {
+  const { state: own } = replica;
+  const { state: its } = leader;
+  return (
+    own.lastSeq < its.lastSeq || (own.lastSeq === its.lastSeq && counters.every((name) => own[name] === its[name]))
+  );
+}
+
+/** "ends at 12, but its leader n1 at 10". */
+export function differenceText({ kind, replica, leader }: ReplicaDifference): string {
+  const { state } = replica;
+  const its = leader?.state ?? state;
+  switch (kind) {
+    case "lost":
+      return `reports that ${replica.lost} of its messages are lost`;
+    case "further":
+      return `ends at ${state.lastSeq}, but its leader ${leader?.server} at ${its.lastSeq}`;
+    case "firstSeq":
+      return `begins at ${state.firstSeq}, but its leader at ${its.firstSeq}`;
+    default:
+      return `has ${state[kind]} ${kind}, but its leader has ${its[kind]}`;
+  }
+}
+
+function lastingDifference(
+  replica: ReplicaPicture,
+  leader: ReplicaPicture,
+  before: StreamPicture,
+): Exclude<ReplicaDifference["kind"], "lost"> | null {
+  const own = replicaOn(before, replica.server)?.state;
+  const its = replicaOn(before, leader.server)?.state;
+  if (!own || !its || replica.server === leader.server) return null;
+  const { state: now } = replica;
+  if (Math.min(own.lastSeq, now.lastSeq) > leader.state.lastSeq) return "further";
+  if (now.lastSeq !== leader.state.lastSeq || own.lastSeq !== its.lastSeq) return null;
+  // If the gap changes, messages are just on their way.
+  return (
+    counters.find((name) => {
+      const gap = now[name] - leader.state[name];
+      return gap !== 0 && gap === own[name] - its[name];
+    }) ?? null
+  );
+}
+
+export function replicaOn(stream: StreamPicture, server: string): ReplicaPicture | undefined {
+  return seenOr(stream.replicas, []).find((replica) => replica.server === server);
+}
+
+/** The leader's own replica; null: there is no leader, or its server did not report it. */
+export function leaderOf(stream: StreamPicture): ReplicaPicture | null {
+  return replicaOn(stream, seenOr(stream.leader, null) ?? "") ?? null;
+}

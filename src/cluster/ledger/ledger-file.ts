@@ -1,0 +1,141 @@
+import { readFile, rename, rm } from "node:fs/promises";
+import { dirname } from "node:path";
+import { RelightError } from "../../errors.ts";
+import { FileLock } from "../../system/files/file-lock.ts";
+import { makeDirectory } from "../../system/files/make-directory.ts";
+import { fileSystemError, syncDirectory, writeDurably } from "../../system/files/staged-directory.ts";
+import { acceptStreams } from "../state/accept-streams.ts";
+import { emptyLedger, type Ledger, streamKey } from "../state/ledger.ts";
+import { mergeLedger } from "../state/merge-ledger.ts";
+import type { Picture } from "../state/picture.ts";
+import { isSameStream } from "../state/stream-identity.ts";
+import { isSeen } from "../state/unseen.ts";
+
+/**
+ * Reads a ledger. Returns undefined if there is no file yet. Throws USAGE if the file holds something else, and
+ * FILE_SYSTEM.
+ */
+export async function readLedgerFile(path: string): Promise<Ledger | undefined> {
+  let text: string;
+  try {
+    text = await readFile(path, "utf8");
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    throw fileSystemError(`cannot read ${path}`, error);
+  }
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch {
+    value = undefined;
+  }
+  if (!isLedger(value)) {
+    throw new RelightError("USAGE", `${path} is not a cluster ledger that this version of Relight can read`, {
+      hint: "The file was not changed. Give the ledger of an earlier run, or a file that does not exist yet.",
+    });
+  }
+  return value;
+}
+
+/**
+ * Changes a ledger file under a lock. Reads the file again first, and replaces it as a whole or not at all. Throws
+ * USAGE, LOCKED, FILE_SYSTEM, and what `change` throws.
+ */
+export async function changeLedgerFile(path: string, change: (ledger: Ledger) => Ledger): Promise<Ledger> {
+  const directory = dirname(path);
+  try {
+    await makeDirectory(directory);
+  } catch (error) {
+    throw fileSystemError(`cannot create ${directory}`, error);
+  }
+  await using _ = await FileLock.take(`${path}.lock`, { waitMs: 10_000, what: `the ledger ${path}` });
+  const changed = change((await readLedgerFile(path)) ?? emptyLedger);
+  const staged = `${path}.${process.pid}.partial`;
+  try {
+    await rm(staged, { force: true });
+    await writeDurably(staged, `${JSON.stringify(changed)}\n`);
+    await rename(staged, path);
+    await syncDirectory(directory);
+  } catch (error) {
+    await rm(staged, { force: true });
+    throw error instanceof RelightError ? error : fileSystemError(`cannot write ${path}`, error);
+  }
+  return changed;
+}
+
+/**
+ * Adds a picture to a ledger file. The present state of the accepted streams becomes their new baseline. Throws USAGE
+ * if the ledger belongs to another cluster, LOCKED and FILE_SYSTEM.
+ */
+export function mergeLedgerFile(
+  path: string,
+  picture: Picture,
+  accept: readonly string[] = [],
+  inBackups: readonly string[] = [],
+): Promise<Ledger> {
+  return changeLedgerFile(path, (known) => {
+    refuseForeignLedger(path, known, picture);
+    return mergeLedger(accept.length === 0 ? known : acceptStreams(known, accept, picture.later, inBackups), picture);
+  });
+}
+
+/**
+ * Refuses to mix two clusters in one ledger, because each would seem to have lost the other's streams. Compares the
+ * servers' names. Clusters that were set up alike may share them, so it also compares when the streams were created.
+ */
+export function refuseForeignLedger(path: string, { servers: all, streams }: Ledger, { later }: Picture): void {
+  // A ledger that was taken over from a recovery may know only the servers that it removed.
+  const servers = all.filter(({ removedAt }) => removedAt == null);
+  const seen = later.servers.filter(({ answers }) => isSeen(answers));
+  if (servers.length > 0 && seen.length > 0) {
+    const shared = seen.some(({ name, cluster }) =>
+      servers.some((one) => one.name === name && (one.cluster === null || !isSeen(cluster) || one.cluster === cluster)),
+    );
+    if (!shared) {
+      throw new RelightError("USAGE", `${path} is the ledger of another cluster, with the servers ${names(servers)}`, {
+        hint: `This cluster has the servers ${names(seen)}. Give each cluster its own ledger with --ledger. The file was not changed.`,
+      });
+    }
+  }
+  const there = new Map(
+    later.accounts.flatMap((account) => account.streams).map((one) => [streamKey(one.account, one.name), one]),
+  );
+  const both = streams.flatMap((stream) => {
+    const now = there.get(streamKey(stream.account, stream.name));
+    return stream.created === null || stream.deletedAt !== null || now === undefined || !isSeen(now.created)
+      ? []
+      : [isSameStream(stream, now)];
+  });
+  if (both.length < 2 || both.includes(true)) return;
+  throw new RelightError(
+    "USAGE",
+    `${path} has ${both.length} streams with the names of this cluster's, but none was created at the same time`,
+    {
+      hint:
+        "If it belongs to another cluster of the same name, give this cluster its own ledger: --ledger <file>. If this cluster lost " +
+        "all streams and they were created again, keep the ledger and every backup. The file was not changed.",
+    },
+  );
+}
+
+const names = (servers: readonly { readonly name: string }[]): string => servers.map(({ name }) => name).join(", ");
+
+function isLedger(value: unknown): value is Ledger {
+  const ledger = value as Partial<Ledger> | null | undefined;
+  return (
+    typeof ledger === "object" &&
+    ledger?.format === "relight-cluster-ledger" &&
+    ledger.formatVersion === 1 &&
+    Array.isArray(ledger.servers) &&
+    ledger.servers.every((server) => typeof server?.name === "string" && typeof server.peer === "string") &&
+    Array.isArray(ledger.streams) &&
+    ledger.streams.every(
+      (stream) =>
+        typeof stream?.account === "string" &&
+        typeof stream.name === "string" &&
+        Array.isArray(stream.servers) &&
+        Array.isArray(stream.origins) &&
+        Array.isArray(stream.consumers),
+    )
+  );
+}

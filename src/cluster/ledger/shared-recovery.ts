@@ -1,0 +1,146 @@
+import { randomUUID } from "node:crypto";
+import { existsSync } from "node:fs";
+import { basename, dirname, resolve } from "node:path";
+import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
+import { type Attachment, readAttachment, writeAttachment } from "../../repository/attachments.ts";
+import { writeReport } from "../../repository/reports.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { emptyLedger, type Ledger, type SharedMark } from "../state/ledger.ts";
+import { pendingStreams, recordedWork } from "../state/pending-work.ts";
+import { changeLedgerFile, readLedgerFile } from "./ledger-file.ts";
+import { recoveryPlaces } from "./recovery-places.ts";
+import {
+  type FoundReport,
+  type RecoveryReport,
+  RecoveryReports,
+  recoveryKind,
+  takeOverRecovery,
+} from "./recovery-reports.ts";
+
+export interface SharedRecoveryOptions {
+  readonly repository: Repository;
+  readonly cluster: string;
+  /** The ledger's file. */
+  readonly ledger: string;
+  /** The directory for backups that the recovery makes. */
+  readonly newBackups: string;
+  readonly onWarning: (text: string) => void;
+}
+
+/** Keeps the pending work of a recovery in its repository, so that any host can finish it. */
+export class SharedRecovery {
+  readonly #options: SharedRecoveryOptions;
+  readonly #reports: RecoveryReports;
+  /** The report that the ledger is based on. */
+  #last: RecoveryReport | undefined;
+  /** The ids of the reports that this run has sent. One may have arrived although the store reported an error. */
+  readonly #sent = new Set<string>();
+  #writing: Promise<unknown> = Promise.resolve();
+  /** The repository could not be written when the work began, so the work stays on this host. */
+  #isLocal = false;
+
+  private constructor(options: SharedRecoveryOptions) {
+    this.#options = options;
+    this.#reports = new RecoveryReports(options.repository, options.cluster);
+  }
+
+  /** Takes over what other hosts have left, with the backups that they made. Throws the repository's errors. */
+  static async open(options: SharedRecoveryOptions): Promise<SharedRecovery> {
+    const shared = new SharedRecovery(options);
+    const { repository, ledger } = options;
+    const last = await takeOverRecovery(ledger, shared.#reports);
+    shared.#last = last;
+    for (const path of backupsOf((await readLedgerFile(ledger)) ?? emptyLedger)) {
+      const attachment = last?.backups[basename(path)];
+      if (attachment && !existsSync(path)) await readAttachment(repository, attachment, path);
+    }
+    return shared;
+  }
+
+  /** Names of the reports that cannot be read. They may list work that nobody else knows. */
+  get damaged(): readonly string[] {
+    return [...this.#reports.damaged];
+  }
+
+  /**
+   * Writes the ledger to the repository if its work has changed. Throws LOCKED if another host has taken the recovery
+   * over. Throws the repository's errors if it lists pending work, which would mislead the next host from now on.
+   */
+  share({ hasEnded = false } = {}): Promise<void> {
+    const written = this.#writing.then(() => this.#share(hasEnded));
+    this.#writing = written.catch(() => {});
+    return written;
+  }
+
+  async #share(hasEnded: boolean): Promise<void> {
+    const ledger = await readLedgerFile(this.#options.ledger);
+    if (ledger === undefined || this.#isLocal) return;
+    const isSame = recordedWork(ledger) === recordedWork(this.#last?.ledger ?? emptyLedger);
+    if (isSame && !(hasEnded && this.#last?.hasEnded === false)) return;
+    try {
+      await this.#write(ledger, hasEnded);
+    } catch (error) {
+      if (isRelightError(error, "LOCKED") || pendingStreams(this.#last?.ledger ?? emptyLedger).length > 0) throw error;
+      // A repository that can only be read is no reason to leave a cluster down.
+      this.#isLocal = true;
+      await changeLedgerFile(this.#options.ledger, (known) => ({ ...known, shared: this.#last?.ledger.shared }));
+      this.#options.onWarning(
+        `the repository cannot be written, so only this host can finish this recovery: ${asRelightError(error).message}`,
+      );
+    }
+  }
+
+  async #write(ledger: Ledger, hasEnded: boolean): Promise<void> {
+    const { repository } = this.#options;
+    const before = await this.#reports.list();
+    const newest = before.at(-1)?.ledger.shared;
+    if (newest && newest.id !== this.#last?.ledger.shared.id && !this.#sent.has(newest.id)) {
+      throw new RelightError("LOCKED", "another host has taken over the recovery of this cluster", {
+        hint: "Let that run finish. If it has ended, run this command again.",
+      });
+    }
+    const shared: SharedMark = {
+      ...{ repository: repository.config.id, revision: (newest?.revision ?? 0) + 1, id: randomUUID() },
+      pending: pendingStreams(ledger),
+    };
+    const report = { ledger: { ...ledger, shared }, hasEnded, backups: await this.#attach(ledger) };
+    // If this host dies right after the report, it must know that another one may have finished the work.
+    await changeLedgerFile(this.#options.ledger, (known) => {
+      const pending = [...new Set([...(known.shared?.pending ?? []), ...shared.pending])];
+      return { ...known, shared: { ...shared, id: known.shared?.id ?? "", pending } };
+    });
+    this.#sent.add(shared.id);
+    await writeReport(repository, recoveryKind, report);
+    this.#last = report;
+    await changeLedgerFile(this.#options.ledger, (known) => ({ ...known, shared }));
+    // Best effort: the next report deletes what stays.
+    await this.#delete(before, report).catch(() => {});
+  }
+
+  /** Stores the backups that exist only on this host, such as that of the messages in a stub. */
+  async #attach(ledger: Ledger): Promise<RecoveryReport["backups"]> {
+    const { repository, newBackups } = this.#options;
+    const own = [newBackups, recoveryPlaces(this.#options.ledger).newBackups].map((path) => resolve(path));
+    const backups: Record<string, Attachment> = {};
+    for (const path of backupsOf(ledger).filter((one) => own.includes(dirname(resolve(one))))) {
+      const stored = this.#last?.backups[basename(path)];
+      if (stored || existsSync(path)) backups[basename(path)] = stored ?? (await writeAttachment(repository, path));
+    }
+    return backups;
+  }
+
+  async #delete(reports: readonly FoundReport[], kept: RecoveryReport): Promise<void> {
+    const needed = new Set(objectsOf(kept));
+    for (const report of reports) {
+      const names = [...objectsOf(report).filter((name) => !needed.has(name)), report.name];
+      for (const name of names) await this.#options.repository.store.delete(name);
+    }
+  }
+}
+
+/** The directories that owed restores need. */
+const backupsOf = ({ streams }: Ledger): readonly string[] =>
+  streams.flatMap(({ owed }) => (owed ? [owed, ...(owed.meanwhile ?? [])].map(({ backup }) => backup) : []));
+
+const objectsOf = ({ backups }: RecoveryReport): readonly string[] =>
+  Object.values(backups).flatMap((files) => files.flatMap(({ objects }) => objects));

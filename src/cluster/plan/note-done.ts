@@ -1,0 +1,124 @@
+import { isAmong } from "../../jetstream/created-time.ts";
+import {
+  acceptStream,
+  type Ledger,
+  type LedgerStream,
+  type OwedConsumer,
+  streamKey,
+  withEntry,
+  withoutBaseline,
+  withStream,
+} from "../state/ledger.ts";
+import { noteOwed } from "../state/owed-restores.ts";
+import type { PlanStep } from "./cluster-plan.ts";
+
+type NotedStep = Pick<PlanStep, "kind" | "target" | "arguments"> & Partial<Pick<PlanStep, "givesUp">>;
+
+/** Accepts the loss of released streams without a backup, so that they do not count as missing any more. */
+function releasedFor(ledger: Ledger, { givesUp = [] }: NotedStep, at: string): Ledger {
+  const released = givesUp.filter(({ backup }) => backup === null);
+  return released.reduce((known, { account, stream }) => acceptStream(known, streamKey(account, stream), at), ledger);
+}
+
+/**
+ * Notes facts about a finished step that no picture shows: that a leader stepped down, how many replicas a stream had,
+ * that Relight itself deleted a stream to restore it, and which server was removed.
+ */
+export function noteDone(ledger: Ledger, step: NotedStep, at: string): Ledger {
+  const { server, account, stream, consumer } = step.target;
+  const key = account !== null && stream !== null ? streamKey(account, stream) : null;
+  switch (step.kind) {
+    case "peer-remove":
+      if (key !== null || server === null) return ledger;
+      return {
+        ...releasedFor(ledger, step, at),
+        servers: ledger.servers.map((one) => (one.name === server ? { ...one, removedAt: at } : one)),
+      };
+    case "step-down":
+      if (key === null) return ledger;
+      if (consumer === null) return withStream(ledger, key, (one) => ({ ...one, stepDownAt: at }));
+      return withStream(ledger, key, (one) => ({
+        ...one,
+        consumers: one.consumers.map((known) => (known.name === consumer ? { ...known, stepDownAt: at } : known)),
+      }));
+    case "scale-down":
+      // If this takes several steps, the first number counts.
+      return key === null
+        ? ledger
+        : withStream(ledger, key, (one) => ({ ...one, scaledFrom: one.scaledFrom ?? one.replicas, stepDownAt: null }));
+    case "scale-up":
+      return key === null ? ledger : withStream(ledger, key, (one) => ({ ...one, scaledFrom: null }));
+    case "delete-stub":
+      // From now on it is known why the stream is missing: it will be restored.
+      return key === null ? ledger : withStream(ledger, key, (one) => ({ ...one, deletedAt: at, restoringAt: null }));
+    case "restore":
+      return key === null
+        ? ledger
+        : withStream(ledger, key, (one) => ({
+            ...withoutBaseline(one),
+            restoredFrom: originsOf(one, step.arguments.created),
+            scaledFrom: owedReplicas(one, step),
+            owedConsumers: owedConsumers(one),
+          }));
+    default:
+      return ledger;
+  }
+}
+
+/** If a stream is restored with fewer replicas than it had, it gets them back later. */
+function owedReplicas({ replicas, scaledFrom }: LedgerStream, step: NotedStep): number | null {
+  const had = Math.max(replicas ?? 1, scaledFrom ?? 1);
+  return step.arguments.replicas !== null && had > step.arguments.replicas ? had : null;
+}
+
+/** The durable consumers that a restored stream must have again. The next look clears those that are there. */
+function owedConsumers({ consumers, owedConsumers: before = [] }: LedgerStream): readonly OwedConsumer[] {
+  const all = [...before, ...consumers.filter(({ durable }) => durable)];
+  return [...new Map(all.map(({ name, ackFloor }) => [name, { name, ackFloor }])).values()];
+}
+
+/** Creation times of the streams that a restored one continues. The restore gives it a new creation time. */
+function originsOf({ created, restoredFrom = [] }: LedgerStream, of: string | null): readonly string[] {
+  if (of === null) return [];
+  return isAmong(of, created === null ? restoredFrom : [...restoredFrom, created])
+    ? [...new Set([...restoredFrom, of])]
+    : [of];
+}
+
+/**
+ * Notes facts about a step before its request is sent. If no answer comes or Relight is killed, the step may still have
+ * been done, and only the ledger tells that Relight did it. If it was not done, the note does no harm.
+ */
+export function noteBegun(ledger: Ledger, step: NotedStep, at: string): Ledger {
+  const { server, account, stream } = step.target;
+  const { givesUp = [] } = step;
+  switch (step.kind) {
+    case "peer-remove":
+      // Released streams are forgotten only after the removal was verified.
+      return noteOwed(noteDone(ledger, { ...step, givesUp: [] }, at), givesUp, `${server} was removed`, at);
+    case "scale-down":
+      return noteDone(ledger, step, at);
+    case "delete-stub": {
+      if (account === null || stream === null) return ledger;
+      const owing = noteOwed(ledger, givesUp, "what was left of it was deleted", at);
+      const key = streamKey(account, stream);
+      // A person chose between two streams of this name. The backups of the other one show no loss any more.
+      const accepted = step.arguments.newer === "keep" ? { ...ledger.accepted, [key]: at } : ledger.accepted;
+      return withStream({ ...owing, accepted }, key, (one) => ({ ...one, deletedAt: at }));
+    }
+    case "restore":
+      return account === null || stream === null
+        ? ledger
+        : withStream(
+            withEntry(ledger, { account, name: stream, created: step.arguments.created }, at),
+            streamKey(account, stream),
+            (one) => ({
+              ...one,
+              restoringAt: at,
+              scaledFrom: owedReplicas(one, step),
+            }),
+          );
+    default:
+      return ledger;
+  }
+}

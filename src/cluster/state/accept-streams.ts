@@ -1,0 +1,40 @@
+import { RelightError } from "../../errors.ts";
+import { nameList } from "../../name-list.ts";
+import { acceptStream, type Ledger, streamKey } from "./ledger.ts";
+import type { Sample } from "./picture.ts";
+import { isSeen } from "./unseen.ts";
+
+/**
+ * Accepts these streams ("ACCOUNT/STREAM") as they are now, because a person deleted, emptied or re-created them on
+ * purpose. Streams that do not exist any more are forgotten; the others get a new baseline. `inBackups`: names of
+ * streams in the backups at hand. Pure. Throws USAGE for a stream that neither the ledger, the cluster nor a backup
+ * knows: the name may be mistyped.
+ */
+export function acceptStreams(
+  ledger: Ledger,
+  keys: readonly string[],
+  { accounts, takenAt }: Sample,
+  inBackups: readonly string[] = [],
+): Ledger {
+  const there = new Set(
+    accounts.flatMap(({ streams }) =>
+      streams.filter(({ answer }) => answer.kind !== "not-found").map(({ account, name }) => streamKey(account, name)),
+    ),
+  );
+  const complete = new Set(accounts.filter(({ inventory }) => isSeen(inventory)).map(({ name }) => name));
+  const known = ledger.streams.map(({ account, name }) => streamKey(account, name));
+  const isSaved = (key: string): boolean => inBackups.includes(key.slice(key.indexOf("/") + 1));
+  const unknown = keys.filter((key) => !known.includes(key) && !there.has(key) && !isSaved(key));
+  if (unknown.length > 0) {
+    throw new RelightError("USAGE", `--accept: no stream ${nameList(unknown)} is known in this cluster`, {
+      hint: "Name streams as the plan does: ACCOUNT/STREAM.",
+    });
+  }
+  const accepted = keys.reduce((before, key) => acceptStream(before, key, takenAt), ledger);
+  const isGone = (account: string, key: string): boolean =>
+    keys.includes(key) && complete.has(account) && !there.has(key);
+  return {
+    ...accepted,
+    streams: accepted.streams.filter(({ account, name }) => !isGone(account, streamKey(account, name))),
+  };
+}

@@ -1,0 +1,197 @@
+import { isAmong } from "../../jetstream/created-time.ts";
+import { keepsUp } from "../../jetstream/keeps-up.ts";
+import { deletedStreams } from "./deleted-streams.ts";
+import {
+  type Ledger,
+  type LedgerConsumer,
+  type LedgerHistory,
+  type LedgerServer,
+  type LedgerStream,
+  streamKey,
+} from "./ledger.ts";
+import { localOrigins } from "./local-origins.ts";
+import { isPaid } from "./owed-restores.ts";
+import type { ConsumerPicture, Picture, Sample, ServerPicture, StreamCounters, StreamPicture } from "./picture.ts";
+import { creationTimes, isSameHistory, isSameStream, knownTimes } from "./stream-identity.ts";
+import { laggards } from "./stream-picture.ts";
+import { isSeen, seenOr } from "./unseen.ts";
+
+/** How long a stream that was deleted on request can still be restored by its name, in ms: a week. */
+const forgottenMs = 604_800_000;
+
+/**
+ * Adds one more look to the ledger. Nothing is forgotten just because it was not seen, and a baseline never goes back:
+ * if the picture shows less than before, the ledger keeps the proof of the loss. The exception is `deletedStreams`.
+ */
+export function mergeLedger(ledger: Ledger, picture: Picture): Ledger {
+  const sample = picture.later;
+  const servers = new Map(ledger.servers.map((server) => [server.name, server]));
+  const members = isSeen(sample.meta) ? seenOr(sample.meta.peers, []).map(({ peer }) => peer) : [];
+  for (const server of sample.servers) {
+    servers.set(server.name, mergeServer(servers.get(server.name), server, members.includes(server.peer), sample));
+  }
+  const deleted = deletedStreams({ ...ledger, servers: [...servers.values()] }, sample);
+  const streams = new Map<string, LedgerStream>();
+  for (const known of ledger.streams) {
+    const key = streamKey(known.account, known.name);
+    const goneOnRequestAt = known.goneOnRequestAt ?? (deleted.has(key) ? sample.takenAt : null);
+    const longAgo = goneOnRequestAt !== null && Date.parse(sample.takenAt) - Date.parse(goneOnRequestAt) > forgottenMs;
+    if (!longAgo) streams.set(key, { ...known, goneOnRequestAt });
+  }
+  for (const { streams: seen } of sample.accounts) {
+    for (const stream of seen) {
+      const key = streamKey(stream.account, stream.name);
+      const known = streams.get(key);
+      // Servers still list a deleted stream for a moment. Its entry stays, because a person may want it back.
+      if (stream.answer.kind === "not-found" && known?.goneOnRequestAt != null) continue;
+      // A removed server that is back serves its old copy for a moment, until it learns that it has to delete it.
+      if (known?.owed != null && servers.get(seenOr(stream.leader, null) ?? "")?.removedAt != null) continue;
+      streams.set(key, mergeStream(known, stream, sample));
+    }
+  }
+  const made = Object.fromEntries([...deleted].map((key) => [key, sample.takenAt]));
+  return {
+    ...ledger,
+    accepted: deleted.size > 0 ? { ...ledger.accepted, ...made } : ledger.accepted,
+    deletedOnRequest: deleted.size > 0 ? { ...ledger.deletedOnRequest, ...made } : ledger.deletedOnRequest,
+    updatedAt: sample.takenAt,
+    servers: [...servers.values()].sort((a, b) => order(a.name, b.name)),
+    streams: [...streams.values()].sort((a, b) => order(a.account, b.account) || order(a.name, b.name)),
+  };
+}
+
+function mergeServer(
+  known: LedgerServer | undefined,
+  seen: ServerPicture,
+  member: boolean,
+  { takenAt }: Sample,
+): LedgerServer {
+  const answers = seenOr(seen.answers, false);
+  const process = known?.process ?? null;
+  return {
+    name: seen.name,
+    peer: seen.peer,
+    cluster: seenOr(seen.cluster, known?.cluster ?? null),
+    tags: seenOr(seen.tags, known?.tags ?? []),
+    lastSeen: seen.lastSeen ?? known?.lastSeen ?? null,
+    missedAt: answers ? null : (known?.missedAt ?? (seen.answers === false ? takenAt : null)),
+    // A removed server counts as back only if it is a member with JetStream on. An answer alone is not enough.
+    removedAt:
+      answers && member && isSeen(seen.jetstream) && seen.jetstream.enabled ? null : (known?.removedAt ?? null),
+    process: isSeen(seen.id) && seen.id !== process?.id ? { id: seen.id, since: takenAt } : process,
+  };
+}
+
+function mergeStream(before: LedgerStream | undefined, seen: StreamPicture, sample: Sample): LedgerStream {
+  const at = sample.takenAt;
+  const times = creationTimes(seen);
+  // If a deleted stream's name is in use again, that is a new stream, unless its identity shows that it is the old one.
+  const isBack = before?.created == null || (times.length > 0 && isSameStream(before, seen));
+  const known = before?.goneOnRequestAt != null && !isBack ? undefined : before;
+  const config = isSeen(seen.config) ? seen.config : undefined;
+  const leader = seenOr(seen.leader, null);
+  const state = seenOr(seen.state, null);
+  const created = seenOr(seen.created, null);
+  const unbroken = known === undefined || isSameStream(known, seen);
+  const other = !unbroken && created !== null ? created : null;
+  const same = known?.created != null && created !== null && unbroken;
+  // Changes of a stream that Relight has deleted or is restoring are expected.
+  const settling = known?.deletedAt != null || known?.restoringAt != null;
+  const anew =
+    other !== null && !settling && leader !== null && state !== null && state.lastSeq > 0
+      ? { created: other, createdToo: times, counters: furtherOf(known?.anew, times, state), countersAt: at }
+      : (known?.anew ?? null);
+  // What an unfinished restore has left may be deleted again, so it pays nothing.
+  const isBackAgain = known?.owed != null && known.restoringAt === null && leader !== null && isPaid(known.owed, state);
+  const owed = isBackAgain ? null : (known?.owed ?? null);
+  const lacking = known?.owedConsumers?.filter(
+    ({ name }) => !seenOr(seen.consumers, []).some((one) => one.name === name),
+  );
+  // The stream that took the place of a lost one never sets the baseline.
+  const grew =
+    state !== null &&
+    unbroken &&
+    owed === null &&
+    state.lastSeq >= (known?.counters?.lastSeq ?? 0) &&
+    isSameHistory(known?.counters ?? null, state) !== false;
+  const peers = seenOr(seen.peers, []);
+  const servers = peers.length > 0 ? peers.map(({ name, peer }) => name ?? peer) : leader === null ? [] : [leader];
+  // A stream that no server reports may be on a server that answers but has forgotten it.
+  const unheld =
+    !isSeen(seen.leader) &&
+    isSeen(seen.replicas) &&
+    seen.replicas.length === 0 &&
+    sample.servers.some(({ name, answers }) => seenOr(answers, false) && known?.servers.includes(name));
+  const leaderless = (isSeen(seen.leader) && leader === null && servers.length > 0) || unheld;
+  const behind = leader !== null && peers.some(({ standing }) => isSeen(standing) && !keepsUp(standing));
+  const moving = seen.desired !== null || (config !== undefined && peers.length > config.replicas);
+  const since = (trouble: boolean, before: string | null | undefined): string | null =>
+    trouble ? (before ?? at) : null;
+  return {
+    account: seen.account,
+    name: seen.name,
+    created: unbroken ? (created ?? known?.created ?? null) : known.created,
+    createdToo: unbroken ? [...new Set([...(known ? knownTimes(known) : []), ...times])] : (known.createdToo ?? []),
+    raftGroup: seenOr(seen.raftGroup, null) ?? known?.raftGroup ?? null,
+    replicas: config?.replicas ?? known?.replicas ?? null,
+    storage: config?.storage ?? known?.storage ?? null,
+    servers: leader !== null && servers.length > 0 ? servers : (known?.servers ?? servers),
+    origins: config ? localOrigins(config) : (known?.origins ?? []),
+    counters: grew ? state : (known?.counters ?? null),
+    countersAt: grew ? at : (known?.countersAt ?? null),
+    seenAt: at,
+    consumers:
+      grew && isSeen(seen.consumers) ? seen.consumers.map((one) => remember(one, known, at)) : (known?.consumers ?? []),
+    leaderlessSince: since(leaderless, known?.leaderlessSince),
+    behindSince: since(behind, known?.behindSince),
+    movingSince: since(moving, known?.movingSince),
+    stepDownAt: leaderless ? (known?.stepDownAt ?? null) : null,
+    scaledFrom: !settling && hasReplicas(seen, known?.scaledFrom) ? null : (known?.scaledFrom ?? null),
+    // If the same stream still has everything, its deletion was never sent or had no effect.
+    deletedAt: grew && leader !== null && state.lastSeq > 0 && same ? null : (known?.deletedAt ?? null),
+    goneOnRequestAt: null,
+    restoringAt: known?.restoringAt ?? null,
+    anew: same ? null : anew,
+    restoredFrom: known?.restoredFrom ?? [],
+    owed,
+    owedConsumers: lacking?.length ? lacking : undefined,
+  };
+}
+
+/** Whether the stream has all the replicas that it had before it was scaled down. */
+function hasReplicas({ leader, config, peers }: StreamPicture, wanted: number | null | undefined): boolean {
+  if (!wanted || seenOr(leader, null) === null || !isSeen(config) || !isSeen(peers)) return false;
+  const current = peers.filter(({ standing }) => isSeen(standing) && keepsUp(standing));
+  return config.replicas >= wanted && current.length >= wanted;
+}
+
+/** The counters that reach further: they never go back. */
+function furtherOf(
+  known: LedgerHistory | null | undefined,
+  times: readonly string[],
+  seen: StreamCounters,
+): StreamCounters {
+  const same = known != null && knownTimes(known).some((time) => isAmong(time, times));
+  return same && known.counters.lastSeq > seen.lastSeq ? known.counters : seen;
+}
+
+/** Positions never go back, like counters. So a consumer that was reset shows less than the ledger. */
+function remember(consumer: ConsumerPicture, stream: LedgerStream | undefined, at: string): LedgerConsumer {
+  const known = stream?.consumers.find(({ name }) => name === consumer.name);
+  const further = (seen: number | null, before: number | null | undefined): number | null =>
+    seen === null ? (before ?? null) : Math.max(seen, before ?? 0);
+  const peers = seenOr(consumer.peers, []).map(({ name, peer }) => name ?? peer);
+  const leader = seenOr(consumer.leader, null);
+  return {
+    name: consumer.name,
+    durable: seenOr(consumer.durable, known?.durable ?? false),
+    replicas: seenOr(consumer.replicas, known?.replicas ?? 1),
+    servers: peers.length > 0 ? peers : leader === null ? (known?.servers ?? []) : [leader],
+    delivered: further(seenOr(consumer.delivered, null), known?.delivered),
+    ackFloor: further(seenOr(consumer.ackFloor, null), known?.ackFloor),
+    stepDownAt: (leader === null && known?.stepDownAt) || undefined,
+    behindSince: leader !== null && laggards(consumer).length > 0 ? (known?.behindSince ?? at) : undefined,
+  };
+}
+
+const order = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);

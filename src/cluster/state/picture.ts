@@ -1,0 +1,72 @@
+import type { MetaPicture, ServerPicture } from "./server-picture.ts";
+import type { StreamPicture } from "./stream-picture.ts";
+import type { Known } from "./unseen.ts";
+
+export type * from "./server-picture.ts";
+export type * from "./stream-picture.ts";
+export type * from "./unseen.ts";
+
+/**
+ * What Relight saw of a cluster: plain JSON data. Diagnosis and plan are pure functions of it.
+ *
+ * A picture has two looks, because one can mislead: a leader that was cut off claims to lead for up to 24 s, replicas
+ * lag for a moment, and moving streams pass through odd states. Act only on what both looks show.
+ *
+ * `null` means that there is none. An `Unseen` means that it could not be seen, and says why. No key is ever left out.
+ * Times are RFC 3339 by Relight's clock, spans are in ms, sizes in bytes.
+ */
+export interface Picture {
+  readonly format: "relight-cluster-picture";
+  readonly formatVersion: 1;
+  /** The earlier look; null: only one was taken, which is enough to show the cluster but never to act on it. */
+  readonly earlier: Sample | null;
+  readonly later: Sample;
+}
+
+/** One look at the cluster, which took `tookMs`. */
+export interface Sample {
+  readonly takenAt: string;
+  readonly tookMs: number;
+  readonly sight: Sight;
+  /** All servers that answered or that others mention. Sorted by name. */
+  readonly servers: readonly ServerPicture[];
+  readonly meta: Known<MetaPicture>;
+  /** Sorted by name. With a system credential: all accounts that have a stream on any server. */
+  readonly accounts: readonly AccountPicture[];
+}
+
+/** What the credentials allowed Relight to see. */
+export interface Sight {
+  /** The servers' own answers (PING, JSZ), which only the system account may ask for. */
+  readonly system: Known<"answers">;
+  /**
+   * Whether every known server answered. Only then is a stream that none of them holds on no living server. Unseen
+   * without a system credential, or if the number of servers is not known.
+   */
+  readonly allServersAnswered: Known<boolean>;
+  /**
+   * Only present for a standalone server, which has no meta group and no replicas. This is known even without a system
+   * credential.
+   */
+  readonly standalone?: true;
+  /** The account of the ordinary credential; unseen where none was given or it did not answer. */
+  readonly account: Known<string>;
+  /** The accounts of further credentials, in their order. */
+  readonly others: readonly Known<string>[];
+}
+
+export interface AccountPicture {
+  readonly name: string;
+  /**
+   * "complete": the meta group listed all streams (STREAM.NAMES), even dead ones. Unseen: `streams` has only those on
+   * living servers, so it does not show a lost R1 stream.
+   */
+  readonly inventory: Known<"complete">;
+  /** Sorted by name. */
+  readonly streams: readonly StreamPicture[];
+}
+
+/** All streams of a sample. */
+export function allStreams({ accounts }: Sample): readonly StreamPicture[] {
+  return accounts.flatMap(({ streams }) => streams);
+}

@@ -1,0 +1,129 @@
+import type { Placement } from "../../jetstream/api-types.ts";
+import { keepsUp } from "../../jetstream/keeps-up.ts";
+import type { PeerPicture } from "./server-picture.ts";
+import { isSeen, type Known, seenOr } from "./unseen.ts";
+
+/** A stream in one look, from its own account (STREAM.INFO), from the servers with a replica (JSZ), or both. */
+export interface StreamPicture {
+  readonly account: string;
+  readonly name: string;
+  /** The result of STREAM.INFO. Even if that failed, the servers may have reported everything below. */
+  readonly answer: StreamAnswer;
+  readonly config: Known<StreamSettings>;
+  /**
+   * It stays the same when a peer-remove re-creates the stream empty, so it does not prove that no message was lost.
+   */
+  readonly created: Known<string>;
+  /** null: none was reported, which is usual for an R1 stream. */
+  readonly raftGroup: Known<string | null>;
+  /** The effective leader; null: there is none. */
+  readonly leader: Known<string | null>;
+  /** Servers that claim to lead. If there is more than one, do nothing. */
+  readonly claimants: readonly string[];
+  /**
+   * The members of the group, including the leader. More than `config.replicas` while a stream moves, fewer after a
+   * loss.
+   */
+  readonly peers: Known<readonly PeerPicture[]>;
+  /** As the leader reports. Unseen without a leader: a follower that reports no messages proves nothing. */
+  readonly state: Known<StreamCounters>;
+  /**
+   * Replicas that servers reported themselves. If all servers answered and this is empty, no living server has the
+   * stream.
+   */
+  readonly replicas: Known<readonly ReplicaPicture[]>;
+  /**
+   * A change that is under way (2.15); null: none, or an older version, which shows more peers than replicas instead.
+   */
+  readonly desired: DesiredPicture | null;
+  readonly consumers: Known<readonly ConsumerPicture[]>;
+}
+
+export type StreamAnswer =
+  /** STREAM.INFO was answered. Without a leader a follower answers. */
+  | { readonly kind: "answered" }
+  /** The server said that every server with a replica is offline (10118). */
+  | { readonly kind: "offline"; readonly detail: string }
+  /** No answer in time: unknown. */
+  | { readonly kind: "timeout" }
+  /** Any other error, such as no meta leader (10008). */
+  | { readonly kind: "refused"; readonly detail: string }
+  /** The account does not list the stream, although a server may still have a replica. */
+  | { readonly kind: "not-found" }
+  /** It was not asked: no credential of its account. */
+  | { readonly kind: "not-asked" };
+
+/** The settings that matter for the recovery of a stream. */
+export interface StreamSettings {
+  /** R: how many replicas are wanted. */
+  readonly replicas: number;
+  readonly storage: "file" | "memory";
+  readonly retention: "limits" | "interest" | "workqueue";
+  readonly placement: Placement | null;
+  /** -1: no limit. */
+  readonly maxBytes: number;
+  /** A stream without a leader can still be read by DIRECT.GET. */
+  readonly allowDirect: boolean;
+  readonly sealed: boolean;
+  /** The stream that this one mirrors; null: it is not a mirror. */
+  readonly mirror: OriginPicture | null;
+  readonly sources: readonly OriginPicture[];
+}
+
+export interface OriginPicture {
+  readonly name: string;
+  /** API prefix of another account or domain; null: the same account. */
+  readonly external: string | null;
+}
+
+export interface StreamCounters {
+  readonly messages: number;
+  readonly bytes: number;
+  readonly firstSeq: number;
+  readonly lastSeq: number;
+  readonly deleted: number;
+  /** When the first and the last message were stored; null: there is none. Ledgers of older releases do not say. */
+  readonly firstTime?: string | null;
+  readonly lastTime?: string | null;
+}
+
+/** What a server reports of its own replica. */
+export interface ReplicaPicture {
+  readonly server: string;
+  readonly state: StreamCounters;
+  /** Messages that the server found to be lost. It notices that only when it rebuilds its index. */
+  readonly lost: number;
+  /** The server that it considers the leader; null: none. */
+  readonly leader: string | null;
+  /** The creation time that it reports: after a restore each replica has its own. */
+  readonly created?: string;
+}
+
+/** 2.15: the group that the cluster is changing to, and what it waits for. */
+export interface DesiredPicture {
+  readonly peers: readonly string[];
+  /** meta, membership, snapshot, catchup, quorum, blocked or unavailable. */
+  readonly type: string;
+  readonly description: string;
+}
+
+export interface ConsumerPicture {
+  readonly name: string;
+  /** This and other settings are unseen if only the name of the consumer is known. */
+  readonly durable: Known<boolean>;
+  /** The configured number of replicas; if none is configured, that of the stream. */
+  readonly replicas: Known<number>;
+  readonly storage: Known<"file" | "memory">;
+  readonly ackPolicy: Known<string>;
+  /** null: it has no leader and delivers nothing. */
+  readonly leader: Known<string | null>;
+  readonly peers: Known<readonly PeerPicture[]>;
+  /** Stream sequences. They tell where a consumer that was reset must go on. */
+  readonly delivered: Known<number>;
+  readonly ackFloor: Known<number>;
+  readonly ackPending: Known<number>;
+}
+
+/** Living replicas of a stream or consumer that are behind its leader. */
+export const laggards = ({ peers }: Pick<ConsumerPicture, "peers">): readonly PeerPicture[] =>
+  seenOr(peers, []).filter(({ standing }) => isSeen(standing) && !standing.offline && !keepsUp(standing));

@@ -1,0 +1,41 @@
+import { observersOf } from "../apply/cluster-session.ts";
+import { takePicture } from "../observe/take-picture.ts";
+import type { Picture } from "../state/picture.ts";
+import { isSeen } from "../state/unseen.ts";
+import {
+  chosenStreams,
+  type VerifiedCluster,
+  type VerifyClusterOptions,
+  verifyCluster,
+} from "../verify/verify-cluster.ts";
+import type { ClusterLook } from "./cluster-look.ts";
+import { tellNoStreams } from "./tell-no-streams.ts";
+
+export type CompareRequest = ClusterLook & Omit<VerifyClusterOptions, "picture" | "account" | "others">;
+
+export interface ComparedReplicas {
+  readonly result: VerifiedCluster;
+  readonly picture: Picture;
+  /** No stream was seen, and perhaps only because the credentials are wrong. */
+  readonly isEmpty: boolean;
+}
+
+/** Looks at a cluster and verifies its streams. Throws what connecting and {@link verifyCluster} throw. */
+export async function compareReplicas(request: CompareRequest): Promise<ComparedReplicas> {
+  const { connect, onWait, onNotice, ...options } = request;
+  await using session = await connect();
+  const observers = observersOf(session);
+  const picture = await takePicture({
+    ...observers,
+    enough: (first) => {
+      // Throws for an unknown name, before the wait.
+      const chosen = chosenStreams(first, options.streams);
+      // Only counters that are compared have to settle.
+      return options.deep || chosen.every(({ peers }) => isSeen(peers) && peers.length === 1);
+    },
+    onWait,
+    signal: options.signal,
+  });
+  const result = await verifyCluster({ ...options, ...observers, picture });
+  return { result, picture, isEmpty: await tellNoStreams(session, picture, onNotice) };
+}

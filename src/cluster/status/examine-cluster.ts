@@ -1,0 +1,56 @@
+import type { Repository } from "../../repository/repository.ts";
+import { observersOf } from "../apply/cluster-session.ts";
+import { coversOfCluster } from "../apply/covers-of-cluster.ts";
+import { proveCovers } from "../apply/prove-covers.ts";
+import { readBackupCovers } from "../apply/read-backup-covers.ts";
+import { type Examination, examine } from "../doctor/examine.ts";
+import { checkLedger } from "../ledger/open-ledger.ts";
+import { monitoringPorts } from "../observe/monitoring-ports.ts";
+import { takePicture } from "../observe/take-picture.ts";
+import type { Picture } from "../state/picture.ts";
+import { verifyCluster } from "../verify/verify-cluster.ts";
+import type { RememberedLook } from "./cluster-look.ts";
+import { openClusterMemory } from "./cluster-memory.ts";
+import { tellNoStreams } from "./tell-no-streams.ts";
+
+export interface ExamineRequest extends RememberedLook {
+  /** Backups to examine, too. */
+  readonly backups: readonly string[] | undefined;
+  /** A repository whose last backups count too. */
+  readonly repository?: Repository | undefined;
+  /** Read so many messages of each stream on every replica. */
+  readonly sample: number | undefined;
+  /** Called before unproven archives are read, which can take long. */
+  readonly onReading: (backups: number, bytes: number) => void;
+  /** Called before the replicas are read. */
+  readonly onSample: (messages: number) => void;
+}
+
+/** Finds what is wrong with a cluster. Throws what connecting and reading the ledger and the backups throw. */
+export async function examineCluster(
+  request: ExamineRequest,
+): Promise<{ readonly examination: Examination; readonly picture: Picture }> {
+  const { ledger, once, backups, sample, signal, onWait, onNotice, onReading } = request;
+  await checkLedger(ledger);
+  const found = (backups || request.repository) && (await readBackupCovers(backups ?? [], request.repository));
+  await using session = await request.connect();
+  const observers = observersOf(session);
+  const memory = await openClusterMemory(ledger, session, onNotice);
+  const picture = await takePicture({ ...observers, enough: () => once, onWait, signal });
+  await tellNoStreams(session, picture, onNotice);
+  await memory.remember(picture);
+  const proven = found && (await proveCovers(found, picture.later, { all: true, signal, onReading }));
+  const covers = proven && coversOfCluster(proven, picture.later);
+  for (const text of covers?.refused ?? []) onNotice({ text: `not counted as a backup: ${text}` });
+  if (sample !== undefined) request.onSample(sample);
+  const reading = { ...observers, picture, streams: [], deep: true, sample, signal };
+  const verified = sample === undefined ? undefined : await verifyCluster(reading);
+  const examination = examine(picture, {
+    now: new Date().toISOString(),
+    ledger: memory.before,
+    backups: covers?.covers,
+    verified: verified?.streams,
+    monitoring: session.system && (await monitoringPorts(session.system, picture.later)),
+  });
+  return { examination, picture };
+}

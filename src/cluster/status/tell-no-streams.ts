@@ -1,0 +1,23 @@
+import { connectedAs, connectedAsText } from "../../jetstream/connected-as.ts";
+import type { ClusterSession } from "../apply/cluster-session.ts";
+import type { Picture } from "../state/picture.ts";
+import type { Notify } from "./notice.ts";
+
+/**
+ * Without the system account, wrong credentials look like a cluster without streams. When none are seen, this says
+ * which accounts were looked at, and returns true.
+ */
+export async function tellNoStreams(
+  { system, session, others }: ClusterSession,
+  picture: Picture,
+  notify: Notify,
+): Promise<boolean> {
+  if (system || picture.later.accounts.some(({ streams }) => streams.length > 0)) return false;
+  const sessions = [...(session ? [session] : []), ...others];
+  for (const one of sessions) {
+    const text = `no streams were seen: ${connectedAsText(await connectedAs(one.api))}`;
+    const hint = one === sessions.at(-1) ? "Check the credentials, the context and --js-domain." : undefined;
+    notify({ text, hint });
+  }
+  return true;
+}

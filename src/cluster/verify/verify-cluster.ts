@@ -1,0 +1,125 @@
+import { isRelightError, RelightError } from "../../errors.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { shellCommand } from "../../shell-command.ts";
+import { byAccount } from "../state/by-account.ts";
+import type { Picture, Sample, StreamPicture } from "../state/picture.ts";
+import { allStreams } from "../state/picture.ts";
+import { isSeen, seenOr } from "../state/unseen.ts";
+import { compareCounters } from "./compare-counters.ts";
+import { Pace } from "./pace.ts";
+import { type Verdict, type VerifiedStream, worstOf } from "./verified-stream.ts";
+import { verifyStream } from "./verify-stream.ts";
+
+export interface VerifyClusterOptions {
+  /** Two looks. One is enough if the content is read. */
+  readonly picture: Picture;
+  /** The streams to verify: "ORDERS", or "APP/ORDERS" if several accounts have one. Empty: all. */
+  readonly streams: readonly string[];
+  /** Read every replica. Otherwise only the counters are compared. */
+  readonly deep: boolean;
+  /** The account of the picture. Its streams can be read. */
+  readonly account?: JetStreamApi | undefined;
+  /** Further accounts of the picture. */
+  readonly others?: readonly JetStreamApi[] | undefined;
+  /** The most messages to read of a stream, in several places. Undefined: all. */
+  readonly sample?: number | undefined;
+  /** The total read rate in bytes per second. 0 means no limit. */
+  readonly bytesPerSecond?: number | undefined;
+  readonly onEvent?: ((event: VerifyEvent) => void) | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export type VerifyEvent =
+  /** The bytes that were read of all replicas of a stream, and their total. */
+  | { readonly type: "progress"; readonly stream: string; readonly bytes: number; readonly total: number }
+  | { readonly type: "stream"; readonly result: VerifiedStream };
+
+export interface VerifiedCluster {
+  readonly verdict: Verdict;
+  readonly deep: boolean;
+  /** Sorted by account and name. */
+  readonly streams: readonly VerifiedStream[];
+}
+
+/**
+ * Verifies a cluster's streams one after the other. Compares their counters, and with `deep` the content of every
+ * replica. A stream that cannot be read does not stop the others. Throws STREAM_NOT_FOUND for an unknown name,
+ * CANCELLED, CONNECTION_LOST.
+ */
+export async function verifyCluster(options: VerifyClusterOptions): Promise<VerifiedCluster> {
+  const { picture, deep, onEvent } = options;
+  const pace = new Pace(options.bytesPerSecond ?? 0);
+  const streams: VerifiedStream[] = [];
+  for (const stream of chosenStreams(picture.later, options.streams)) {
+    const counted = compareCounters(picture, stream);
+    const result = deep ? await readContent(stream, counted, pace, options) : counted;
+    streams.push(result);
+    onEvent?.({ type: "stream", result });
+  }
+  // If an account did not list its streams, some may be missing here, so the cluster is not proven.
+  const unseen = picture.later.accounts.some(({ inventory }) => !isSeen(inventory)) && options.streams.length === 0;
+  const verdict = worstOf([...streams.map((stream) => stream.verdict), ...(unseen ? ["unproven" as const] : [])]);
+  return { verdict, deep, streams };
+}
+
+/** The streams with these names, or all. Throws STREAM_NOT_FOUND for an unknown name. */
+export function chosenStreams(look: Sample, wanted: readonly string[]): readonly StreamPicture[] {
+  const all = allStreams(look);
+  if (wanted.length === 0) return all;
+  const fits = ({ account, name }: StreamPicture, word: string): boolean =>
+    word === name || word === `${account}/${name}`;
+  for (const word of wanted) {
+    if (all.some((stream) => fits(stream, word))) continue;
+    throw new RelightError("STREAM_NOT_FOUND", `no stream "${word}" was seen`, {
+      hint: `Streams that were seen: ${all.map(({ account, name }) => `${account}/${name}`).join(", ") || "none"}.`,
+    });
+  }
+  return all.filter((stream) => wanted.some((word) => fits(stream, word)));
+}
+
+async function readContent(
+  stream: StreamPicture,
+  counted: VerifiedStream,
+  pace: Pace,
+  options: VerifyClusterOptions,
+): Promise<VerifiedStream> {
+  const { picture, signal, sample, onEvent } = options;
+  const api = byAccount(picture.later, options).get(stream.account);
+  const unread = (reason: string): VerifiedStream => {
+    const verdict = worstOf([counted.verdict, "unproven"]);
+    return { ...counted, verdict, reason: verdict === "damaged" ? `${counted.reason}; not read: ${reason}` : reason };
+  };
+  if (api === undefined || stream.answer.kind === "not-asked") {
+    return unread(`only its own account can read it; give a credential of account ${stream.account}`);
+  }
+  if (counted.leader === null || stream.claimants.length > 1) return unread(counted.reason);
+  // When a server reads a damaged block, it cuts off the messages after the damage. Then they cannot be salvaged from
+  // its disk either.
+  const copies = counted.replicas.filter((replica) => replica.counted !== null).length;
+  if ((copies === 1 || counted.replicas.length === 1) && options.streams.length === 0) {
+    return unread(
+      `only one copy exists, and reading it can lose the messages after a damaged place. To check it, back it up (${shellCommand`relight stream backup ${stream.name} <dir>`}), or read it with ${shellCommand`--stream ${stream.name}`}`,
+    );
+  }
+  const state = seenOr(stream.state, null);
+  const total = (state?.bytes ?? 0) * counted.replicas.length;
+  let bytes = 0;
+  try {
+    return await verifyStream({
+      api,
+      counted,
+      sample,
+      pace,
+      signal,
+      onBytes: (more) => {
+        bytes += more;
+        onEvent?.({ type: "progress", stream: stream.name, bytes, total });
+      },
+    });
+  } catch (error) {
+    if (signal?.aborted) throw new RelightError("CANCELLED", "the verification was cancelled", { cause: error });
+    // A stream that does not answer or was deleted does not stop the others.
+    if (!isRelightError(error) || error.code === "CONNECTION_LOST" || error.code === "INTERNAL") throw error;
+    return unread(error.message);
+  }
+}

@@ -1,0 +1,50 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { sketchPicture, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
+import type { StreamCounters, StreamPicture } from "../state/picture.ts";
+import { compareCounters } from "./compare-counters.ts";
+import type { VerifiedStream } from "./verified-stream.ts";
+import { withoutContent } from "./without-content.ts";
+
+const reason = "a work queue does not allow another consumer";
+const three = ["n1", "n2", "n3"];
+
+/** The counters of a work queue with three replicas that end at these sequences. */
+function counted(...ends: readonly number[]): VerifiedStream {
+  const replicas = three.map((server, index) => {
+    const lastSeq = ends[index] ?? 50;
+    const state: StreamCounters = { messages: lastSeq, bytes: 100 * lastSeq, firstSeq: 1, lastSeq, deleted: 0 };
+    return { server, state, lost: 0, leader: "n1" };
+  });
+  const stream: StreamPicture = sketchStream(
+    "QUEUE",
+    { peers: ["+n1", "+n2", "+n3"], leader: "n1" },
+    { replicas, state: replicas[0]?.state ?? assert.fail() },
+  );
+  return compareCounters(sketchPicture(sketchSample(three, [stream])), stream);
+}
+
+describe("a stream whose content cannot be read", () => {
+  it("CV-06: is not proven by equal counters, which are reported with the reason", () => {
+    const queue = withoutContent(counted(), reason);
+    assert.equal(queue.verdict, "unproven");
+    assert.equal(
+      queue.reason,
+      "all replicas have the same counters, but its content was not read: a work queue does not allow another consumer",
+    );
+    assert.deepEqual(
+      queue.replicas.map(({ verdict, read }) => [verdict, read]),
+      three.map(() => ["unproven", null]),
+    );
+  });
+
+  it("CV-06: is damaged if its counters say so, and the report still says that its content was not read", () => {
+    const queue = withoutContent(counted(50, 50, 60), reason);
+    assert.equal(queue.verdict, "damaged");
+    assert.match(queue.reason, /^n3 ends at 60, but its leader n1 at 50; its content was not read: a work queue/);
+    assert.deepEqual(
+      queue.replicas.map(({ verdict }) => verdict),
+      ["unproven", "unproven", "damaged"],
+    );
+  });
+});

@@ -1,0 +1,145 @@
+import type { NatsConnection } from "@nats-io/nats-core";
+import { asRelightError, type ErrorCode } from "../../errors.ts";
+import { recoverCluster } from "../apply/recover-cluster.ts";
+import type { LeftOver, RecoveryOutcome } from "../apply/recovery-request.ts";
+import type { ClusterPlan } from "../plan/cluster-plan.ts";
+import { defaultThresholds, noWords, type PlanRequest } from "../plan/plan-request.ts";
+import { viewOf } from "../plan/view.ts";
+import { ServerAddresses } from "./server-addresses.ts";
+import type { Sightings } from "./sightings.ts";
+import { signOfLife } from "./sign-of-life.ts";
+import { mayActUnasked, type Unasked } from "./unasked.ts";
+import type { Proposal, WatchConnections, WatchEvent, WatchOptions, WatchRequest } from "./watch-request.ts";
+
+/** The pause after an attempt that did not end well, in ms. */
+const pauseMs = 30_000;
+/** The longest total wait of an automatic recovery, in ms. */
+const maxWaitMs = 120_000;
+/** Errors that do not depend on the cluster's state. The watch looks again. */
+const passing: ReadonlySet<ErrorCode> = new Set([
+  "TIMEOUT",
+  "CONNECT_FAILED",
+  "CONNECTION_LOST",
+  "PLAN_OUTDATED",
+  "LOCKED",
+]);
+
+/** Carries out the automatic replacements of a watch, one after the other. Stops for good after one that failed. */
+export class Replacements {
+  readonly #request: WatchRequest;
+  readonly #options: WatchOptions;
+  /** Steps of the replacement that was begun and has not ended. */
+  #begun: ReadonlySet<string> = new Set();
+  readonly #addresses = new ServerAddresses();
+  #notBefore = 0;
+  #stoodDown = false;
+  readonly outcomes: RecoveryOutcome[] = [];
+
+  constructor(request: WatchRequest, options: WatchOptions) {
+    this.#request = request;
+    this.#options = options;
+  }
+
+  /** Called at every look, because a server's addresses must be known before it dies. */
+  async learn(system: NatsConnection | undefined): Promise<void> {
+    if (this.#request.auto && system) await this.#addresses.learn(system);
+  }
+
+  async judge(plan: ClusterPlan, planned: PlanRequest, sightings: Sightings): Promise<Unasked> {
+    // The replacement has ended. A later loss is a new case.
+    if (plan.outlook === "whole") this.#begun = new Set();
+    const signsOfLife = this.#request.auto ? await this.#signsOfLife(plan) : new Map<string, string>();
+    return mayActUnasked({ plan, view: viewOf(planned), sightings, signsOfLife, begun: this.#begun });
+  }
+
+  async #signsOfLife(plan: ClusterPlan): Promise<ReadonlyMap<string, string>> {
+    const signs = new Map<string, string>();
+    for (const { kind, target } of plan.steps) {
+      if (kind !== "peer-remove" || target.server === null) continue;
+      const sign = await signOfLife(target.server, this.#addresses.of(target.server));
+      if (sign !== null) signs.set(target.server, sign);
+    }
+    return signs;
+  }
+
+  /** Carries out the proposal if that is allowed. Returns null if it did not begin. */
+  async actOn(
+    proposal: Proposal,
+    { picture }: PlanRequest,
+    { system, session, others = [] }: WatchConnections,
+    { sightings, backups }: { readonly sightings: Sightings; readonly backups: readonly string[] },
+  ): Promise<RecoveryOutcome | null> {
+    const { auto, ledger, goneAfterMs, audit, tool } = this.#request;
+    if (!auto || this.#stoodDown || ledger === null || !system || picture.earlier === null) return null;
+    if (!proposal.unasked.may || Date.now() < this.#notBefore) return null;
+    const { plan } = proposal;
+    this.#say({ kind: "acting", at: now(), proposal });
+    this.#begun = new Set([...this.#begun, ...plan.steps.map(({ id }) => id)]);
+    this.#notBefore = Number.POSITIVE_INFINITY;
+    try {
+      const outcome = await recoverCluster(
+        {
+          system,
+          account: session,
+          others,
+          words: noWords,
+          backups,
+          repository: this.#request.repository,
+          thresholds: { ...defaultThresholds, goneAfterMs },
+          ledger,
+          earlier: picture.earlier,
+          only: this.#begun,
+          forbid: (next, planned) => this.#forbid(next, planned, sightings),
+          occasion: "automatic, by relight cluster watch --auto",
+          maxWaitMs,
+          tool,
+          audit,
+        },
+        {
+          signal: this.#options.signal,
+          onEvent: (event) => this.#say({ kind: "recovery", at: now(), event }),
+        },
+      );
+      this.#ended(outcome);
+      return outcome;
+    } catch (error) {
+      if (this.#options.signal.aborted) throw error;
+      const { code, message, hint } = asRelightError(error);
+      this.#notBefore = Date.now() + pauseMs;
+      if (passing.has(code)) this.#say({ kind: "trouble", at: now(), text: message, hint });
+      else this.#standDown(message);
+      return null;
+    }
+  }
+
+  /** Called before each step, because the rules must also hold for the present state. */
+  async #forbid(plan: ClusterPlan, planned: PlanRequest, sightings: Sightings): Promise<LeftOver | null> {
+    const { may, reasons } = await this.judge(plan, planned, sightings);
+    if (may) return null;
+    const text = `the automatic recovery stopped: ${reasons.map((one) => one.text).join("; ")}`;
+    return { step: null, text, cure: "To see what is left, run: relight cluster plan." };
+  }
+
+  #ended(outcome: RecoveryOutcome): void {
+    this.outcomes.push(outcome);
+    this.#say({ kind: "acted", at: now(), outcome });
+    this.#notBefore = Date.now() + pauseMs;
+    const { status, steps } = outcome;
+    if (status === "recovered" || status === "whole" || steps.length === 0) this.#begun = new Set();
+    const failed = outcome.failed.flatMap((id) => steps.findLast((step) => step.id === id) ?? []);
+    const permanent = failed.find(({ error }) => !passing.has(error?.code as ErrorCode));
+    if (status !== "failed" || (failed.length > 0 && permanent === undefined)) return;
+    this.#standDown(`${permanent?.id ?? "a step"} failed`);
+  }
+
+  #standDown(reason: string): void {
+    this.#stoodDown = true;
+    this.#say({ kind: "stood-down", at: now(), reason });
+  }
+
+  #say(event: WatchEvent): void {
+    this.#options.onEvent(event);
+  }
+}
+
+const now = (): string => new Date().toISOString();

@@ -1,0 +1,241 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { asRelightError } from "../../errors.ts";
+import { announcedServers } from "../../jetstream/connection/announced-servers.ts";
+import { clusterStatus } from "../diagnose/cluster-status.ts";
+import { mergeLedgerFile } from "../ledger/ledger-file.ts";
+import { observeCluster } from "../observe/observe-cluster.ts";
+import { SampleTrail } from "../observe/sample-trail.ts";
+import { planCluster } from "../plan/plan-cluster.ts";
+import { defaultThresholds, noWords, type PlanRequest } from "../plan/plan-request.ts";
+import { emptyLedger, type Ledger } from "../state/ledger.ts";
+import { mergeLedger } from "../state/merge-ledger.ts";
+import type { Picture, Sample } from "../state/picture.ts";
+import { isSeen, isUnseen } from "../state/unseen.ts";
+import { proposalSignature } from "./proposal-signature.ts";
+import { Replacements } from "./replacements.ts";
+import { noSightings, noteSightings } from "./sightings.ts";
+import type {
+  Proposal,
+  WatchConnections,
+  WatchEvent,
+  WatchOptions,
+  WatchRequest,
+  WatchSummary,
+} from "./watch-request.ts";
+import { WatchedBackups } from "./watched-backups.ts";
+import { type WatchedThing, watchedChanges, watchedThings } from "./watched-things.ts";
+
+/** The pause before a lost connection is tried again, in ms. */
+const retryMs = 2_000;
+
+/**
+ * Watches a cluster until the signal ends it. Reports every change and what could be done about it. With `auto`,
+ * carries out what `mayActUnasked` allows. Adds what it sees to the ledger. A lost connection is reported and does not
+ * end the watch.
+ *
+ * Throws for errors at the start: USAGE (the ledger belongs to another cluster), FILE_SYSTEM, BACKUP_NOT_FOUND,
+ * BACKUP_INVALID, ARCHIVE_DAMAGED. Later errors are events.
+ */
+export async function watchCluster(request: WatchRequest, options: WatchOptions): Promise<WatchSummary> {
+  const watch = new Watch(request, options);
+  await using _ = watch;
+  return await watch.run();
+}
+
+class Watch implements AsyncDisposable {
+  readonly #request: WatchRequest;
+  readonly #options: WatchOptions;
+  readonly #backups: WatchedBackups;
+  readonly #replacements: Replacements;
+  readonly #began = Date.now();
+  #connections: WatchConnections | null;
+  readonly #trail = new SampleTrail();
+  #sightings = noSightings;
+  #things: readonly WatchedThing[] | null = null;
+  #proposed = "";
+  /** The client URLs that the cluster announced. The given servers may be the ones that die. */
+  #told: readonly string[] = [];
+  #lostAt: number | null = null;
+  #looks = 0;
+  readonly #troubles = new Set<string>();
+  /** Why the ledger could not be written. Empty if it could. */
+  #unwritten = "";
+  /** Used if there is no ledger file. */
+  #ledger: Ledger = emptyLedger;
+
+  constructor(request: WatchRequest, options: WatchOptions) {
+    this.#request = request;
+    this.#options = options;
+    this.#connections = request.first;
+    this.#backups = new WatchedBackups(request.backups, (text, hint) => this.#trouble(text, hint), request.repository);
+    this.#replacements = new Replacements(request, options);
+  }
+
+  async run(): Promise<WatchSummary> {
+    const { signal } = this.#options;
+    await this.#backups.open();
+    let cutOff = false;
+    while (!signal.aborted) {
+      const began = Date.now();
+      try {
+        const connections = await this.#open();
+        if (connections !== null) cutOff = await this.#look(connections);
+        const next = connections === null ? retryMs : this.#request.intervalMs;
+        await sleep(Math.max(0, began + next - Date.now()), undefined, { signal });
+      } catch (error) {
+        if (!signal.aborted) throw error;
+      }
+    }
+    const seconds = (Date.now() - this.#began) / 1000;
+    return { looks: this.#looks, seconds, recoveries: this.#replacements.outcomes, cutOff };
+  }
+
+  /** Returns the connections, and replaces them if they were closed for good. Null if no connection is possible now. */
+  async #open(): Promise<WatchConnections | null> {
+    if (this.#connections !== null) {
+      const { system, account } = this.#connections;
+      const told = announcedServers(system ?? account?.connection);
+      if (told.length > 0) this.#told = told;
+      if (!isClosed(this.#connections)) return this.#connections;
+    }
+    const closed = this.#connections;
+    this.#connections = null;
+    await closeQuietly(closed);
+    try {
+      this.#connections = await this.#request.open(this.#told);
+    } catch (error) {
+      if (this.#options.signal.aborted) throw error;
+      this.#lost(asRelightError(error).message);
+    }
+    return this.#connections;
+  }
+
+  /** Looks once and acts on it. Returns true if the watch was ended during a recovery. */
+  async #look(connections: WatchConnections): Promise<boolean> {
+    const { account, system } = connections;
+    const others = connections.others?.map(({ api }) => api);
+    const { signal } = this.#options;
+    const last = this.#trail.last;
+    const sample = await observeCluster({ account, others, system, earlier: last, brief: last !== undefined, signal });
+    this.#looks += 1;
+    this.#sightings = noteSightings(this.#sightings, sample);
+    if (isSilent(sample, connections)) {
+      const { system: seen } = sample.sight;
+      this.#lost(isUnseen(seen) && system ? (seen.detail ?? "no server answers") : "JetStream does not answer");
+      return false;
+    }
+    this.#found();
+    await this.#replacements.learn(system);
+    const picture = this.#trail.picture(sample);
+    this.#trail.add(sample);
+    const ledger = await this.#remember(picture, system !== undefined);
+    const status = clusterStatus(picture, ledger ?? undefined);
+    const things = watchedThings(status);
+    const changes = watchedChanges(this.#things, things);
+    this.#things = things;
+    const planned = await this.#planned(picture, ledger, system !== undefined);
+    const proposal = planned && (await this.#propose(planned));
+    const at = sample.takenAt;
+    if (changes.length > 0) this.#say({ kind: "changed", at, changes });
+    this.#say({ kind: "looked", status, picture, proposal });
+    if (proposal === null || planned === null) return false;
+    const signature = proposalSignature(proposal);
+    if (signature !== this.#proposed) this.#say({ kind: "proposed", at, proposal });
+    this.#proposed = signature;
+    const acted = await this.#replacements.actOn(proposal, planned, connections, {
+      sightings: this.#sightings,
+      backups: this.#backups.paths,
+    });
+    if (acted === null) return false;
+    this.#trail.clear();
+    return acted.status === "cancelled";
+  }
+
+  /** Without the system account, the picture is incomplete and must not be added to the ledger. */
+  async #remember(picture: Picture, asSystem: boolean): Promise<Ledger | null> {
+    if (!asSystem) return null;
+    const { ledger } = this.#request;
+    if (ledger === null) {
+      this.#ledger = mergeLedger(this.#ledger, picture);
+      return this.#ledger;
+    }
+    try {
+      const merged = await mergeLedgerFile(ledger, picture);
+      this.#unwritten = "";
+      return merged;
+    } catch (error) {
+      if (this.#looks === 1) throw error;
+      const { message, hint } = asRelightError(error);
+      if (message !== this.#unwritten)
+        this.#say({ kind: "trouble", at: new Date().toISOString(), text: message, hint });
+      this.#unwritten = message;
+      return null;
+    }
+  }
+
+  /** The input for a plan. Null if no plan is possible yet. */
+  async #planned(picture: Picture, ledger: Ledger | null, asSystem: boolean): Promise<PlanRequest | null> {
+    if (picture.earlier === null || ledger === null || !asSystem) return null;
+    return {
+      picture,
+      ledger,
+      backups: await this.#backups.covers(picture.later),
+      words: noWords,
+      thresholds: { ...defaultThresholds, goneAfterMs: this.#request.goneAfterMs },
+      now: new Date().toISOString(),
+    };
+  }
+
+  async #propose(planned: PlanRequest): Promise<Proposal> {
+    const plan = planCluster(planned);
+    // The backups are read again only while they may be needed.
+    this.#backups.wanted = plan.steps.length > 0;
+    return { plan, unasked: await this.#replacements.judge(plan, planned, this.#sightings) };
+  }
+
+  #lost(reason: string): void {
+    if (this.#lostAt !== null) return;
+    this.#lostAt = Date.now();
+    this.#say({ kind: "lost", at: new Date().toISOString(), reason });
+  }
+
+  #found(): void {
+    if (this.#lostAt === null) return;
+    const seconds = (Date.now() - this.#lostAt) / 1000;
+    this.#lostAt = null;
+    this.#say({ kind: "back", at: new Date().toISOString(), seconds });
+  }
+
+  /** Reports each problem once, since the backups are read repeatedly. */
+  #trouble(text: string, hint: string): void {
+    if (this.#troubles.has(text)) return;
+    this.#troubles.add(text);
+    this.#say({ kind: "trouble", at: new Date().toISOString(), text, hint });
+  }
+
+  #say(event: WatchEvent): void {
+    this.#options.onEvent(event);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await closeQuietly(this.#connections);
+  }
+}
+
+/** Closing a closed connection may throw. */
+async function closeQuietly(connections: WatchConnections | null): Promise<void> {
+  try {
+    await connections?.[Symbol.asyncDispose]();
+  } catch {}
+}
+
+/** True if a connection was closed for good. One that is reconnecting is not closed. */
+function isClosed({ system, account }: WatchConnections): boolean {
+  return system?.isClosed() === true || account?.connection.isClosed() === true;
+}
+
+/** True if nobody answers on these connections. Either the connection is lost or the cluster is. */
+function isSilent({ sight, accounts }: Sample, { system }: WatchConnections): boolean {
+  if (system) return !isSeen(sight.system);
+  return accounts.every(({ inventory }) => !isSeen(inventory));
+}

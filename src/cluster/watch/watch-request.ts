@@ -1,0 +1,86 @@
+import type { NatsConnection } from "@nats-io/nats-core";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import type { Session } from "../../jetstream/session.ts";
+import type { Repository } from "../../repository/repository.ts";
+import type { RecoveryEvent, RecoveryOutcome } from "../apply/recovery-request.ts";
+import type { ClusterStatus } from "../diagnose/cluster-status.ts";
+import type { ClusterPlan } from "../plan/cluster-plan.ts";
+import type { Picture } from "../state/picture.ts";
+import type { Unasked } from "./unasked.ts";
+import type { WatchedChange } from "./watched-things.ts";
+
+/** The connections of a watch. Without `system`, only the accounts' own streams are visible and nothing is planned. */
+export interface WatchConnections extends AsyncDisposable {
+  readonly account: JetStreamApi | undefined;
+  readonly session: Session | undefined;
+  /** Sessions of further accounts. */
+  readonly others?: readonly Session[];
+  readonly system: NatsConnection | undefined;
+}
+
+/** What to watch, and what the watch may do. Durations are in ms. */
+export interface WatchRequest {
+  /** The first connections. The watch closes them. */
+  readonly first: WatchConnections;
+  /** Opens new connections after the old ones were closed for good. Also tries the announced servers. */
+  readonly open: (told: readonly string[]) => Promise<WatchConnections>;
+  /** The time between the starts of two looks. */
+  readonly intervalMs: number;
+  /** How long a server must be silent to count as gone, for proposals and for automatic steps. */
+  readonly goneAfterMs: number;
+  /** Directories of backups from which lost streams may be restored. Read again while something is wrong. */
+  readonly backups: readonly string[];
+  /** A repository whose last backups count too. */
+  readonly repository?: Repository | undefined;
+  /** The ledger file. Null: none. */
+  readonly ledger: string | null;
+  /** Carry out what `mayActUnasked` allows. Needs a ledger and a connection of the system account. */
+  readonly auto: boolean;
+  readonly audit?: string | undefined;
+  readonly tool: string;
+}
+
+export interface WatchOptions {
+  /** Ends the watch. */
+  readonly signal: AbortSignal;
+  readonly onEvent: (event: WatchEvent) => void;
+}
+
+/** A plan, and whether the watch may carry it out by itself. */
+export interface Proposal {
+  readonly plan: ClusterPlan;
+  readonly unasked: Unasked;
+}
+
+export type WatchEvent =
+  /** Sent after every look. `proposal` is null without the system account, and until two looks are far enough apart. */
+  | {
+      readonly kind: "looked";
+      readonly status: ClusterStatus;
+      readonly picture: Picture;
+      readonly proposal: Proposal | null;
+    }
+  | { readonly kind: "changed"; readonly at: string; readonly changes: readonly WatchedChange[] }
+  /** The proposal changed. Short waits do not count. */
+  | { readonly kind: "proposed"; readonly at: string; readonly proposal: Proposal }
+  /** Nobody answers any more. The watch tries again. */
+  | { readonly kind: "lost"; readonly at: string; readonly reason: string }
+  | { readonly kind: "back"; readonly at: string; readonly seconds: number }
+  /** The watch begins to carry out its proposal. */
+  | { readonly kind: "acting"; readonly at: string; readonly proposal: Proposal }
+  | { readonly kind: "recovery"; readonly at: string; readonly event: RecoveryEvent }
+  | { readonly kind: "acted"; readonly at: string; readonly outcome: RecoveryOutcome }
+  /** The watch does nothing more by itself until it is restarted. */
+  | { readonly kind: "stood-down"; readonly at: string; readonly reason: string }
+  /** Something other than the cluster is wrong. The watch continues. */
+  | { readonly kind: "trouble"; readonly at: string; readonly text: string; readonly hint: string };
+
+/** The result of a watch. */
+export interface WatchSummary {
+  readonly looks: number;
+  readonly seconds: number;
+  /** The automatic recoveries, in order. */
+  readonly recoveries: readonly RecoveryOutcome[];
+  /** The watch was ended during a recovery. The last recovery says what is left. */
+  readonly cutOff: boolean;
+}

@@ -1,0 +1,35 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { type ObserveOptions, observeCluster } from "../../cluster/observe/observe-cluster.ts";
+import type { Sample } from "../../cluster/state/picture.ts";
+import { isSeen, seenOr } from "../../cluster/state/unseen.ts";
+import { RelightError } from "../../errors.ts";
+
+const patienceMs = 60_000;
+
+/**
+ * Looks until the cluster itself notices that a server is down. The server must not answer, and a meta leader with a
+ * quorum must no longer call it current, which takes ten seconds. Throws SERVER_START_FAILED if that does not happen,
+ * and CANCELLED.
+ */
+export async function lookUntilMissed(options: ObserveOptions, server: string, signal: AbortSignal): Promise<Sample> {
+  const until = Date.now() + patienceMs;
+  for (;;) {
+    const sample = await observeCluster({ ...options, signal });
+    if (misses(sample, server)) return sample;
+    if (Date.now() > until) {
+      throw new RelightError(
+        "SERVER_START_FAILED",
+        `the cluster did not notice within ${patienceMs / 1000} s that ${server} is down`,
+      );
+    }
+    await sleep(500, undefined, { signal }).catch(() => {});
+  }
+}
+
+function misses({ servers, meta }: Sample, server: string): boolean {
+  const silent = servers.some(({ name, answers }) => name === server && seenOr(answers, true) === false);
+  if (!silent || !isSeen(meta) || meta.leader === null || meta.leader === server) return false;
+  const member = seenOr(meta.peers, []).find(({ name }) => name === server);
+  const standing = member === undefined ? undefined : seenOr(member.standing, undefined);
+  return standing !== undefined && !standing.current;
+}

@@ -1,0 +1,94 @@
+import { backupAccount } from "../backup/account/backup-account.ts";
+import { mergeLedgerFile } from "../cluster/ledger/ledger-file.ts";
+import { takePicture } from "../cluster/observe/take-picture.ts";
+import { RelightError } from "../errors.ts";
+import type { JetStreamApi } from "../jetstream/jetstream-api.ts";
+import type { DrillEvent } from "./cluster/drill-report.ts";
+import type { DrillSessions } from "./cluster/drill-sessions.ts";
+import { type DrillStream, homesOf, loadStream } from "./cluster/drill-streams.ts";
+import type { LocalCluster } from "./servers/local-cluster.ts";
+import { readContent, type StreamContent } from "./stream-content.ts";
+
+/** The streams before the loss: their content and their servers. */
+export interface PreparedDrill {
+  readonly before: readonly StreamContent[];
+  readonly homes: ReadonlyMap<string, readonly string[]>;
+  readonly seconds: { readonly load: number; readonly backup: number };
+}
+
+export interface PrepareOptions {
+  readonly streams: readonly DrillStream[];
+  readonly backups: string;
+  /** The file that records what the streams hold, and on which servers. */
+  readonly ledger: string;
+  readonly tool: string;
+  readonly signal: AbortSignal;
+  readonly onEvent: (event: DrillEvent) => void;
+}
+
+/** Loads the streams, adds a spare server, and backs up the account. Throws what these steps throw. */
+export async function prepareDrill(
+  cluster: LocalCluster,
+  { session, system }: DrillSessions,
+  { streams, backups, ledger, tool, signal, onEvent }: PrepareOptions,
+): Promise<PreparedDrill> {
+  const { api } = session;
+  const start = performance.now();
+  for (const stream of streams) await loadStream(api, stream, signal);
+  const before: StreamContent[] = [];
+  const homes = new Map<string, readonly string[]>();
+  for (const { name, replicas } of streams) {
+    const content = await readContent(api, name, signal);
+    before.push(content);
+    homes.set(name, homesOf(content.info));
+    onEvent({
+      kind: "loaded",
+      stream: name,
+      replicas,
+      messages: content.messages.size,
+      consumers: content.consumers.length,
+      unacknowledged: content.consumers.reduce((sum, consumer) => sum + consumer.num_ack_pending, 0),
+      homes: homesOf(content.info),
+    });
+  }
+  const load = secondsSince(start);
+  // Added after the streams were placed, so that it has none of them.
+  const spare = await cluster.add();
+  await cluster.ready();
+  onEvent({ kind: "spare", server: spare.name });
+
+  const backupStart = performance.now();
+  const bytes = await backUp(session, { directory: backups, tool, signal });
+  const backup = secondsSince(backupStart);
+  onEvent({ kind: "backed-up", streams: streams.length, bytes, seconds: backup });
+  await remember(ledger, api, system, signal);
+  return { before, homes, seconds: { load, backup } };
+}
+
+async function backUp(
+  session: DrillSessions["session"],
+  options: { readonly directory: string; readonly tool: string; readonly signal: AbortSignal },
+): Promise<number> {
+  const { results } = await backupAccount(session, options);
+  let bytes = 0;
+  for (const result of results) {
+    if (result.status === "failed") throw result.error;
+    bytes += result.result.manifest.archive.bytes;
+  }
+  return bytes;
+}
+
+/** Fills the ledger as `relight cluster status` does. Nobody can say where an R1 stream was once its server is dead. */
+async function remember(
+  path: string,
+  api: JetStreamApi,
+  system: DrillSessions["system"],
+  signal: AbortSignal,
+): Promise<void> {
+  const picture = await takePicture({ account: api, system, gapMs: 0, signal });
+  const { streams } = await mergeLedgerFile(path, picture);
+  if (streams.every(({ counters }) => counters !== null)) return;
+  throw new RelightError("SERVER_START_FAILED", "the drill's cluster was not whole before a server was killed");
+}
+
+export const secondsSince = (start: number): number => (performance.now() - start) / 1_000;

@@ -1,0 +1,142 @@
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { RelightError } from "../../errors.ts";
+import type { Session } from "../../jetstream/session.ts";
+import type {
+  DrilledStream,
+  RestoreDrillEvent,
+  RestoreDrillReport,
+  StreamComparison,
+} from "../../maintenance/overview/restore-drill-report.ts";
+import { restoreDrill } from "../../maintenance/overview/restore-drill-report.ts";
+import { writeReport } from "../../repository/reports.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { originNames } from "../../restore/plan/restore-order.ts";
+import { findStreams, type StreamSelection } from "../../source/select-streams.ts";
+import { secondsSince } from "../prepare-drill.ts";
+import { compareRestored } from "./compare-restored.ts";
+import { findDrillServer, openDrillSession, startDrillServer } from "./drill-server.ts";
+import { checkSpace, planDrill } from "./plan-drill.ts";
+import { type RestoredStream, restoreBatch } from "./restore-batch.ts";
+
+export interface RestoreDrillOptions extends StreamSelection {
+  /** Default: that of the server that was backed up last. */
+  readonly serverVersion?: string | undefined;
+  /** Drill a restore with --lift-max-age: messages that are older than `max_age` are no failure. */
+  readonly liftMaxAge?: boolean | undefined;
+  readonly tool: string;
+  readonly signal: AbortSignal;
+  readonly onEvent: (event: RestoreDrillEvent) => void;
+}
+
+/**
+ * Proves that streams restore: restores them into a server of its own on loopback, kills and restarts that, and
+ * compares every message and consumer with the repository, which keeps the report.
+ *
+ * Always cleans up. Differences are part of the report. Throws WRONG_KEY with a key that reads no messages, FILE_SYSTEM
+ * where the disk is too small, SERVER_NOT_FOUND, SERVER_START_FAILED, CANCELLED, and what selecting the streams throws.
+ */
+export async function drillRestore(repository: Repository, options: RestoreDrillOptions): Promise<RestoreDrillReport> {
+  if (!repository.readsMessages) {
+    throw new RelightError("WRONG_KEY", "this key can write and list backups, but a drill has to read their messages", {
+      hint: "Run the drill with a key that can read messages. relight key list shows the keys.",
+    });
+  }
+  try {
+    const report = await runDrill(repository, options);
+    await writeReport(repository, restoreDrill, report);
+    return report;
+  } catch (error) {
+    if (!options.signal.aborted) throw error;
+    const message = "the drill was cancelled; its server was stopped, and its files were removed";
+    throw new RelightError("CANCELLED", message, { cause: error });
+  }
+}
+
+async function runDrill(repository: Repository, options: RestoreDrillOptions): Promise<RestoreDrillReport> {
+  const { tool, signal, onEvent, liftMaxAge = false } = options;
+  const begin = performance.now();
+  const states = await findStreams(repository, options);
+  const plan = await planDrill(repository, states);
+  const directory = tmpdir();
+  const messages = states.reduce((sum, { entry }) => sum + entry.messages, 0);
+  onEvent({ kind: "planned", streams: states.length, messages, bytes: plan.bytes, directory });
+  await checkSpace(plan, directory);
+  signal.throwIfAborted();
+  const found = await findDrillServer(plan.newest, options.serverVersion, (text) =>
+    onEvent({ kind: "preparing", text }),
+  );
+  signal.throwIfAborted();
+  const accounts = [...new Set(states.map(({ entry }) => entry.account))];
+  await using server = await startDrillServer(found.path, accounts.length);
+  const start = secondsSince(begin);
+  onEvent({ kind: "started", version: found.version });
+
+  const restoring = performance.now();
+  const restored: RestoredStream[] = [];
+  const origins = new Map(accounts.map((account) => [account, new Map<string, number>()]));
+  const inAccount = async (account: string, work: (session: Session) => Promise<void>): Promise<void> => {
+    signal.throwIfAborted();
+    await using session = await openDrillSession(server, accounts.indexOf(account), signal);
+    await work(session);
+  };
+  const copied = new Set(plan.batches.flat().flatMap(({ record }) => originNames(record.config)));
+  const compare = (session: Session, one: RestoredStream): Promise<StreamComparison> =>
+    compareRestored(session, one, { hash: repository.hash, signal });
+  const inMemory = new Map<RestoredStream, StreamComparison>();
+  let comparedEarly = 0;
+  for (const batch of plan.batches) {
+    const account = batch[0]?.record.account ?? "";
+    await inAccount(account, async (session) => {
+      const before = restored.length;
+      await restoreBatch(repository, session, batch, {
+        // Where the server's guard removes it, even if this process is killed.
+        directory: join(server.directory, "copies"),
+        restored: origins.get(account) ?? new Map(),
+        ...{ tool, signal, liftMaxAge },
+        onRestored: (one) => {
+          restored.push(one);
+          const { stream } = one.planned.record;
+          if (!one.error) {
+            onEvent({ kind: "restored", stream, messages: one.outline.sequences.count, seconds: one.seconds });
+          }
+        },
+      });
+      // Streams in memory do not outlive the kill. Deleting them keeps the server's memory small.
+      const begun = performance.now();
+      for (const one of restored.slice(before)) {
+        const { stream, config } = one.planned.record;
+        if (config.storage !== "memory") continue;
+        inMemory.set(one, await compare(session, one));
+        if (!copied.has(stream)) await session.api.deleteStream(stream);
+      }
+      comparedEarly += performance.now() - begun;
+    });
+  }
+  const restore = secondsSince(restoring + comparedEarly);
+
+  signal.throwIfAborted();
+  const killed = performance.now();
+  await server.kill();
+  await server.launch();
+  const restart = secondsSince(killed);
+  onEvent({ kind: "restarted", seconds: restart });
+
+  const comparing = performance.now() - comparedEarly;
+  const streams: DrilledStream[] = [];
+  for (const account of accounts) {
+    await inAccount(account, async (session) => {
+      for (const one of restored.filter(({ planned }) => planned.record.account === account)) {
+        signal.throwIfAborted();
+        const comparison = inMemory.get(one) ?? (await compare(session, one));
+        onEvent({ kind: "compared", comparison });
+        streams.push({ ...comparison, account, takenAt: one.planned.record.takenAt, restoreSeconds: one.seconds });
+      }
+    });
+  }
+  return {
+    passed: streams.every(({ differences }) => differences.length === 0),
+    ...{ snapshot: options.snapshot, serverVersion: found.version, streams },
+    seconds: { start, restore, restart, compare: secondsSince(comparing), total: secondsSince(begin) },
+  };
+}

@@ -1,0 +1,20 @@
+import type { ServerVersion } from "../../jetstream/server-version.ts";
+import type { KeyedHash } from "../../repository/keyed-hash.ts";
+import type { StreamRecord } from "../../repository/stream-record.ts";
+import { unlimitedAccount } from "../../restore/plan/account-limits.ts";
+import { factsOfState } from "../../restore/plan/foresee-facts.ts";
+import { messageRoute } from "../../restore/plan/plan-by-message.ts";
+import { ContentOutliner } from "./content-outliner.ts";
+import { Outliner } from "./outline.ts";
+
+export type MessageRoute = ReturnType<typeof messageRoute>;
+
+/** How the drill's server gets a stream in memory whose archive it cannot restore; undefined for all others. Pure. */
+export function drillRoute({ config, live }: StreamRecord, version: ServerVersion): MessageRoute {
+  const target = { version, clustered: false, account: unlimitedAccount, streams: [], missing: [], maxPayload: 0 };
+  return messageRoute(factsOfState({ messages: live.count }, []), config, target);
+}
+
+/** Outlines all that a route keeps of the messages. */
+export const outlinerFor = (route: MessageRoute, hash: KeyedHash): Outliner | ContentOutliner =>
+  route ? new ContentOutliner({ withTimes: route === "through-mirror" }) : new Outliner(hash);

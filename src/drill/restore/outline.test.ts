@@ -1,0 +1,45 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { entryBatch } from "../../../test/support/entry-batch.ts";
+import { Kernels } from "../../formats/kernels/kernels.ts";
+import { KeyedHash } from "../../repository/keyed-hash.ts";
+import { compareOutlines, type Outline, Outliner } from "./outline.ts";
+
+const hash = new KeyedHash("key");
+
+/** Of messages with these payloads; undefined: deleted. `atOnce`: messages in a batch. */
+function outlineOf(payloads: readonly (string | undefined)[], atOnce = 100): Outline {
+  const outliner = new Outliner(hash);
+  const messages = payloads.flatMap((text, index) =>
+    text === undefined ? [] : [{ sequence: index + 1, name: "s", payload: Buffer.alloc(20_000, text) }],
+  );
+  const kernels = Kernels.create();
+  for (let at = 0; at < messages.length; at += atOnce) {
+    outliner.messages(entryBatch(messages.slice(at, at + atOnce), kernels));
+  }
+  return outliner.finish();
+}
+
+describe("outlines of streams", () => {
+  // Several runs.
+  const payloads: readonly (string | undefined)[] = Array.from({ length: 300 }, (_, index) => String(index));
+  const before = outlineOf(payloads);
+
+  it("are the same for the same messages, however they are read", () => {
+    assert.ok(before.runs.length > 1);
+    assert.deepEqual(compareOutlines(before, outlineOf(payloads, 7)), []);
+  });
+
+  it("tell which messages are missing or unexpected", () => {
+    const after = outlineOf(payloads.map((text, index) => (index === 6 || index === 7 ? undefined : text)));
+    assert.deepEqual(compareOutlines(before, after), ["missing: 2 messages (sequence 7-8)"]);
+    assert.deepEqual(compareOutlines(after, before), ["unexpected: 2 messages (sequence 7-8)"]);
+  });
+
+  it("tell where a message has changed", () => {
+    const [difference = "", ...others] = compareOutlines(before, outlineOf(payloads.with(150, "x")));
+    const [, first, last] = /^changed: one or more of the messages (\d+) to (\d+)$/.exec(difference) ?? [];
+    assert.ok(Number(first) <= 151 && 151 <= Number(last), difference);
+    assert.deepEqual(others, []);
+  });
+});

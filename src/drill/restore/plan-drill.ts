@@ -1,0 +1,76 @@
+import { statfs } from "node:fs/promises";
+import { RelightError } from "../../errors.ts";
+import { isAtLeast, parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
+import type { Repository } from "../../repository/repository.ts";
+import type { StreamRecord } from "../../repository/stream-record.ts";
+import type { StreamState } from "../../source/choose-state.ts";
+
+export interface PlannedStream {
+  readonly state: StreamState;
+  readonly record: StreamRecord;
+}
+
+export interface DrillPlan {
+  /**
+   * Streams that are restored together. Those that copy from others come last, as a restore continues them from there.
+   */
+  readonly batches: readonly (readonly PlannedStream[])[];
+  /** The most disk space that the drill takes. */
+  readonly bytes: number;
+  /** The newest server that one of the streams was backed up from. */
+  readonly newest: string | undefined;
+}
+
+/** The copies of a batch need disk space beside the server's own. */
+const batchBytes = 256 * 1024 * 1024;
+const batchStreams = 200;
+
+/** Throws what reading the repository throws. */
+export async function planDrill(repository: Repository, states: readonly StreamState[]): Promise<DrillPlan> {
+  const streams: PlannedStream[] = [];
+  for (const state of states) streams.push({ state, record: await repository.readRecord(state.entry.record) });
+  const versions = streams.flatMap(({ record }) => parseServerVersion(record.serverVersion) ?? []);
+  const batches = planBatches(streams);
+  // The server keeps what it receives in a file before it builds the stream.
+  const passing = Math.max(0, ...batches.map(bytesOf)) * 2;
+  return { batches, bytes: bytesOf(streams) + passing, newest: versions.reduce(newer, versions[0])?.text };
+}
+
+/** Pure. */
+export function planBatches(streams: readonly PlannedStream[]): readonly (readonly PlannedStream[])[] {
+  const batches: PlannedStream[][] = [];
+  for (const account of new Set(streams.map(({ record }) => record.account))) {
+    const own = streams.filter(({ record }) => record.account === account);
+    let open: PlannedStream[] | undefined;
+    for (const stream of own.filter((one) => !isCopy(one))) {
+      const isFull = open && (open.length >= batchStreams || bytesOf([...open, stream]) > batchBytes);
+      if (open && !isFull) open.push(stream);
+      else {
+        open = [stream];
+        batches.push(open);
+      }
+    }
+    const copies = own.filter(isCopy);
+    if (copies.length > 0) batches.push(copies);
+  }
+  return batches;
+}
+
+/** Throws FILE_SYSTEM where the directory has less space than the drill needs. */
+export async function checkSpace({ bytes }: DrillPlan, directory: string): Promise<void> {
+  const { bavail, bsize } = await statfs(directory);
+  if (bavail * bsize >= bytes) return;
+  const mebibytes = (size: number): string => `${Math.ceil(size / 1024 / 1024).toLocaleString("en")} MiB`;
+  const message = `the drill needs up to ${mebibytes(bytes)} in ${directory}, which has ${mebibytes(bavail * bsize)}`;
+  throw new RelightError("FILE_SYSTEM", message, {
+    hint: "Set TMPDIR to a directory with more space, or name some of the streams.",
+  });
+}
+
+const isCopy = ({ record: { config } }: PlannedStream): boolean => Boolean(config.mirror || config.sources?.length);
+
+const bytesOf = (streams: readonly PlannedStream[]): number =>
+  streams.reduce((sum, { record }) => sum + record.state.bytes, 0);
+
+const newer = (one: ServerVersion | undefined, other: ServerVersion): ServerVersion =>
+  one && isAtLeast(one, other.major, other.minor, other.patch) ? one : other;

@@ -1,0 +1,43 @@
+import { timingSafeEqual } from "node:crypto";
+import { RelightError } from "../../errors.ts";
+import type { RestoreDrillReport } from "../../maintenance/overview/restore-drill-report.ts";
+import { restoreDrill } from "../../maintenance/overview/restore-drill-report.ts";
+import { listReports, readReport } from "../../repository/reports.ts";
+import type { Repository } from "../../repository/repository.ts";
+
+/** A drill that a repository remembers. */
+export interface PastDrillReport {
+  readonly id: string;
+  /** RFC 3339. */
+  readonly at: string;
+  readonly report: RestoreDrillReport;
+}
+
+/** Short enough to be typed from paper. Without the repository's key nobody can make one. */
+export function signatureOf({ hash }: Pick<Repository, "hash">, { id, report }: Omit<PastDrillReport, "at">): string {
+  return `${markOf(id)}-${hash.of(Buffer.from(`report ${id}\n${JSON.stringify(report)}`))}`;
+}
+
+/** The random part of a report's id. */
+const markOf = (id: string): string => id.split("-")[1] ?? "";
+
+/**
+ * The report that has this signature. Throws OBJECT_MISSING, SIGNATURE_WRONG, and what reading the repository throws.
+ */
+export async function signedReport(repository: Repository, typed: string): Promise<PastDrillReport> {
+  const signature = typed.trim().toLowerCase();
+  const reports = await listReports(repository, restoreDrill);
+  const name = reports.find(({ id }) => signature.startsWith(`${markOf(id)}-`));
+  if (!name) {
+    throw new RelightError("OBJECT_MISSING", "the repository has no report of a drill with this signature", {
+      hint: "Check the first eight characters. Reports are deleted after 400 days.",
+    });
+  }
+  const { id, time } = name;
+  const report = (await readReport(repository, name)) as RestoreDrillReport;
+  const [own, given] = [signatureOf(repository, { id, report }), signature].map((text) => Buffer.from(text));
+  if (own && given && own.length === given.length && timingSafeEqual(own, given)) {
+    return { id, at: time.toISOString(), report };
+  }
+  throw new RelightError("SIGNATURE_WRONG", `this is not the signature of the drill of ${time.toISOString()}`);
+}

@@ -1,0 +1,235 @@
+import { type ChildProcess, spawn } from "node:child_process";
+import { mkdir, mkdtemp, open, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { RelightError } from "../../errors.ts";
+import { findServer } from "./find-server.ts";
+import { pauseProcess } from "./pause-process.ts";
+import { readPortsFile } from "./ports-file.ts";
+import { serverVersionOf } from "./run-program.ts";
+import { type ServerConfig, type ServerPorts, serverConfigText } from "./server-config.ts";
+import { guardServer } from "./server-guard.ts";
+
+export interface LocalServerOptions extends ServerConfig {
+  /** The path of a nats-server. Default: the one that {@link findServer} finds for `version`. */
+  readonly binary?: string | undefined;
+  readonly version?: string | undefined;
+  /** Default: a temporary directory, which `stop` removes. */
+  readonly storeDirectory?: string | undefined;
+  /** Further command-line arguments, which override the configuration. */
+  readonly args?: readonly string[] | undefined;
+  /** How long the server may take to start. Default: two minutes. */
+  readonly startTimeoutMs?: number | undefined;
+  readonly onStep?: ((text: string) => void) | undefined;
+}
+
+/** Starts a nats-server with JetStream on loopback; resolves when JetStream answers. See {@link LocalServer.start}. */
+export function startServer(options: LocalServerOptions = {}): Promise<LocalServer> {
+  return LocalServer.start(options);
+}
+
+/** A nats-server on loopback. Its store survives restarts of the server; the server ends with this process. */
+export class LocalServer implements AsyncDisposable {
+  readonly version: string;
+  readonly binary: string;
+  /** The temporary directory for the log, the configuration and by default the store. `stop` removes it. */
+  readonly directory: string;
+  readonly storeDirectory: string;
+  readonly #options: LocalServerOptions;
+  #child: ChildProcess | undefined;
+  #ports: ServerPorts;
+
+  private constructor(options: LocalServerOptions, binary: string, version: string, directory: string) {
+    this.#options = options;
+    this.binary = binary;
+    this.version = version;
+    this.directory = directory;
+    this.storeDirectory = options.storeDirectory ?? join(directory, "store");
+    this.#ports = { client: options.port ?? 0, webSocket: 0, monitor: 0 };
+  }
+
+  /** Throws SERVER_NOT_FOUND, SERVER_START_FAILED with the last lines of the server's log. */
+  static async start(options: LocalServerOptions = {}): Promise<LocalServer> {
+    const { binary, version, onStep } = options;
+    const found = binary ? await checkBinary(binary) : await findServer({ version, onStep });
+    const directory = await mkdtemp(join(tmpdir(), "relight-server-"));
+    const server = new LocalServer(options, found.path, found.version, directory);
+    try {
+      await server.launch();
+    } catch (error) {
+      await server.stop();
+      throw error;
+    }
+    return server;
+  }
+
+  /** Empty when the server has chosen its name itself. */
+  get name(): string {
+    return this.#options.name ?? "";
+  }
+
+  get port(): number {
+    return this.#ports.client;
+  }
+
+  get url(): string {
+    return `nats://127.0.0.1:${this.port}`;
+  }
+
+  /** The URL for WebSocket clients; empty without the option `webSocket`. */
+  get webSocketUrl(): string {
+    return this.#ports.webSocket === 0 ? "" : `ws://127.0.0.1:${this.#ports.webSocket}`;
+  }
+
+  /** The URL for monitoring; empty without the option `monitor`. */
+  get monitorUrl(): string {
+    return this.#ports.monitor === 0 ? "" : `http://127.0.0.1:${this.#ports.monitor}`;
+  }
+
+  /** 0 while the server is down. */
+  get pid(): number {
+    return this.running ? (this.#child?.pid ?? 0) : 0;
+  }
+
+  get running(): boolean {
+    const child = this.#child;
+    return child?.pid !== undefined && child.exitCode === null && child.signalCode === null;
+  }
+
+  get logPath(): string {
+    return join(this.directory, "server.log");
+  }
+
+  /** Resident memory in bytes; undefined while the server is down, and on systems other than Linux. */
+  async rss(): Promise<number | undefined> {
+    const status = await readFile(`/proc/${this.pid}/status`, "utf8").catch(() => "");
+    const kibibytes = /^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1];
+    return kibibytes === undefined ? undefined : Number(kibibytes) * 1024;
+  }
+
+  /**
+   * Starts the server again after `kill` or `terminate`, with the same store and ports. Resolves when it accepts
+   * connections and JetStream has recovered. Throws SERVER_START_FAILED.
+   */
+  async launch(): Promise<void> {
+    const deadline = Date.now() + (this.#options.startTimeoutMs ?? 120_000);
+    for (;;) {
+      const failure = await this.#tryLaunch(deadline);
+      if (failure === undefined) return;
+      // An outgoing connection of another process can use this port for a moment.
+      if (/address already in use/.test(failure) && this.port !== 0 && Date.now() + 1_000 < deadline) {
+        await sleep(200);
+        continue;
+      }
+      throw new RelightError("SERVER_START_FAILED", `nats-server ${this.version} did not become ready: ${failure}`, {
+        context: { binary: this.binary, log: this.logPath },
+      });
+    }
+  }
+
+  /** Resolves with the reason of a failure, or with undefined. */
+  async #tryLaunch(deadline: number): Promise<string | undefined> {
+    const portsDirectory = join(this.directory, "ports");
+    const config = join(this.directory, "server.conf");
+    await rm(portsDirectory, { recursive: true, force: true });
+    await mkdir(portsDirectory, { recursive: true });
+    await mkdir(this.storeDirectory, { recursive: true });
+    await writeFile(config, serverConfigText(this.#options, this.#ports, this.storeDirectory));
+    const log = await open(this.logPath, "a");
+    const { size: logged } = await log.stat();
+    const args = ["-c", config, "--ports_file_dir", portsDirectory, ...(this.#options.args ?? [])];
+    const child = spawn(this.binary, args, { stdio: ["ignore", log.fd, log.fd] });
+    await log.close();
+    this.#child = child;
+    let spawnError = "";
+    child.once("error", (error) => {
+      spawnError = error.message;
+    });
+    if (child.pid !== undefined) child.once("exit", guardServer(child, this.directory));
+    while (Date.now() < deadline && this.running) {
+      const ports = await readPortsFile(portsDirectory);
+      if (ports) {
+        this.#ports = ports;
+        return undefined;
+      }
+      await sleep(10);
+    }
+    const timeout = this.running ? "not ready in time. " : "";
+    await this.kill();
+    const output = (await readFile(this.logPath)).subarray(logged).toString("utf8").trim();
+    return `${timeout}${spawnError}${shortenLog(output)}`;
+  }
+
+  /** Resolves when the process has ended, or at once when none runs. */
+  ended(): Promise<void> {
+    const child = this.#child;
+    if (child === undefined || !this.running) return Promise.resolve();
+    return new Promise((resolve) => child.once("exit", () => resolve()));
+  }
+
+  /** Ends the server gracefully and removes its temporary directory. */
+  async stop(): Promise<void> {
+    await this.terminate("SIGTERM");
+    await rm(this.directory, { recursive: true, force: true, maxRetries: 5 });
+  }
+
+  /** Kills the server like a crash. The store stays, for `launch`. */
+  kill(): Promise<void> {
+    return this.terminate("SIGKILL");
+  }
+
+  /** Ends the server gracefully and starts it again with the same store and ports. */
+  async restart(): Promise<void> {
+    await this.terminate("SIGTERM");
+    await this.launch();
+  }
+
+  /** Ends the server, after half a minute by force. The store stays, for `launch`. */
+  async terminate(signal: "SIGTERM" | "SIGKILL"): Promise<void> {
+    const child = this.#child;
+    if (child === undefined || !this.running) return;
+    const ended = this.ended();
+    child.kill(signal);
+    child.kill("SIGCONT"); // a paused process does not receive SIGTERM
+    const timer = setTimeout(() => child.kill("SIGKILL"), longestEndMs);
+    await ended;
+    clearTimeout(timer);
+  }
+
+  /** Starts lame-duck mode: the server gives up its leaderships and clients, then ends within `lame_duck_duration`. */
+  lameDuck(): void {
+    this.#child?.kill("SIGUSR2");
+  }
+
+  /** Pauses the process: its connections stay open, but it does not answer. */
+  async pause(): Promise<void> {
+    if (this.running) await pauseProcess(this.pid);
+  }
+
+  resume(): void {
+    this.#child?.kill("SIGCONT");
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+}
+
+/** Long enough for a server that has much to write, on a busy machine. */
+export const longestEndMs = 30_000;
+
+/** Keeps the beginning and the end: an error in the arguments is printed first, all others last. */
+function shortenLog(log: string): string {
+  const lines = log.split("\n");
+  return (lines.length <= 12 ? lines : [...lines.slice(0, 2), "...", ...lines.slice(-8)]).join("\n");
+}
+
+async function checkBinary(binary: string): Promise<{ readonly path: string; readonly version: string }> {
+  try {
+    return { path: binary, version: await serverVersionOf(binary) };
+  } catch (error) {
+    const { message } = error as Error;
+    throw new RelightError("SERVER_START_FAILED", `${binary} does not run: ${message}`, { cause: error });
+  }
+}

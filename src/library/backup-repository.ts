@@ -1,0 +1,197 @@
+import type { ArchivedMessage } from "../archive/read/archived-message.ts";
+import { brokenObjectWarnings, objectListFor } from "../archive/read/broken-objects.ts";
+import { copiedMessages } from "../archive/read/message-source.ts";
+import { accountName } from "../backup/repository/account-name.ts";
+import { backupToRepository } from "../backup/repository/backup-to-repository.ts";
+import { RelightError } from "../errors.ts";
+import {
+  type ConnectionFlags,
+  resolveConnectionSettings,
+} from "../jetstream/connection/resolve-connection-settings.ts";
+import { openSettingsSession } from "../jetstream/connection/settings-session.ts";
+import type { Session } from "../jetstream/session.ts";
+import { type ForgetPolicy, forgetSnapshots } from "../repository/forget.ts";
+import type { Unlock } from "../repository/keys.ts";
+import { defaultGraceMs, pruneRepository } from "../repository/prune.ts";
+import { Repository } from "../repository/repository.ts";
+import type { StreamEntry, Unexpected } from "../repository/snapshot.ts";
+import { openStore } from "../repository/store/open-store.ts";
+import { verifyAndReport } from "../repository/verify-and-report.ts";
+import type { Damage } from "../repository/verify-repository.ts";
+import { restoreStates } from "../restore/restore-states.ts";
+import { statesOf } from "../source/choose-state.ts";
+import { selectStreams } from "../source/select-streams.ts";
+import { streamSource } from "../source/stream-source.ts";
+
+/** The credentials for a repository: a password or secret age keys. An unencrypted repository needs neither. */
+export interface OpenOptions extends Unlock {
+  /** The URL of an S3 server other than Amazon's. */
+  readonly s3Endpoint?: string | undefined;
+}
+
+/** "latest", the id of a snapshot or a unique part of it, or any time. */
+export type Moment = Date | string;
+
+export interface BackupOptions {
+  /** Default: all streams of the account. */
+  readonly streams?: readonly string[] | undefined;
+  readonly exclude?: readonly string[] | undefined;
+  /** Streams that are purged on purpose: that is not reported as a loss. */
+  readonly expectPurges?: readonly string[] | undefined;
+  /** Every stored message is compared with the server once in this time. Default: a week. 0: in this backup. */
+  readonly compareWithinMs?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface BackupRun {
+  /** The id of the new snapshot. */
+  readonly snapshot: string;
+  /** How many bytes the backup added to the repository. */
+  readonly addedBytes: number;
+  /** Streams that failed, vanished, or diverged from their last backup. Their earlier backups are kept. */
+  readonly unexpected: readonly Unexpected[];
+}
+
+/** A stream at the time of its backup. */
+export type StreamBackup = Pick<
+  StreamEntry,
+  "account" | "stream" | "messages" | "lastSequence" | "takenAt" | "vanishedAt"
+>;
+
+export interface ReadOptions {
+  /** Default: "latest". */
+  readonly at?: Moment | undefined;
+  /** Called for each way in which the result may differ from the stream at that moment. */
+  readonly onWarning?: ((warning: { readonly stream: string; readonly text: string }) => void) | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface RestoreOptions extends ReadOptions {
+  /** Names such as "ORDERS" or "APP/ORDERS". Default: all streams. */
+  readonly streams?: readonly string[] | undefined;
+  /** A new name for the restored stream. Exactly one stream must be selected. */
+  readonly as?: string | undefined;
+}
+
+/** An open repository. */
+export class BackupRepository {
+  readonly #repository: Repository;
+
+  constructor(repository: Repository) {
+    this.#repository = repository;
+  }
+
+  /**
+   * Backs up streams of an account. A failed stream is listed in `unexpected`, and does not stop the others.
+   *
+   * Throws CONNECT_FAILED, AUTH_FAILED, NO_STREAMS, CANCELLED and the store's errors.
+   */
+  async backup(server: ConnectionFlags, options: BackupOptions = {}): Promise<BackupRun> {
+    await using session = await connectTo(server, options.signal);
+    const { snapshot } = await backupToRepository(this.#repository, session, { ...options, tool });
+    const { id, addedBytes, unexpected } = snapshot;
+    return { snapshot: id, addedBytes, unexpected };
+  }
+
+  /** The backup runs, oldest first. */
+  async snapshots(): Promise<readonly { readonly id: string; readonly time: Date }[]> {
+    return (await this.#repository.snapshots()).map(({ id, time }) => ({ id, time }));
+  }
+
+  /** Lists the streams at a moment, including those that had vanished by then. Throws SNAPSHOT_NOT_FOUND. */
+  async streams(at: Moment = "latest"): Promise<readonly StreamBackup[]> {
+    const states = await statesOf(this.#repository, momentOf(at));
+    return [...states.values()].map(
+      ({ entry: { record: _record, packs: _packs, beforeLosses: _losses, ...entry } }) => entry,
+    );
+  }
+
+  /**
+   * Yields the messages of a stream in ascending order.
+   * Throws STREAM_NOT_FOUND, SNAPSHOT_NOT_FOUND, WRONG_KEY, REPOSITORY_DAMAGED, CANCELLED.
+   */
+  async *readMessages(
+    stream: string,
+    { at = "latest", signal, onWarning }: ReadOptions = {},
+  ): AsyncGenerator<ArchivedMessage> {
+    for (const state of await selectStreams(this.#repository, { ...momentOf(at), streams: [stream] })) {
+      const { read, config, warnings } = await streamSource(this.#repository, state);
+      const warn = (text: string): void => onWarning?.({ stream: state.entry.stream, text });
+      warnings.forEach(warn);
+      const objects = onWarning && objectListFor(config);
+      for await (const messages of copiedMessages(read, { signal })) {
+        for (const message of messages) objects?.add(message);
+        yield* messages;
+      }
+      brokenObjectWarnings(objects?.objects()).forEach(warn);
+    }
+  }
+
+  /**
+   * Restores streams and compares them with the repository. The streams must not exist on the server.
+   *
+   * If a stream fails, the others are still restored, and its error is thrown. Also throws CONNECT_FAILED, AUTH_FAILED,
+   * CANCELLED and the errors of `readMessages`.
+   */
+  async restore(server: ConnectionFlags, options: RestoreOptions = {}): Promise<void> {
+    const { at = "latest", streams = [], as, signal, onWarning } = options;
+    await using session = await connectTo(server, signal);
+    const states = await selectStreams(this.#repository, {
+      ...momentOf(at),
+      streams,
+      account: await accountName(session.api),
+    });
+    if (as !== undefined && states.length !== 1) {
+      throw new RelightError("USAGE", `"as" needs exactly one stream, but ${states.length} are selected`, {
+        hint: "Name one in `streams`.",
+      });
+    }
+    const wishes = { ifExists: "fail", as } as const;
+    const results = await restoreStates(this.#repository, session, states, { wishes, tool, signal });
+    for (const { stream, plan } of results) for (const text of plan?.warnings ?? []) onWarning?.({ stream, text });
+    for (const result of results) if ("error" in result) throw result.error;
+  }
+
+  /** Checks the catalogue for damage. With `readData`, it also checks every message. */
+  async verify({
+    readData = false,
+    signal,
+  }: {
+    readonly readData?: boolean;
+    readonly signal?: AbortSignal;
+  } = {}): Promise<readonly Damage[]> {
+    return (await verifyAndReport(this.#repository, { share: readData ? 1 : 0, signal })).damages;
+  }
+
+  /** Deletes the snapshots that the policy does not keep; returns their ids. The last backup of every stream stays. */
+  async forget(policy: ForgetPolicy): Promise<readonly string[]> {
+    const decisions = await forgetSnapshots(this.#repository, policy);
+    return decisions.filter(({ reasons }) => reasons.length === 0).map(({ snapshot }) => snapshot.id);
+  }
+
+  /** Deletes data that no snapshot has needed for a day. Returns the number of bytes freed. */
+  async prune(): Promise<number> {
+    return (await pruneRepository(this.#repository, { graceMs: defaultGraceMs })).deleted.bytes;
+  }
+}
+
+/**
+ * Opens a repository in a directory or in `s3://bucket/prefix`, which `relight init` has made.
+ *
+ * Throws REPOSITORY_NOT_FOUND, WRONG_KEY, REPOSITORY_DAMAGED, STORE_FAILED, STORE_DENIED and BUCKET_NOT_FOUND.
+ */
+export async function openRepository(
+  place: string,
+  { s3Endpoint, ...unlock }: OpenOptions = {},
+): Promise<BackupRepository> {
+  return new BackupRepository(await Repository.open(openStore(place, { endpoint: s3Endpoint }), unlock));
+}
+
+/** The tool name that is recorded in snapshots. */
+const tool = "relight/repository";
+
+const connectTo = (server: ConnectionFlags, signal: AbortSignal | undefined): Promise<Session> =>
+  openSettingsSession(resolveConnectionSettings(server), { signal });
+
+const momentOf = (at: Moment): { readonly snapshot: string; readonly at?: Date } =>
+  typeof at === "string" ? { snapshot: at } : { snapshot: "latest", at };

@@ -1,0 +1,29 @@
+/**
+ * Incremental, encrypted backups of NATS JetStream streams: the library form of `relight backup` and `relight restore`.
+ *
+ * @example
+ * import { openRepository } from "relight/repository";
+ *
+ * const repository = await openRepository("/backups/nats", { password: process.env.RELIGHT_PASSWORD });
+ * await repository.backup({ server: "nats://127.0.0.1:4222" });
+ * for await (const { subject, payload } of repository.readMessages("ORDERS")) console.log(subject, payload.length);
+ */
+
+export type { ArchivedMessage } from "../archive/read/archived-message.ts";
+export { type ErrorCode, isRelightError, RelightError } from "../errors.ts";
+export type { HeaderField } from "../formats/header-block.ts";
+export type { ConnectionFlags } from "../jetstream/connection/resolve-connection-settings.ts";
+export type { ForgetPolicy } from "../repository/forget.ts";
+export type { Unexpected } from "../repository/snapshot.ts";
+export type { Damage } from "../repository/verify-repository.ts";
+export {
+  type BackupOptions,
+  type BackupRepository,
+  type BackupRun,
+  type Moment,
+  type OpenOptions,
+  openRepository,
+  type ReadOptions,
+  type RestoreOptions,
+  type StreamBackup,
+} from "./backup-repository.ts";

@@ -1,0 +1,112 @@
+import { noStreams } from "../../backup/account/no-streams.ts";
+import type { FailedAccount } from "../../backup/repository/backup-to-repository.ts";
+import { ExitCode, isRelightError, type RelightError } from "../../errors.ts";
+import { groupDigits } from "../../group-digits.ts";
+import { silentStream } from "../../jetstream/api-error.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { planCapture } from "../../jetstream/capture/capture-stream.ts";
+import { connectedAs, connectedAsText } from "../../jetstream/connected-as.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { hasSnapshots } from "../../jetstream/version-rules.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { probeStore } from "../../repository/store/probe-store.ts";
+import { checkPermissions } from "./check-permissions.ts";
+import { type ClockReading, compareClocks, readClock } from "./clocks.ts";
+
+export interface SetupCheck {
+  readonly name: "repository" | "key" | "store" | "server" | "permissions" | "clocks";
+  /** The result as readable text. */
+  readonly text: string;
+  /** Set only if the check failed. */
+  readonly error?: RelightError | undefined;
+}
+
+/** What a backup would use. */
+export interface Setup {
+  /** The repository's address. */
+  readonly address: string;
+  readonly openRepository: () => Promise<Repository>;
+  readonly openAccounts: () => Promise<
+    AsyncDisposable & { readonly sessions: readonly Session[]; readonly unreachable: readonly FailedAccount[] }
+  >;
+  readonly allowEmpty?: boolean | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * Tests everything that a backup relies on, and changes nothing. Skips checks that depend on a failed one.
+ *
+ * Throws CANCELLED. Wrong settings throw USAGE, CONTEXT_INVALID or CREDENTIALS_INVALID.
+ */
+export async function* checkSetup(setup: Setup): AsyncGenerator<SetupCheck> {
+  const { address, signal } = setup;
+  const clocks: ClockReading[] = [];
+  const attempt = async (name: SetupCheck["name"], look: () => Promise<string>): Promise<SetupCheck> => {
+    signal?.throwIfAborted();
+    try {
+      return { name, text: await look() };
+    } catch (error) {
+      if (signal?.aborted || !isRelightError(error) || error.exitCode === ExitCode.usage) throw error;
+      return { name, text: error.message, error };
+    }
+  };
+
+  let repository: Repository | undefined;
+  const opened = await attempt("key", async () => {
+    repository = await setup.openRepository();
+    if (repository.config.encryption === "none") return "none is needed: the repository is not encrypted";
+    return repository.readsMessages ? "opens the repository" : "can write and list backups, but not read messages";
+  });
+  const isThere = opened.error === undefined || opened.error.code === "WRONG_KEY";
+  if (isThere) yield { name: "repository", text: address };
+  yield isThere ? opened : { ...opened, name: "repository" };
+  if (repository) {
+    const { store } = repository;
+    yield await attempt("store", async () => {
+      const { deletes } = await probeStore(store);
+      clocks.push(await readClock("that of the repository's store", () => store.now()));
+      return deletes ? "writes, reads and deletes, and never overwrites" : "writes and reads, and deletes nothing yet";
+    });
+  }
+
+  let accounts: Awaited<ReturnType<Setup["openAccounts"]>> | undefined;
+  const connected = await attempt("server", async () => {
+    accounts = await setup.openAccounts();
+    return "";
+  });
+  if (connected.error) yield connected;
+  await using open = accounts;
+  for (const { account, error } of open?.unreachable ?? []) {
+    yield { name: "server", text: `${account}: ${error.message}`, error };
+  }
+  for (const { api } of open?.sessions ?? []) {
+    const as = await connectedAs(api);
+    let streams: readonly StreamInfo[] = [];
+    yield await attempt("server", async () => {
+      const before = Date.now();
+      const list = await api.streams();
+      streams = list.streams;
+      const [{ ts } = { ts: undefined }] = streams;
+      if (ts) clocks.push({ of: "that of the server", time: Date.parse(ts), before, after: Date.now() });
+      const [silent] = list.missing;
+      if (silent !== undefined) throw silentStream(silent, list.offline[silent]);
+      if (streams.length === 0 && !setup.allowEmpty) throw await noStreams(api);
+      return `${connectedAsText(as)}, version ${api.serverVersion.text}`;
+    });
+    if (streams.length === 0) continue;
+    yield await attempt("permissions", async () => {
+      if (as.restricted !== false) await checkPermissions(api, streams);
+      // With all permissions, only a stream without snapshots can be out of reach.
+      for (const info of as.restricted === false ? streams : []) {
+        if (!hasSnapshots(api.serverVersion, info.config))
+          await planCapture(api, info, { inboxPrefix: api.inboxPrefix });
+      }
+      return `enough to back up ${streams.length === 1 ? "the only stream" : `all ${groupDigits(streams.length)} streams`}`;
+    });
+  }
+  if (clocks.length === 0) return;
+  yield await attempt("clocks", async () => {
+    compareClocks(clocks);
+    return "agree";
+  });
+}

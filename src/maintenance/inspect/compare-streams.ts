@@ -1,0 +1,123 @@
+import { RelightError } from "../../errors.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { ConsumerInfo } from "../../jetstream/api-types.ts";
+import { comparedConsumer, comparedStream, differingFields } from "../../jetstream/compared-config.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { isOtherBranch, type StreamRecord } from "../../repository/stream-record.ts";
+import { describeFields } from "../../restore/update/describe-fields.ts";
+import { type StreamState, statesOf } from "../../source/choose-state.ts";
+import { restoreWarnings } from "../../source/moment-warnings.ts";
+import { isNamed } from "../../source/select-streams.ts";
+import { StreamReader } from "../../source/stream-reader.ts";
+
+/** How a stream differs between two moments. */
+export interface StreamDifference {
+  /** "APP/ORDERS". */
+  readonly stream: string;
+  /** "replaced" means that the stream was recreated or rolled back, so its sequences cannot be compared. */
+  readonly change: "added" | "removed" | "replaced" | "changed";
+  /** Sequences that only the later moment has. */
+  readonly added: SequenceRanges;
+  readonly removed: SequenceRanges;
+  /** Changed settings of the stream and its consumers, for people: "max_age: none → 3600000000000". */
+  readonly config: readonly string[];
+  readonly consumers: readonly string[];
+  /** The stream at both moments. */
+  readonly before: StreamReader | undefined;
+  readonly after: StreamReader | undefined;
+}
+
+/**
+ * Yields the streams that differ, by name. `moments`: snapshots or times, as {@link statesOf} takes them. `names`: only
+ * these streams, unless it is empty. `onWarning` learns what is not exact at a time, also of streams that do not
+ * differ. Throws STREAM_NOT_FOUND, and what reading the repository throws.
+ */
+export async function* compareStreams(
+  repository: Repository,
+  moments: readonly [before: string, after: string],
+  names: readonly string[],
+  onWarning?: (stream: string, text: string) => void,
+): AsyncGenerator<StreamDifference> {
+  const before = await statesOf(repository, { snapshot: moments[0] });
+  const after = await statesOf(repository, { snapshot: moments[1] });
+  const states = new Map([...before, ...after]);
+  for (const name of names) {
+    if ([...states.values()].some(({ entry }) => isNamed(entry, name))) continue;
+    throw new RelightError("STREAM_NOT_FOUND", `there was no stream ${name} at either time`);
+  }
+  for (const [stream, { entry }] of [...states].sort(([a], [b]) => (a < b ? -1 : 1))) {
+    if (names.length > 0 && !names.some((name) => isNamed(entry, name))) continue;
+    const [a, b] = [before.get(stream), after.get(stream)];
+    if (a && b && isSameState(a, b)) continue;
+    const [one, other] = [await open(repository, a), await open(repository, b)];
+    for (const [state, reader] of [
+      [a, one],
+      [b, other],
+    ] as const) {
+      if (!state?.until || !reader) continue;
+      for (const text of restoreWarnings(state, reader))
+        onWarning?.(stream, `at ${state.until.toISOString()}, ${text}`);
+    }
+    const difference = await compare(stream, one, other);
+    if (difference) yield difference;
+  }
+}
+
+/** Returns undefined if the stream did not exist at that moment. */
+async function open(repository: Repository, state: StreamState | undefined): Promise<StreamReader | undefined> {
+  if (state === undefined || state.entry.vanishedAt !== null) return undefined;
+  const reader = await StreamReader.open(repository, state);
+  return state.until && Date.parse(reader.record.created) > state.until.getTime() ? undefined : reader;
+}
+
+const isSameState = (a: StreamState, b: StreamState): boolean =>
+  !a.until &&
+  !b.until &&
+  a.entry.vanishedAt === b.entry.vanishedAt &&
+  a.entry.record.pack === b.entry.record.pack &&
+  a.entry.record.offset === b.entry.record.offset;
+
+async function compare(
+  stream: string,
+  before: StreamReader | undefined,
+  after: StreamReader | undefined,
+): Promise<StreamDifference | undefined> {
+  const [had, has] = [await sequencesOf(before), await sequencesOf(after)];
+  const whole = { stream, added: has, removed: had, config: [], consumers: [], before, after };
+  if (!before) return after && { ...whole, change: "added" };
+  if (!after) return { ...whole, change: "removed" };
+  const [a, b] = [before.record, after.record];
+  const fields = differingFields(comparedStream(a.config), comparedStream(b.config));
+  const settings = { config: describeFields(fields, a.config, b.config), consumers: compareConsumers(a, b) };
+  const isOther = a.created !== b.created || isOtherBranch(a, b);
+  if (isOther) return { ...whole, ...settings, change: "replaced" };
+  const [added, removed] = [has.difference(had), had.difference(has)];
+  if (added.count + removed.count + settings.config.length + settings.consumers.length === 0) return undefined;
+  return { ...whole, ...settings, added, removed, change: "changed" };
+}
+
+const sequencesOf = async (reader: StreamReader | undefined): Promise<SequenceRanges> =>
+  (await reader?.sequences()) ?? new SequenceRanges();
+
+type StreamSettings = Pick<StreamRecord, "config" | "consumers">;
+
+/** Describes changes of consumers. `isReported` decides which changes of the acknowledgement floor are listed. */
+export function compareConsumers(
+  a: StreamSettings,
+  b: StreamSettings,
+  isReported = (was: number, is: number): boolean => was !== is,
+): readonly string[] {
+  const [old, now] = [byName(a), byName(b)];
+  return [...new Set([...old.keys(), ...now.keys()])].sort().flatMap((name) => {
+    const [was, is] = [old.get(name), now.get(name)];
+    if (!was || !is) return [`consumer "${name}" ${was ? "removed" : "added"}`];
+    const fields = differingFields(comparedConsumer(was.config, a.config), comparedConsumer(is.config, b.config));
+    const changes = describeFields(fields, was.config, is.config);
+    const [from, to] = [was.ack_floor.stream_seq, is.ack_floor.stream_seq];
+    if (isReported(from, to)) changes.push(`acknowledged up to ${from} → ${to}`);
+    return changes.length === 0 ? [] : [`consumer "${name}": ${changes.join("; ")}`];
+  });
+}
+
+const byName = ({ consumers }: StreamSettings): ReadonlyMap<string, ConsumerInfo> =>
+  new Map(consumers.map((one) => [one.name, one]));

@@ -1,0 +1,132 @@
+import { type ArchivedMessage, archivedMessages } from "../../archive/read/archived-message.ts";
+import { RelightError } from "../../errors.ts";
+import { MessageFilter, type MessageSelection } from "../../formats/edit/message-filter.ts";
+import type { SnapshotName } from "../../repository/catalogue.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
+import type { PiecePlace } from "../../repository/pack-writer.ts";
+import { readableSnapshots } from "../../repository/read-snapshots.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { SegmentReader } from "../../repository/segment-reader.ts";
+import type { Segment, StreamRecord } from "../../repository/stream-record.ts";
+import { isNamed } from "../../source/select-streams.ts";
+import { damagedSegment } from "../../source/stream-reader.ts";
+
+export interface FoundMessage {
+  /** "APP/ORDERS". */
+  readonly stream: string;
+  readonly message: ArchivedMessage;
+  /** The snapshots that have it. */
+  readonly snapshots: { readonly count: number; readonly first: string; readonly last: string };
+}
+
+export interface FindOptions {
+  /** Names such as "ORDERS" or "APP/ORDERS". Empty: all streams. */
+  readonly streams: readonly string[];
+  readonly select?: MessageSelection | undefined;
+  readonly signal?: AbortSignal | undefined;
+  /** Called for each damaged snapshot, which is then skipped. Without it, the search throws. */
+  readonly onDamaged?: ((id: string) => void) | undefined;
+  /** Stored bytes of a stream that were read. */
+  readonly onRead?: (stream: string, done: number, total: number) => void;
+}
+
+/** A record, and the snapshots that name it, oldest first. */
+interface Version {
+  readonly place: PiecePlace;
+  readonly snapshots: string[];
+}
+
+/**
+ * Finds messages in all snapshots, in ascending order within each stream. Each segment is read only once. Throws
+ * STREAM_NOT_FOUND and the repository's read errors.
+ */
+export async function* findEverywhere(repository: Repository, options: FindOptions): AsyncGenerator<FoundMessage> {
+  const streams = await versionsOf(repository, options);
+  const reader = new SegmentReader();
+  for (const [stream, versions] of streams) yield* findInStream(repository, reader, { stream, versions }, options);
+}
+
+async function versionsOf(
+  repository: Repository,
+  { streams: names, onDamaged }: FindOptions,
+): Promise<ReadonlyMap<string, readonly Version[]>> {
+  const streams = new Map<string, Map<string, Version>>();
+  const missing = new Set(names);
+  const skip = ({ id }: SnapshotName, error: RelightError): void => {
+    if (!onDamaged) throw error;
+    onDamaged(id);
+  };
+  for await (const snapshot of readableSnapshots(repository, await repository.snapshots(), skip)) {
+    for (const entry of snapshot.streams) {
+      const found = names.filter((one) => isNamed(entry, one));
+      if (names.length > 0 && found.length === 0) continue;
+      for (const one of found) missing.delete(one);
+      const versions = streams.get(keyOf(entry)) ?? new Map<string, Version>();
+      streams.set(keyOf(entry), versions);
+      const version = versions.get(placeText(entry.record)) ?? { place: entry.record, snapshots: [] };
+      versions.set(placeText(entry.record), version);
+      version.snapshots.push(snapshot.id);
+    }
+  }
+  const [first] = missing;
+  if (first !== undefined) throw new RelightError("STREAM_NOT_FOUND", `no snapshot has a stream ${first}`);
+  return new Map([...streams].map(([stream, versions]) => [stream, [...versions.values()]]));
+}
+
+const placeText = ({ pack, offset }: PiecePlace): string => `${pack} ${offset}`;
+
+async function* findInStream(
+  repository: Repository,
+  reader: SegmentReader,
+  { stream, versions }: { readonly stream: string; readonly versions: readonly Version[] },
+  { select = {}, signal, onRead }: FindOptions,
+): AsyncGenerator<FoundMessage> {
+  const segments = new Map<string, { readonly segment: Segment; readonly owners: [StreamRecord, Version][] }>();
+  for (const version of versions) {
+    const record = await repository.readRecord(version.place);
+    for (const segment of record.segments) {
+      if (segment.last < (select.firstSequence ?? 0)) continue;
+      if (segment.first > (select.lastSequence ?? Number.POSITIVE_INFINITY)) continue;
+      const known = segments.get(placeText(segment)) ?? { segment, owners: [] };
+      segments.set(placeText(segment), known);
+      known.owners.push([record, version]);
+    }
+  }
+  const total = [...segments.values()].reduce((sum, { segment }) => sum + segment.length, 0);
+  const filter = new MessageFilter(select);
+  // Several segments can hold the same message, so it is buffered until the last of them is read.
+  const waiting = new Map<string, { readonly message: ArchivedMessage; readonly versions: Set<Version> }>();
+  let done = 0;
+  const inOrder = [...segments.values()].map(({ segment }) => segment).sort((a, b) => a.first - b.first);
+  for await (const [segment, entries] of repository.readPieces(inOrder)) {
+    const { owners = [] } = segments.get(placeText(segment)) ?? {};
+    signal?.throwIfAborted();
+    yield* ready(segment.first);
+    const found = reader.read(entries, (batch) => {
+      const count = filter.keep(batch);
+      for (const message of archivedMessages({ ...batch, count })) {
+        const having = owners.filter(([{ live }]) => live.has(message.sequence));
+        if (having.length === 0) continue;
+        const key = `${message.sequence} ${message.time} ${message.subject}`;
+        const known = waiting.get(key) ?? { message, versions: new Set() };
+        waiting.set(key, known);
+        for (const [, version] of having) known.versions.add(version);
+      }
+    });
+    if (found !== segment.messages) throw damagedSegment(stream, segment);
+    done += segment.length;
+    onRead?.(stream, done, total);
+  }
+  yield* ready(Number.POSITIVE_INFINITY);
+
+  function* ready(before: number): Generator<FoundMessage> {
+    const ended = [...waiting].filter(([, { message }]) => message.sequence < before);
+    for (const [key, { message, versions: having }] of ended.sort(([, a], [, b]) => order(a.message, b.message))) {
+      waiting.delete(key);
+      const ids = [...having].flatMap(({ snapshots }) => snapshots).sort();
+      yield { stream, message, snapshots: { count: ids.length, first: ids[0] ?? "", last: ids.at(-1) ?? "" } };
+    }
+  }
+}
+
+const order = (a: ArchivedMessage, b: ArchivedMessage): number => a.sequence - b.sequence || (a.time < b.time ? -1 : 1);

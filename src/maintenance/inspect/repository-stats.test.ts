@@ -1,0 +1,42 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { publishAll } from "../../../test/support/publish.ts";
+import { openShop, orders, user } from "../../../test/support/shop.ts";
+import { forgetSnapshots } from "../../repository/forget.ts";
+import { packsOf } from "../../repository/snapshot.ts";
+import { repositoryStats } from "./repository-stats.ts";
+
+describe("repository statistics", () => {
+  it("count a message once however many snapshots have it, and say what a prune would free", async () => {
+    await using story = await openShop("2.15");
+    const { nc } = story.server;
+    await publishAll(nc, [...orders(1, 20), user("alice", "green")]);
+    const added: number[] = [(await story.backUp()).snapshot.addedBytes];
+    const once = await repositoryStats(story.repository);
+    for (let run = 0; run < 3; run++) added.push((await story.backUp()).snapshot.addedBytes);
+    const again = await repositoryStats(story.repository);
+    assert.deepEqual([again.snapshots.length, again.bytes, again.streams], [4, once.bytes, once.streams]);
+    assert.equal(again.fullBytes, 4 * once.fullBytes);
+    assert.equal(
+      again.added.day,
+      added.reduce((sum, bytes) => sum + bytes),
+    );
+    assert.equal(again.spareBytes, 0);
+    const [largest] = again.streams;
+    assert.deepEqual([largest?.stream, largest?.messages], ["$G/OBJ_files", 3]);
+    assert.ok((largest?.bytes ?? 0) > 300_000 && again.storedBytes > (largest?.storedBytes ?? 0));
+
+    // The last run stores again what the one before it has alone.
+    await publishAll(nc, orders(21, 20));
+    await story.backUp();
+    const stored = await story.repository.packs();
+    await publishAll(nc, orders(41, 20));
+    await story.backUp();
+    await forgetSnapshots(story.repository, { last: 1 });
+    const [name = assert.fail()] = await story.repository.snapshots();
+    const needed = packsOf(await story.repository.readSnapshot(name));
+    const spare = stored.filter(({ id }) => !needed.has(id)).reduce((sum, { bytes }) => sum + bytes, 0);
+    assert.ok(spare > 0);
+    assert.equal((await repositoryStats(story.repository)).spareBytes, spare);
+  });
+});

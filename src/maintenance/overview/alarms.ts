@@ -1,0 +1,136 @@
+import { newestTime } from "../../newest-time.ts";
+import { ageOf, isInFuture } from "../../repository/clock-tolerance.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
+import { type Targets, targetFinder } from "../../repository/targets.ts";
+import { spanText } from "../../span-text.ts";
+import { timeText } from "../../time-text.ts";
+import type { Alarm, AlarmChanges, RaisedAlarm } from "./alarm.ts";
+import { contentAlarms } from "./content-alarms.ts";
+import type { RepositoryFacts } from "./facts.ts";
+import { historyAlarms } from "./history-alarms.ts";
+import { streamsWithoutBackup } from "./new-streams.ts";
+import type { RepositoryOverview, StreamOverview } from "./overview.ts";
+import { upkeepAlarms } from "./upkeep-alarms.ts";
+
+/**
+ * All that is wrong now, from what the repository says. Work that did not happen counts like work that failed. Pure.
+ */
+export function alarmsOf(facts: RepositoryFacts, overview: RepositoryOverview): readonly Alarm[] {
+  const { targets } = facts.newest;
+  if (targets === undefined) return [];
+  const now = Date.parse(overview.at);
+  const ofAccounts = targets.content.accounts.flatMap(({ label, name }) => {
+    const known = overview.streams.filter(({ account }) => account === name);
+    const streams = known.filter(({ vanishedAt }) => vanishedAt === null);
+    // All that was backed up is gone, so nothing more can be lost.
+    if (known.length > 0 && streams.length === 0) return [];
+    const reason = facts.unexpected.findLast(({ account, stream }) => {
+      return stream === "*" && (account === label || account === name);
+    });
+    return accountAlarms({ label, name, streams, reason, facts, now });
+  });
+  // If a whole account is late, one alarm is enough.
+  const late = new Set(ofAccounts.filter(({ kind }) => kind === "no-backup").map(({ account }) => account));
+  const told = new Set(facts.newest.alarms?.content.lasting.map(({ id }) => id));
+  return [
+    ...ofAccounts,
+    ...neverBackedUp(facts, targets.content, now).filter(({ id, account }) => told.has(id) || !late.has(account)),
+    ...upkeepAlarms(facts, overview),
+    ...historyAlarms(facts, overview),
+    ...contentAlarms(facts, overview),
+    // Only the agent sees the cluster.
+    ...(facts.newest.alarms?.content.lasting ?? []).filter(({ kind }) => kind === "cluster"),
+  ];
+}
+
+interface AccountState {
+  readonly label: string;
+  readonly name: string | null;
+  readonly streams: readonly StreamOverview[];
+  /** Why the last backup of the whole account failed. */
+  readonly reason: RepositoryFacts["unexpected"][number] | undefined;
+  readonly facts: RepositoryFacts;
+  readonly now: number;
+}
+
+function accountAlarms({ label, name, streams, reason, facts, now }: AccountState): readonly Alarm[] {
+  const { targets } = facts.newest;
+  // Before the first backup, the time counts from when the targets were stored.
+  const last = newestTime(streams.map(({ safeUntil }) => safeUntil));
+  const lossMs = now - Date.parse(last === "" ? (targets?.at ?? "") : last);
+  const strictest = Math.min(
+    ...streams.map(({ target }) => target.loseAtMostMs),
+    ...(last === "" ? [targets?.content.loseAtMostMs ?? 0] : []),
+  );
+  const alarms: Alarm[] = [];
+  const who = name ? `account ${name}` : label;
+  if (last !== "" && isInFuture(last, now)) {
+    return [
+      {
+        ...{ id: `no-backup ${label}`, kind: "no-backup", account: name, stream: null, until: null },
+        text: `the last backup of ${who} is dated in the future, at ${timeText(last)}, so its age is unknown`,
+        cure: "Compare the clocks with: relight check. When they are right, the next backup corrects the date.",
+      },
+    ];
+  }
+  if (lossMs > strictest) {
+    const since = last === "" ? "has never been backed up" : `has not been backed up since ${timeText(last)}`;
+    const why = reason && reason.at > last ? `: ${reason.text}` : "";
+    alarms.push({
+      ...{ id: `no-backup ${label}`, kind: "no-backup", account: name, stream: null, until: null },
+      text: `${who} ${since}; ${spanText(strictest)} may be lost at most${why}`,
+      cure: why ? "Try it with: relight agent --check" : "Check that an agent is running, and read its log.",
+    });
+  }
+  for (const { account, stream, target, lossMs: own, safeUntil, restoreMs } of streams) {
+    const about = { account, stream, until: null };
+    // Where the whole account is late, one alarm says so.
+    if (own > target.loseAtMostMs && (lossMs <= strictest || own - lossMs > target.loseAtMostMs)) {
+      const failed = facts.unexpected.findLast((one) => one.account === account && one.stream === stream);
+      alarms.push({
+        ...{ id: `stream-not-backed-up ${account}/${stream}`, kind: "stream-not-backed-up", ...about },
+        text: `${account}/${stream} has not been backed up since ${timeText(safeUntil)}${failed ? `: ${failed.text}` : ""}`,
+        cure: "See what is wrong with the stream: relight cluster status",
+      });
+    }
+    if (restoreMs !== null && target.backWithinMs !== null && restoreMs > target.backWithinMs) {
+      alarms.push({
+        ...{ id: `slow-restore ${account}/${stream}`, kind: "slow-restore", ...about },
+        text: `a restore of ${account}/${stream} takes longer than ${spanText(target.backWithinMs)}`,
+        cure: "Give the stream limits, split it, or allow more time with `back within`.",
+      });
+    }
+  }
+  return alarms;
+}
+
+/** Streams that have waited too long for their first backup, whether it failed, still runs or never began. */
+function neverBackedUp(facts: RepositoryFacts, targets: Targets, now: number): readonly Alarm[] {
+  const targetOf = targetFinder(targets);
+  const failures = new Map(facts.unexpected.filter(({ code }) => code === "failed").map((one) => [keyOf(one), one]));
+  return streamsWithoutBackup(facts)
+    .filter((one) => ageOf(one.since, now) > targetOf(one).loseAtMostMs)
+    .map(({ account, stream }) => {
+      const key = keyOf({ account, stream });
+      const failure = failures.get(key);
+      return {
+        ...{ id: `stream-not-backed-up ${key}`, kind: "stream-not-backed-up", account, stream, until: null },
+        text: `${key} has never been backed up: ${failure?.text ?? "its first backup has not finished"}`,
+        cure: failure
+          ? "See what is wrong with the stream: relight cluster status"
+          : "A large stream takes a while. Check the agent's log for errors.",
+      };
+    });
+}
+
+/** Each alarm is raised once, and its end is told once. Pure. */
+export function alarmChanges(before: readonly RaisedAlarm[], now: readonly Alarm[], at: string): AlarmChanges {
+  const known = new Map(before.map((alarm) => [alarm.id, alarm]));
+  const lasting = now.map((alarm) => known.get(alarm.id) ?? { ...alarm, since: at });
+  const ids = new Set(now.map(({ id }) => id));
+  return {
+    lasting,
+    began: lasting.filter(({ id }) => !known.has(id)),
+    ended: before.filter(({ id }) => !ids.has(id)),
+  };
+}

@@ -1,0 +1,189 @@
+import { isRelightError } from "../../errors.ts";
+import { keyOf, mergeEntries, newestRuns } from "../../repository/latest-entries.ts";
+import { readUndamaged } from "../../repository/read-snapshots.ts";
+import { listReports, type ReportName, readReport, writeReport } from "../../repository/reports.ts";
+import type { Repository } from "../../repository/repository.ts";
+import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshot.ts";
+import { type CopyTarget, coverage, type Targets } from "../../repository/targets.ts";
+import type { VerifiedRepository } from "../../repository/verify-repository.ts";
+import type { RaisedAlarm, UnsentAlarms } from "./alarm.ts";
+import { type FoundDrills, findDrills } from "./last-drills.ts";
+import type { RestoreDrillReport } from "./restore-drill-report.ts";
+import { restoreDrill } from "./restore-drill-report.ts";
+
+/** The reports that an agent writes, by their kind. */
+export interface AgentReports {
+  /** What it promises; a new one whenever that changes. */
+  readonly targets: Targets;
+  readonly verification: VerifiedRepository;
+  readonly retention: { readonly forgotten: number; readonly kept: number; readonly freedBytes: number };
+  /** All open alarms. The agent writes a new report whenever an alarm begins, ends or is delivered late. */
+  readonly alarms: {
+    readonly lasting: readonly RaisedAlarm[];
+    readonly ended: readonly RaisedAlarm[];
+    readonly unsent?: UnsentAlarms | undefined;
+  };
+  readonly "new-streams": { readonly streams: readonly NewStream[] };
+  /** Of the further repository of that name. */
+  readonly [copy: `copy-${string}`]: CopyReport;
+}
+
+/** A stream that waits for its first backup or its first drill. */
+export interface NewStream {
+  readonly account: string;
+  readonly stream: string;
+  /** When the agent first saw it. Its targets count from then on. */
+  readonly since: string;
+}
+
+/** What the last run copied to a further repository, and what is there since the last one that succeeded. */
+export interface CopyReport {
+  /** The address that it was copied to. */
+  readonly place: string;
+  readonly copied: number;
+  /** Snapshots that could not be copied, as something that they need is damaged. */
+  readonly damaged: readonly string[];
+  /** When a run last succeeded; RFC 3339; null: never. */
+  readonly doneAt: string | null;
+  /** When the newest backup was made that is there. */
+  readonly newestAt: string | null;
+  /** When snapshots were last deleted there by a policy. */
+  readonly retainedAt: string | null;
+  /** Why the last run failed; null: it did not. */
+  readonly failure: { readonly text: string; readonly hint: string } | null;
+}
+
+/** Before the first run. */
+const noCopy = { copied: 0, damaged: [], doneAt: null, newestAt: null, retainedAt: null, failure: null };
+
+/** What is known of a further repository: nothing, if the name had another place before. Pure. */
+export function copyReport(
+  newest: RepositoryFacts["newest"],
+  { name, place }: Omit<CopyTarget, "withinMs">,
+): CopyReport {
+  const last = newest[`copy-${name}`]?.content;
+  return last?.place === place ? last : { ...noCopy, place };
+}
+
+export interface Reported<Content> {
+  /** RFC 3339, by the store's clock. */
+  readonly at: string;
+  readonly content: Content;
+}
+
+/** What the drills of a stream have shown. */
+export interface StreamDrills {
+  /** When it was restored last, and whether all came back; RFC 3339. */
+  readonly lastAt: string;
+  readonly hasFailed: boolean;
+  /** The last time that all came back; null: never. */
+  readonly proven: { readonly at: string; readonly messages: number; readonly restoreMs: number } | null;
+}
+
+/** What a repository says of its backups, as far as an overview needs it. */
+export interface RepositoryFacts {
+  /** The last backup of each stream. */
+  readonly streams: readonly StreamEntry[];
+  /** What the last runs did not expect. */
+  readonly unexpected: readonly (Unexpected & { readonly at: string })[];
+  /** By "ACCOUNT/STREAM". */
+  readonly drills: ReadonlyMap<string, StreamDrills>;
+  /** The newest report of each kind. */
+  readonly newest: { readonly [Kind in keyof AgentReports]?: Reported<AgentReports[Kind]> };
+}
+
+export const noFacts: RepositoryFacts = { streams: [], unexpected: [], drills: new Map(), newest: {} };
+
+/** The search for proofs reads this many reports, or more if the targets accept older proofs. */
+const drillsRead = 500;
+
+const isOfAgent = (kind: string): kind is keyof AgentReports =>
+  ["targets", "verification", "retention", "alarms", "new-streams"].includes(kind) || kind.startsWith("copy-");
+
+/** Reads the facts again and again. What was read before is not read again, as no object changes. */
+export class FactReader {
+  readonly #repository: Repository;
+  #known = new Map<string, unknown>();
+
+  constructor(repository: Repository) {
+    this.#repository = repository;
+  }
+
+  /** Throws what the repository throws. */
+  async read(): Promise<RepositoryFacts> {
+    const repository = this.#repository;
+    const needed = new Map<string, unknown>();
+    const once = async <Content>(name: string, load: () => Promise<unknown>): Promise<Content> => {
+      const content = this.#known.has(name) ? this.#known.get(name) : await load();
+      needed.set(name, content);
+      return content as Content;
+    };
+    const names = (await repository.snapshots()).slice(-newestRuns);
+    const listed = names.map((name) =>
+      once<Snapshot | undefined>(`${name.name} ${Number(name.time)}`, () => readUndamaged(repository, name)),
+    );
+    const snapshots = (await Promise.all(listed)).filter((one) => one !== undefined);
+    const streams = [...mergeEntries(snapshots).values()];
+    const reports = await listReports(repository);
+    const contentOf = <Content>(report: ReportName): Promise<Content | undefined> =>
+      once(report.name, () => readIntactReport(repository, report));
+    const read: Record<string, Reported<unknown>> = {};
+    for (const report of reports.toReversed()) {
+      if (!isOfAgent(report.kind) || report.kind in read) continue;
+      const content = await contentOf(report);
+      if (content !== undefined) read[report.kind] = { at: report.time.toISOString(), content };
+    }
+    const newest = read as RepositoryFacts["newest"];
+    const targets = newest.targets?.content;
+    const isCovered = targets ? coverage(targets) : () => true;
+    // Deleted streams count too: they are the ones that a person is about to restore.
+    const covered = streams.filter(isCovered).map(keyOf);
+    const validFrom = Math.min(reports.at(-1)?.time.getTime() ?? 0, Date.now()) - (targets?.provenWithinMs ?? 0);
+    const ofDrills = reports
+      .filter(({ kind }) => kind === restoreDrill)
+      .filter(({ time }, index, all) => index >= all.length - drillsRead || time.getTime() > validFrom);
+    const found = await findDrills(ofDrills, covered, contentOf<RestoreDrillReport>);
+    const drills = new Map([...found].map(([key, own]) => [key, streamDrills(own)]));
+    this.#known = needed;
+    return {
+      ...{ streams, drills, newest },
+      unexpected: snapshots.flatMap(({ finished, unexpected }) => unexpected.map((one) => ({ ...one, at: finished }))),
+    };
+  }
+}
+
+/** Returns undefined for a damaged or deleted report, which must not stop backups. Verification reports the damage. */
+export async function readIntactReport<Content>(
+  repository: Repository,
+  report: ReportName,
+): Promise<Content | undefined> {
+  try {
+    return (await readReport(repository, report)) as Content;
+  } catch (error) {
+    if (isRelightError(error, "REPOSITORY_DAMAGED") || isRelightError(error, "OBJECT_MISSING")) return undefined;
+    throw error;
+  }
+}
+
+function streamDrills({ latest, proven }: FoundDrills): StreamDrills {
+  return {
+    lastAt: latest.time.toISOString(),
+    hasFailed: latest !== proven,
+    proven: proven
+      ? {
+          at: proven.time.toISOString(),
+          messages: proven.stream.messages,
+          restoreMs: proven.stream.restoreSeconds * 1_000,
+        }
+      : null,
+  };
+}
+
+/** Writes down what the agent did or found. Throws what the repository throws. */
+export async function reportOf<Kind extends keyof AgentReports>(
+  repository: Repository,
+  kind: Kind,
+  content: AgentReports[Kind],
+): Promise<void> {
+  await writeReport(repository, kind, content);
+}

@@ -1,0 +1,43 @@
+import { keyOf } from "../../repository/latest-entries.ts";
+import { isLoss } from "../../repository/snapshot.ts";
+import { type UnreleasedLoss, unreleasedLosses } from "../../repository/unreleased-losses.ts";
+import { shellCommand } from "../../shell-command.ts";
+import { timeText } from "../../time-text.ts";
+import type { Alarm } from "./alarm.ts";
+import type { RepositoryFacts } from "./facts.ts";
+import type { RepositoryOverview } from "./overview.ts";
+
+/** The losses of the streams that the agent backs up. Pure. */
+export function coveredLosses(facts: RepositoryFacts, { streams }: RepositoryOverview): readonly UnreleasedLoss[] {
+  const covered = new Set(streams.map(keyOf));
+  return unreleasedLosses(facts.streams).filter((one) => covered.has(keyOf(one)));
+}
+
+/** An alarm for each loss, until it is released. Its words come from the run that found it, if that is known. Pure. */
+export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOverview): readonly Alarm[] {
+  const raised = (facts.newest.alarms?.content.lasting ?? []).filter(({ kind }) => kind === "history");
+  const found = facts.unexpected.filter(isLoss).map(({ code, at, text, ...one }) => alarmOf(one, { code, at, text }));
+  const all = new Map([...raised, ...found].map((alarm) => [alarm.id, alarm]));
+  const byStream = Map.groupBy(all.values(), ({ account, stream }) => `${account}/${stream}`);
+  return coveredLosses(facts, overview).flatMap((loss) => {
+    const { isGone, backups } = loss;
+    const told = (byStream.get(keyOf(loss)) ?? []).filter(({ id }) => {
+      const isReleased = id.slice(id.lastIndexOf(" ") + 1) < (backups.at(-1) ?? "");
+      return !isReleased && (isGone || !id.startsWith("vanished "));
+    });
+    if (told.length > 0) return told;
+    const text = `it ${isGone ? "vanished" : "lost data"} after its backup of ${timeText(backups[0])}`;
+    return [alarmOf(loss, { code: isGone ? "vanished" : "loss", at: backups[0], text })];
+  });
+}
+
+function alarmOf(
+  { account, stream }: Pick<UnreleasedLoss, "account" | "stream">,
+  { code, at, text }: Readonly<Record<"code" | "at" | "text", string>>,
+): Alarm {
+  const key = keyOf({ account, stream });
+  return {
+    ...{ id: `${code} ${key} ${at}`, kind: "history", account, stream, text: `${key}: ${text}`, until: null },
+    cure: `Its earlier backups are kept. Restore one on the page or with relight restore. Afterwards, or if the change was intended, end this alarm with: ${shellCommand`relight release ${key}`}`,
+  };
+}

@@ -1,0 +1,46 @@
+import { keyOf } from "../../repository/latest-entries.ts";
+import { coverage } from "../../repository/targets.ts";
+import type { NewStream, RepositoryFacts } from "./facts.ts";
+
+/** Covered streams that the agent has seen on a server, and that have no backup yet. Pure. */
+export function streamsWithoutBackup({ streams, newest }: RepositoryFacts): readonly NewStream[] {
+  const targets = newest.targets?.content;
+  const seen = newest["new-streams"]?.content.streams ?? [];
+  if (targets === undefined || seen.length === 0) return [];
+  const isCovered = coverage(targets);
+  const accounts = new Set(targets.accounts.map(({ name }) => name));
+  const vanished = new Map(streams.map((entry) => [keyOf(entry), entry.vanishedAt]));
+  return seen.filter((one) => {
+    const vanishedAt = vanished.get(keyOf(one));
+    // The backup of an earlier stream with the same name does not count.
+    const hasBackup = vanishedAt === null || (vanishedAt !== undefined && vanishedAt > one.since);
+    return !hasBackup && accounts.has(one.account) && isCovered(one);
+  });
+}
+
+/**
+ * The next list of new streams, or undefined if the stored list is still good. `listed` has the covered streams of each
+ * account that answered. Pure.
+ */
+export function nextNewStreams(
+  { streams, drills, newest }: RepositoryFacts,
+  listed: ReadonlyMap<string, readonly string[]>,
+  now: string,
+): readonly NewStream[] | undefined {
+  const before = newest["new-streams"]?.content.streams ?? [];
+  const known = new Map(before.map((one) => [keyOf(one), one]));
+  const stored = new Set(streams.filter(({ vanishedAt }) => vanishedAt === null).map(keyOf));
+  const needsDrill = newest.targets?.content.provenWithinMs !== null;
+  const present = [
+    ...before.filter(({ account }) => !listed.has(account)),
+    ...[...listed].flatMap(([account, names]) =>
+      names.map((stream) => known.get(keyOf({ account, stream })) ?? { account, stream, since: now }),
+    ),
+  ];
+  const next = present.filter((one) => !stored.has(keyOf(one)) || (needsDrill && !drills.has(keyOf(one))));
+  const isAnyAdded = next.some((one) => !known.has(keyOf(one)));
+  const isAnyDeleted = present.filter((one) => known.has(keyOf(one))).length < before.length;
+  const isFinished = next.length === 0 && before.length > 0;
+  // A stream that no longer waits does no harm in the list, so it is not worth a report of its own.
+  return isAnyAdded || isAnyDeleted || isFinished ? next : undefined;
+}

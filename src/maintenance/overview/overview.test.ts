@@ -1,0 +1,232 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import type { StreamEntry } from "../../repository/snapshot.ts";
+import type { Targets } from "../../repository/targets.ts";
+import { alarmChanges, alarmsOf } from "./alarms.ts";
+import { type CopyReport, copyReport, noFacts, type RepositoryFacts } from "./facts.ts";
+import { overviewOf } from "./overview.ts";
+
+const minute = 60_000;
+const day = 24 * 60 * minute;
+const at = (time: string): string => `2026-12-18T${time}:00.000Z`;
+
+const targets: Targets = {
+  accounts: [{ label: "context app", name: "APP" }],
+  ...{ streams: null, exclude: ["TMP_*"], loseAtMostMs: 15 * minute, backWithinMs: 10 * minute },
+  exceptions: [{ match: "APP/VITAL", loseAtMostMs: 2 * minute, backWithinMs: null }],
+  ...{ verifiedWithinMs: 2 * day, provenWithinMs: 14 * day },
+};
+
+const entry = (stream: string, takenAt: string, more: Partial<StreamEntry> = {}): StreamEntry => ({
+  ...{
+    account: "APP",
+    stream,
+    record: { pack: "", offset: 0, length: 0 },
+    packs: [],
+    messages: 40_000,
+    lastSequence: 1,
+  },
+  ...{ takenAt: at(takenAt), vanishedAt: null },
+  ...more,
+});
+
+const facts = (streams: readonly StreamEntry[], more: Partial<RepositoryFacts> = {}): RepositoryFacts => ({
+  ...{ ...noFacts, streams, newest: { targets: { at: at("08:00"), content: targets } } },
+  ...more,
+});
+
+const alarms = (known: RepositoryFacts, time: string): readonly string[] =>
+  alarmsOf(known, overviewOf(known, new Date(at(time)))).map(({ id }) => id);
+
+const drilled = (messages: number, minutes: number): RepositoryFacts["drills"] => {
+  const proven = { at: at("09:00"), messages, restoreMs: minutes * minute };
+  return new Map([["APP/ORDERS", { lastAt: at("09:00"), hasFailed: false, proven }]]);
+};
+
+describe("the overview of a repository", () => {
+  it("says what would be lost, how long a restore takes, and when that was proven", () => {
+    const streams = [
+      entry("ORDERS", "10:00"),
+      entry("GONE", "07:00", { vanishedAt: at("08:00") }),
+      entry("TMP_1", "06:00"),
+    ];
+    const { total, streams: rows } = overviewOf(facts(streams, { drills: drilled(20_000, 2) }), new Date(at("10:04")));
+    assert.deepEqual(total, { streams: 1, lossMs: 4 * minute, restoreMs: 4 * minute, provenAt: at("09:00") });
+    assert.deepEqual(
+      rows.map(({ stream }) => stream),
+      ["GONE", "ORDERS"],
+    );
+  });
+
+  it("knows no time and no proof for all, where one stream was never drilled", () => {
+    const both = facts([entry("ORDERS", "10:00"), entry("LOGS", "10:01")], { drills: drilled(100, 2) });
+    const { total } = overviewOf(both, new Date(at("10:04")));
+    assert.deepEqual([total?.lossMs, total?.restoreMs, total?.provenAt], [4 * minute, null, null]);
+  });
+
+  it("of accounts that the agent does not back up says nothing", () => {
+    assert.equal(overviewOf(facts([entry("X", "10:00", { account: "OTHER" })]), new Date(at("10:04"))).total, null);
+  });
+});
+
+describe("alarms", () => {
+  it("are raised for an account that is not backed up, whether that failed or did not happen", () => {
+    const streams = [entry("ORDERS", "10:00"), entry("LOGS", "10:00")];
+    assert.deepEqual(alarms(facts(streams), "10:14"), []);
+    assert.deepEqual(alarms(facts(streams), "10:16"), ["no-backup context app"]);
+    const failure = { account: "APP", stream: "*", code: "failed", text: "no answer", at: at("10:15") } as const;
+    const failed = facts(streams, { unexpected: [failure] });
+    const [alarm] = alarmsOf(failed, overviewOf(failed, new Date(at("10:16"))));
+    assert.match(alarm?.text ?? "", /since 2026-12-18 10:00:00 UTC; 15 min may be lost at most: no answer$/);
+    assert.deepEqual(alarms(facts([]), "08:14"), []);
+    assert.deepEqual(alarms(facts([]), "08:16"), ["no-backup context app"]);
+  });
+
+  it("are raised for a stream that fails while the others are backed up, by its own target", () => {
+    const streams = [entry("ORDERS", "10:00"), entry("VITAL", "09:59"), entry("LOGS", "09:40")];
+    assert.deepEqual(alarms(facts(streams), "10:01"), ["stream-not-backed-up APP/LOGS"]);
+    const late = [entry("ORDERS", "10:01"), entry("VITAL", "09:58")];
+    assert.deepEqual(alarms(facts(late), "10:02"), ["stream-not-backed-up APP/VITAL"]);
+  });
+
+  /** An agent that has worked for months saw the stream NEW at 10:00. */
+  const withNew: RepositoryFacts["newest"] = {
+    targets: { at: "2026-06-01T00:00:00.000Z", content: { ...targets, verifiedWithinMs: null } },
+    "new-streams": { at: at("10:00"), content: { streams: [{ account: "APP", stream: "NEW", since: at("10:00") }] } },
+  };
+
+  it("are raised for a new stream whose first backup misses its target, until one succeeds", () => {
+    const known = (...more: StreamEntry[]): RepositoryFacts =>
+      facts([entry("ORDERS", "10:10"), ...more], { newest: withNew, drills: drilled(1, 1) });
+    assert.deepEqual(alarms(known(), "10:14"), []);
+    assert.deepEqual(alarms(known(), "10:16"), ["stream-not-backed-up APP/NEW"]);
+    const namesake = entry("NEW", "07:00", { vanishedAt: at("08:00") });
+    assert.deepEqual(alarms(known(namesake), "10:16"), [
+      "stream-not-backed-up APP/NEW",
+      `vanished APP/NEW ${at("07:00")}`,
+    ]);
+    assert.deepEqual(alarms(known(entry("NEW", "10:11")), "10:16"), []);
+  });
+
+  it("give a new stream the full time for its first drill, however long the agent has worked", () => {
+    const known = facts([entry("NEW", "10:00"), entry("NEWER", "10:00")], { newest: withNew });
+    assert.deepEqual(alarms(known, "10:01"), []);
+    const later = overviewOf(known, new Date(Date.parse(at("10:01")) + 14 * day));
+    assert.ok(alarmsOf(known, later).some(({ id }) => id === "no-drill"));
+  });
+
+  it("are raised when retention has not run", () => {
+    const newest = { targets: { at: at("09:00"), content: { ...targets, retainedWithinMs: 60 * minute } } };
+    assert.deepEqual(alarms(facts([entry("ORDERS", "09:59")], { newest }), "09:59"), []);
+    assert.deepEqual(alarms(facts([entry("ORDERS", "09:59")], { newest }), "10:01"), ["no-retention"]);
+  });
+
+  it("are raised for slow restores, failed drills, damages, and what was not verified or drilled for long", () => {
+    const streams = [entry("ORDERS", "10:00")];
+    assert.deepEqual(alarms(facts(streams, { drills: drilled(100, 11) }), "10:01"), ["slow-restore APP/ORDERS"]);
+    const differs = new Map([["APP/ORDERS", { lastAt: at("09:00"), hasFailed: true, proven: null }]]);
+    assert.deepEqual(alarms(facts(streams, { drills: differs }), "10:01"), ["failed-drill APP/ORDERS"]);
+    const damages = [{ code: "OBJECT_MISSING", object: "packs/1", text: "", streams: [], snapshots: [] }] as const;
+    const verification = { at: at("09:00"), content: { snapshots: 1, packs: 1, read: 0, messages: 0, damages } };
+    const old = { at: "2026-12-01T00:00:00.000Z", content: targets };
+    assert.deepEqual(alarms(facts(streams, { newest: { targets: old, verification } }), "10:01"), [
+      "damaged",
+      "no-drill",
+    ]);
+    const drills = drilled(1, 1);
+    assert.deepEqual(alarms(facts(streams, { drills, newest: { targets: old } }), "10:01"), ["no-verification"]);
+  });
+
+  it("are raised for a further repository that has no new copies, or whose last copy failed", () => {
+    const copies = [{ name: "offsite", place: "s3://dr", withinMs: 60 * minute }];
+    const before = copyReport({}, { name: "offsite", place: "s3://dr" });
+    const known = (copy?: Partial<CopyReport>): RepositoryFacts =>
+      facts([entry("ORDERS", "10:00")], {
+        newest: {
+          targets: { at: at("09:00"), content: { ...targets, copies } },
+          ...(copy && { "copy-offsite": { at: at("10:00"), content: { ...before, ...copy } } }),
+        },
+      });
+    const failure = { text: "no answer", hint: "Wait." };
+    assert.deepEqual(alarms(known(), "09:59"), []);
+    assert.deepEqual(alarms(known(), "10:01"), ["no-copy offsite"]);
+    assert.deepEqual(alarms(known({ doneAt: at("09:30") }), "10:01"), []);
+    assert.deepEqual(alarms(known({ doneAt: at("08:30") }), "10:01"), ["no-copy offsite"]);
+    assert.deepEqual(alarms(known({ doneAt: at("09:30"), place: "s3://other" }), "10:01"), ["no-copy offsite"]);
+    const failed = known({ doneAt: at("09:30"), failure });
+    const [alarm] = alarmsOf(failed, overviewOf(failed, new Date(at("10:01"))));
+    assert.equal(alarm?.text, "nothing was copied to offsite since 2026-12-18 09:30:00 UTC: no answer");
+    assert.deepEqual(alarms(known({ doneAt: at("10:00"), damaged: ["1"] }), "10:01"), ["damaged copy offsite"]);
+  });
+
+  it("tell that a stream vanished, until it is back", () => {
+    const event = { account: "APP", stream: "GONE", code: "vanished", text: "it vanished", at: at("10:00") } as const;
+    const gone = entry("GONE", "09:59", { vanishedAt: at("10:00") });
+    const others = [entry("ORDERS", "10:00")];
+    const known = facts([gone, ...others], { unexpected: [event] });
+    const raised = alarmsOf(known, overviewOf(known, new Date(at("10:01"))));
+    assert.deepEqual(
+      raised.map(({ id, until }) => [id, until]),
+      [[`vanished APP/GONE ${at("10:00")}`, null]],
+    );
+    // Later runs no longer tell it, but the alarms of before do.
+    const { lasting } = alarmChanges([], raised, at("10:01"));
+    const newest = { ...known.newest, alarms: { at: at("10:01"), content: { lasting, ended: [] } } };
+    assert.equal(alarms(facts([gone, ...others], { newest }), "10:10").length, 1);
+    assert.deepEqual(alarms(facts([entry("GONE", "10:09"), ...others], { newest }), "10:10"), []);
+  });
+
+  it("tell of a loss until it is released, also if no agent saw the run that found it", () => {
+    const lost = facts([entry("ORDERS", "10:00", { beforeLosses: ["2026-11-01T09:00:00.000Z"] })]);
+    const raised = alarmsOf(lost, overviewOf(lost, new Date(at("10:01"))));
+    assert.deepEqual(
+      raised.map(({ kind, stream, until }) => [kind, stream, until]),
+      [["history", "ORDERS", null]],
+    );
+    const { lasting } = alarmChanges([], raised, at("10:01"));
+    const newest = { ...lost.newest, alarms: { at: at("10:01"), content: { lasting, ended: [] } } };
+    assert.equal(alarms({ ...lost, newest }, "10:02").length, 1);
+    assert.deepEqual(alarms(facts([entry("ORDERS", "10:00")], { newest }), "10:02"), []);
+  });
+
+  it("do not take a backup from the future for a fresh one", () => {
+    const ahead = facts([entry("ORDERS", "23:00")]);
+    const [alarm] = alarmsOf(ahead, overviewOf(ahead, new Date(at("10:01"))));
+    assert.match(`${alarm?.kind}: ${alarm?.text}`, /^no-backup: .* is dated in the future/);
+  });
+
+  it("are told once, and so is their end", () => {
+    const late = facts([entry("ORDERS", "10:00")]);
+    const now = alarmsOf(late, overviewOf(late, new Date(at("10:20"))));
+    const first = alarmChanges([], now, at("10:20"));
+    assert.deepEqual([first.began.length, first.ended.length], [1, 0]);
+    const second = alarmChanges(first.lasting, now, at("10:25"));
+    assert.deepEqual([second.began, second.ended, second.lasting], [[], [], first.lasting]);
+    const third = alarmChanges(second.lasting, [], at("10:30"));
+    assert.deepEqual([third.began, third.ended], [[], first.lasting]);
+  });
+});
+
+describe("alarms about the content of backups", () => {
+  const found = (code: "differed" | "incomplete"): Pick<RepositoryFacts, "unexpected"> => ({
+    unexpected: [{ account: "APP", stream: "ORDERS", code, text: "something", at: at("10:01") }],
+  });
+
+  it("RP-49: a repaired difference raises one that outlasts its snapshot, and ends after a day", () => {
+    const id = `differed APP/ORDERS ${at("10:01")}`;
+    const first = facts([entry("ORDERS", "10:00")], found("differed"));
+    const { lasting } = alarmChanges([], alarmsOf(first, overviewOf(first, new Date(at("10:02")))), at("10:02"));
+    const newest = { ...first.newest, alarms: { at: at("10:02"), content: { lasting, ended: [] } } };
+    const later = facts([entry("ORDERS", "23:00")], { newest });
+    assert.deepEqual(alarms(later, "23:01"), [id]);
+    const nextDay = alarmsOf(later, overviewOf(later, new Date(Date.parse(at("10:02")) + day)));
+    assert.ok(!nextDay.some((one) => one.id === id));
+  });
+
+  it("RP-43: an incomplete backup raises one until the next backup", () => {
+    assert.deepEqual(alarms(facts([entry("ORDERS", "10:00")], found("incomplete")), "10:02"), [
+      "incomplete APP/ORDERS",
+    ]);
+    assert.deepEqual(alarms(facts([entry("ORDERS", "10:05")], found("incomplete")), "10:06"), []);
+  });
+});

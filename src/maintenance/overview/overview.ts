@@ -1,0 +1,109 @@
+import { isInFuture } from "../../repository/clock-tolerance.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
+import type { StreamEntry } from "../../repository/snapshot.ts";
+import { coverage, type StreamTarget, targetFinder } from "../../repository/targets.ts";
+import type { RepositoryFacts, StreamDrills } from "./facts.ts";
+
+/** What would happen to one stream if it were lost now. */
+export interface StreamOverview {
+  readonly account: string;
+  readonly stream: string;
+  readonly messages: number;
+  /** Everything until then can be restored; RFC 3339. */
+  readonly safeUntil: string;
+  /** Messages of this time would be lost, in ms. */
+  readonly lossMs: number;
+  readonly target: StreamTarget;
+  /** How long its restore takes, by its last drill and what it holds now; null: no drill has shown it. */
+  readonly restoreMs: number | null;
+  /** When a drill last restored it and found it right; null: never. */
+  readonly provenAt: string | null;
+  /** When all its stored messages were last compared with the server; null: never. */
+  readonly comparedAt: string | null;
+  /** The last drill found differences. */
+  readonly hasFailedDrill: boolean;
+  /** Since when the account no longer has it; null: it has. */
+  readonly vanishedAt: string | null;
+}
+
+/** The same for everything that the agent backs up. */
+export interface RepositoryOverview {
+  /** RFC 3339. */
+  readonly at: string;
+  /** By account and name. */
+  readonly streams: readonly StreamOverview[];
+  /** Of the streams that the accounts have; null: there is none. */
+  readonly total: OverviewTotal | null;
+  readonly verifiedAt: string | null;
+}
+
+export interface OverviewTotal {
+  readonly streams: number;
+  /** Of the stream that would lose most. */
+  readonly lossMs: number;
+  /** All restores, one after another; null: of some it is not known. */
+  readonly restoreMs: number | null;
+  /** Since when every stream is proven; null: some never were. */
+  readonly provenAt: string | null;
+}
+
+/**
+ * Answers what would be lost, how long it would take to be back, and when that was last proven. Pure. `now`: by the
+ * store's clock.
+ */
+export function overviewOf(facts: RepositoryFacts, now: Date): RepositoryOverview {
+  const targets = facts.newest.targets?.content;
+  const isCovered = targets && coverage(targets);
+  const accounts = new Set(targets?.accounts.map(({ name }) => name));
+  const targetOf = targets && targetFinder(targets);
+  const covered = facts.streams.filter((entry) => accounts.has(entry.account) && isCovered?.(entry));
+  const streams = covered
+    .sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
+    .map((entry) => {
+      const target = (targetOf as NonNullable<typeof targetOf>)(entry);
+      return streamOverview(entry, { target, drills: facts.drills.get(keyOf(entry)), now });
+    });
+  return {
+    ...{ at: now.toISOString(), streams, total: totalOf(streams) },
+    verifiedAt: facts.newest.verification?.at ?? null,
+  };
+}
+
+/** Below this number of messages, fixed costs dominate the time of a restore. */
+const fewMessages = 10_000;
+
+interface StreamContext {
+  readonly target: StreamTarget;
+  readonly drills: StreamDrills | undefined;
+  readonly now: Date;
+}
+
+function streamOverview(entry: StreamEntry, { target, drills, now }: StreamContext): StreamOverview {
+  const { account, stream, messages, takenAt, vanishedAt } = entry;
+  const age = now.getTime() - Date.parse(takenAt);
+  // A backup from the future may be of any age, so it must not look fresh until that time.
+  const lossMs = isInFuture(takenAt, now) ? -age : Math.max(0, age);
+  const proven = drills?.proven;
+  const growth = proven ? Math.max(1, messages / Math.max(proven.messages, fewMessages)) : 1;
+  return {
+    ...{ account, stream, messages, safeUntil: takenAt, target, vanishedAt },
+    lossMs: vanishedAt === null ? lossMs : 0,
+    restoreMs: proven ? proven.restoreMs * growth : null,
+    provenAt: proven?.at ?? null,
+    comparedAt: entry.compared?.at ?? null,
+    hasFailedDrill: drills?.hasFailed ?? false,
+  };
+}
+
+function totalOf(streams: readonly StreamOverview[]): OverviewTotal | null {
+  const present = streams.filter(({ vanishedAt }) => vanishedAt === null);
+  if (present.length === 0) return null;
+  const restores = present.map(({ restoreMs }) => restoreMs);
+  const proofs = present.map(({ provenAt }) => provenAt);
+  return {
+    streams: present.length,
+    lossMs: present.reduce((most, { lossMs }) => Math.max(most, lossMs), 0),
+    restoreMs: restores.includes(null) ? null : restores.reduce<number>((sum, one) => sum + (one ?? 0), 0),
+    provenAt: proofs.includes(null) ? null : ([...proofs].sort()[0] ?? null),
+  };
+}

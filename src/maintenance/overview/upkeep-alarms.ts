@@ -1,0 +1,109 @@
+import { countText } from "../../count-text.ts";
+import { shortNameList } from "../../name-list.ts";
+import { ageOf } from "../../repository/clock-tolerance.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
+import { shellCommand } from "../../shell-command.ts";
+import { spanText } from "../../span-text.ts";
+import { timeText } from "../../time-text.ts";
+import type { Alarm } from "./alarm.ts";
+import { copyReport, type RepositoryFacts } from "./facts.ts";
+import type { RepositoryOverview } from "./overview.ts";
+
+/** Alarms about verification, retention, copies and drills. Pure. */
+export function upkeepAlarms(facts: RepositoryFacts, overview: RepositoryOverview): readonly Alarm[] {
+  const now = Date.parse(overview.at);
+  return [
+    ...verificationAlarms(facts, now),
+    ...retentionAlarms(facts, now),
+    ...copyAlarms(facts, now),
+    ...drillAlarms(facts, overview, now),
+  ];
+}
+
+const general = { account: null, stream: null, until: null } as const;
+
+function verificationAlarms({ newest }: RepositoryFacts, now: number): readonly Alarm[] {
+  const { targets, verification } = newest;
+  const alarms: Alarm[] = [];
+  const damages = verification?.content.damages ?? [];
+  if (damages.length > 0) {
+    const streams = [...new Set(damages.flatMap((one) => one.streams))];
+    alarms.push({
+      ...{ id: "damaged", kind: "damaged", ...general },
+      text: `the repository is damaged; these streams need what is missing: ${shortNameList(streams) || "none"}`,
+      cure: "New backups store again what the streams still have. See which snapshots lack something: relight verify",
+    });
+  }
+  const last = verification?.at ?? targets?.at ?? "";
+  if (ageOf(last, now) > (targets?.content.verifiedWithinMs ?? Number.POSITIVE_INFINITY)) {
+    alarms.push({
+      ...{ id: "no-verification", kind: "no-verification", ...general },
+      text: `the repository has not been verified since ${timeText(last)}`,
+      cure: "Check that an agent is running, and read its log.",
+    });
+  }
+  return alarms;
+}
+
+function retentionAlarms({ newest: { targets, retention } }: RepositoryFacts, now: number): readonly Alarm[] {
+  const last = retention?.at ?? targets?.at ?? "";
+  if (ageOf(last, now) <= (targets?.content.retainedWithinMs ?? Number.POSITIVE_INFINITY)) return [];
+  const text = `the repository keeps growing: old backups have not been deleted since ${timeText(last)}`;
+  const cure = "Check the agent's log. If it should delete nothing, set `retention: {every: never}`.";
+  return [{ id: "no-retention", kind: "no-retention", ...general, text, cure }];
+}
+
+function copyAlarms({ newest }: RepositoryFacts, now: number): readonly Alarm[] {
+  const { targets } = newest;
+  return (targets?.content.copies ?? []).flatMap((copy) => {
+    const { name, withinMs } = copy;
+    const { doneAt, failure, damaged } = copyReport(newest, copy);
+    const alarms: Alarm[] = [];
+    if (failure || ageOf(doneAt ?? targets?.at ?? "", now) > (withinMs ?? Number.POSITIVE_INFINITY)) {
+      const since = doneAt === null ? `was ever copied to ${name}` : `was copied to ${name} since ${timeText(doneAt)}`;
+      alarms.push({
+        ...{ id: `no-copy ${name}`, kind: "no-copy", ...general },
+        text: `nothing ${since}${failure ? `: ${failure.text}` : ""}`,
+        cure: failure?.hint ?? "Check that an agent is running, and read its log.",
+      });
+    }
+    if (damaged.length > 0) {
+      alarms.push({
+        ...{ id: `damaged copy ${name}`, kind: "damaged", ...general },
+        text: `${countText(damaged.length, "snapshot")} cannot be copied to ${name}, as something in the repository is damaged`,
+        cure: "See what is affected with: relight verify --read-data",
+      });
+    }
+    return alarms;
+  });
+}
+
+function drillAlarms({ newest }: RepositoryFacts, { streams }: RepositoryOverview, now: number): readonly Alarm[] {
+  const { targets } = newest;
+  const present = streams.filter(({ vanishedAt }) => vanishedAt === null);
+  const failed = present.filter(({ hasFailedDrill }) => hasFailedDrill);
+  const alarms = failed.map(
+    ({ account, stream }): Alarm => ({
+      ...{ id: `failed-drill ${account}/${stream}`, kind: "failed-drill", account, stream, until: null },
+      text: `the last drill of ${account}/${stream} did not bring everything back`,
+      cure: `See what differs with: ${shellCommand`relight drill restore latest ${account}/${stream}`}`,
+    }),
+  );
+  const withinMs = targets?.content.provenWithinMs ?? Number.POSITIVE_INFINITY;
+  const added = newest["new-streams"]?.content.streams;
+  const firstSeen = new Map(added?.map((one) => [keyOf(one), one.since]));
+  const unproven = present.filter((one) => {
+    // A stream that is missing from the list of new streams is newer than that list.
+    const since = one.provenAt ?? firstSeen.get(keyOf(one)) ?? (added ? one.safeUntil : targets?.at);
+    return !one.hasFailedDrill && ageOf(since ?? "", now) > withinMs;
+  });
+  if (unproven.length > 0) {
+    const names = shortNameList(unproven.map(keyOf));
+    alarms.push({
+      ...{ id: "no-drill", kind: "no-drill", ...general },
+      text: `no drill has restored ${names} for more than ${spanText(withinMs)}`,
+      cure: "See why with: relight drill restore",
+    });
+  }
+  return alarms;
+}

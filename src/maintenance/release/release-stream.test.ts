@@ -1,0 +1,79 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { RepositoryStory } from "../../../test/support/repository-story.ts";
+import { createStream } from "../../../test/support/stream-setup.ts";
+import { holdSnapshot, releaseSnapshot } from "../../repository/holds.ts";
+import { verifyRepository } from "../../repository/verify-repository.ts";
+import { selectStreams } from "../../source/select-streams.ts";
+import { planRelease, releaseStream } from "./release-stream.ts";
+
+const tool = "relight test";
+const config = { name: "S", subjects: ["S.>"] };
+
+const endings: Readonly<Record<string, (story: RepositoryStory) => Promise<void>>> = {
+  vanished: async () => {},
+  "created-anew": async (story) => {
+    await createStream(story.server.nc, config);
+    await story.publish("S", 30);
+  },
+  "went back": async (story) => {
+    await createStream(story.server.nc, config);
+    await story.publish("S", 5);
+  },
+};
+
+describe("the last backup of a stream that is no longer there", () => {
+  for (const [ending, begin] of Object.entries(endings)) {
+    it(`RP-54: ${ending}: survives every forget until it is released`, async () => {
+      await using story = await RepositoryStory.start("2.15");
+      await createStream(story.server.nc, config);
+      await createStream(story.server.nc, { name: "OTHER", subjects: ["OTHER.>"] });
+      await story.publish("S", 20);
+      await story.backUp();
+      await story.server.session.api.deleteStream("S");
+      await begin(story);
+      for (let run = 0; run < 3; run++) {
+        await story.publish("OTHER", 1);
+        assert.equal((await story.backUp()).snapshot.unexpected.length, run === 0 ? 1 : 0);
+        await story.forgetAll();
+      }
+      assert.equal((await story.repository.snapshots()).length, 2, "the newest one, and the last one before the loss");
+      const plan = await planRelease(story.repository, "S");
+      assert.deepEqual(
+        plan.kept.map(({ messages }) => messages),
+        [20],
+      );
+      const at = new Date(plan.kept[0]?.takenAt ?? "");
+      const then = await selectStreams(story.repository, { snapshot: "latest", at, streams: [] });
+      assert.ok(then.some(({ entry }) => entry.stream === "S"));
+      assert.equal((await story.restored({ at, streams: ["S"] })).messages.length, 20);
+      const packs = (await story.repository.packs()).length;
+      assert.deepEqual(await releaseStream(story.repository, "S", { tool }), plan);
+      await story.forgetAll();
+      assert.ok((await story.repository.packs()).length < packs);
+      assert.deepEqual((await verifyRepository(story.repository, { share: 1 })).damages, []);
+      if (ending === "vanished") {
+        await assert.rejects(planRelease(story.repository, "S"), /keeps no stream S/);
+      } else {
+        assert.deepEqual((await planRelease(story.repository, "S")).kept, []);
+        assert.ok([5, 30].includes((await story.restored({ streams: ["S"] })).messages.length));
+      }
+      assert.equal((await story.restored({ streams: ["OTHER"] })).messages.length, 3);
+    });
+  }
+
+  it("RP-55: a held snapshot is not forgotten before it is released", async () => {
+    await using story = await RepositoryStory.start("2.15");
+    await createStream(story.server.nc, config);
+    for (let run = 0; run < 3; run++) await story.backUp();
+    const [first] = await story.repository.snapshots();
+    const id = await holdSnapshot(story.repository, first?.id ?? "");
+    await holdSnapshot(story.repository, id);
+    await story.forgetAll();
+    assert.deepEqual([(await story.repository.snapshots()).length, first?.id], [2, id]);
+    assert.equal(await releaseSnapshot(story.repository, id.slice(0, 20)), id);
+    await assert.rejects(releaseSnapshot(story.repository, id), /is held/);
+    await story.forgetAll();
+    assert.equal((await story.repository.snapshots()).length, 1);
+  });
+});

@@ -1,0 +1,98 @@
+import { accountName } from "../../backup/repository/account-name.ts";
+import { asRelightError } from "../../errors.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { inParallel } from "../../in-parallel.ts";
+import { silentStream } from "../../jetstream/api-error.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { reportSuspects } from "../../repository/differences.ts";
+import { keyOf, latestEntries } from "../../repository/latest-entries.ts";
+import { readableSnapshots } from "../../repository/read-snapshots.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { ifWritable } from "../../repository/verify-and-report.ts";
+import { isNamed } from "../../source/select-streams.ts";
+import { compareLiveStream, type LiveStreamOptions, type StreamFindings } from "./live-stream.ts";
+
+/** A running stream, and what its last backup lacks. */
+export interface LiveStream extends Omit<StreamFindings, "verdict"> {
+  /** "APP/ORDERS". */
+  readonly stream: string;
+  /** "new": it was created since the last backup. "unproven": it could not be compared, or has no backup. */
+  readonly verdict: StreamFindings["verdict"] | "new" | "unproven";
+}
+
+export interface CompareLiveOptions extends Omit<LiveStreamOptions, "onMessages"> {
+  /** Names such as "ORDERS" or "APP/ORDERS". */
+  readonly exclude?: readonly string[] | undefined;
+  readonly onMessages?: ((stream: string, done: number, total: number) => void) | undefined;
+  readonly onResult?: ((result: LiveStream) => void) | undefined;
+  /** Called if the repository is read-only, so that the next backup does not learn of the differences. */
+  readonly onUnreported?: (() => void) | undefined;
+}
+
+/** Streams to compare in parallel. */
+const atOnce = 4;
+
+/**
+ * Compares the streams of the accounts with their last backups. A report makes the next backup repair the streams that
+ * differ. Throws CANCELLED, and any error from reading the snapshots or listing the streams.
+ */
+export async function compareLive(
+  repository: Repository,
+  sessions: readonly Session[],
+  { exclude = [], onMessages, onResult, onUnreported, ...options }: CompareLiveOptions,
+): Promise<readonly LiveStream[]> {
+  const entries = await latestEntries(repository);
+  const runs = await Array.fromAsync(readableSnapshots(repository, (await repository.snapshots()).slice(-2)));
+  const lastRun = Math.max(0, ...runs.map(({ started }) => Date.parse(started)));
+  const results: LiveStream[] = [];
+  const settle = (result: Pick<LiveStream, "stream" | "verdict"> & Partial<LiveStream>): void => {
+    const whole = { problems: [], newer: 0, removed: new SequenceRanges(), config: [], consumers: [], ...result };
+    results.push(whole);
+    onResult?.(whole);
+  };
+  for (const session of sessions) {
+    const account = await accountName(session.api);
+    const { streams, missing, offline } = await session.api.streams();
+    const isMeant = (stream: string): boolean => !exclude.some((name) => isNamed({ account, stream }, name));
+    for (const stream of missing.filter(isMeant)) {
+      const problems = [silentStream(stream, offline[stream]).message];
+      settle({ stream: keyOf({ account, stream }), verdict: "unproven", problems });
+    }
+    const present = new Set([...streams.map(({ config }) => config.name), ...missing]);
+    for (const entry of entries.values()) {
+      if (entry.account !== account || entry.vanishedAt !== null) continue;
+      if (present.has(entry.stream) || !isMeant(entry.stream)) continue;
+      const problems = [`the account no longer has it; its last backup is from ${entry.takenAt}`];
+      settle({ stream: keyOf(entry), verdict: "diverged", problems });
+    }
+    const meant = streams.filter(({ config }) => isMeant(config.name));
+    await inParallel(meant, atOnce, async (listed) => {
+      options.signal?.throwIfAborted();
+      const stream = keyOf({ account, stream: listed.config.name });
+      const entry = entries.get(stream);
+      if (!entry) {
+        const isNew = Date.parse(listed.created) >= lastRun;
+        const problems = isNew ? [] : ["it has no backup, although it is older than the last run"];
+        settle({ stream, verdict: isNew ? "new" : "unproven", problems, newer: listed.state.messages });
+        return;
+      }
+      try {
+        const streamOptions = {
+          ...options,
+          onMessages: (done: number, total: number) => onMessages?.(stream, done, total),
+        };
+        settle({ stream, ...(await compareLiveStream(session, repository, { entry, listed }, streamOptions)) });
+      } catch (error) {
+        options.signal?.throwIfAborted();
+        const { code, message } = asRelightError(error);
+        const isDamaged = ["REPOSITORY_DAMAGED", "OBJECT_MISSING"].includes(code);
+        settle({ stream, verdict: isDamaged ? "damaged" : "unproven", problems: [message] });
+      }
+    });
+  }
+  const suspects = results.flatMap(({ stream, verdict }) =>
+    verdict === "damaged" ? [{ stream, comparedAt: entries.get(stream)?.compared?.at ?? null }] : [],
+  );
+  if (suspects.length > 0 && !(await ifWritable(reportSuspects(repository, suspects)))) onUnreported?.();
+  return results.sort((a, b) => (a.stream < b.stream ? -1 : 1));
+}

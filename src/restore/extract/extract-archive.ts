@@ -1,0 +1,139 @@
+import { knownMessages } from "../../archive/limited-report.ts";
+import { openArchive } from "../../archive/open-archive.ts";
+import { noConfiguration, proveArchive } from "../../archive/prove-archive.ts";
+import type { StoredStream } from "../../archive/read-backup.ts";
+import { unarchivedConsumers, withUnarchived } from "../../archive/unarchived-consumers.ts";
+import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { executeExtract } from "./execute-extract.ts";
+import { globalAccount } from "./extract-checks.ts";
+import type { ExtractPlan, ExtractWishes } from "./extract-plan.ts";
+import { extractRefusal } from "./extract-refusal.ts";
+import { observeStore } from "./observe-store.ts";
+import { planExtract } from "./plan-extract.ts";
+import { accountFault } from "./safe-names.ts";
+
+/** Progress of an extraction. */
+export interface ExtractEvent {
+  readonly kind: "checking" | "writing";
+  readonly stream: string;
+  /** Of the archive. */
+  readonly bytes: number;
+  readonly totalBytes: number;
+}
+
+export interface ExtractOptions extends ExtractWishes {
+  /** `store_dir` of a standalone nats-server that is stopped. */
+  readonly storeDirectory: string;
+  readonly dryRun?: boolean | undefined;
+  /** Notes about the source, for the report. */
+  readonly notes?: readonly string[] | undefined;
+  readonly signal?: AbortSignal | undefined;
+  readonly onEvent?: ((event: ExtractEvent) => void) | undefined;
+}
+
+/** The result of an extraction. */
+export interface ExtractReport {
+  /** `planned`: a dry run, which changes nothing. */
+  readonly status: "extracted" | "planned";
+  readonly stream: string;
+  readonly account: string;
+  readonly path: string;
+  readonly format: "v1" | "v2";
+  readonly messages: number;
+  /** 0 without messages. */
+  readonly firstSequence: number;
+  readonly lastSequence: number;
+  /** The last sequence of the stream, which can be after its last message. */
+  readonly streamLastSequence: number;
+  readonly consumers: readonly string[];
+  /** Size of the written files. Absent for a dry run. */
+  readonly bytes?: number | undefined;
+  /** How the configuration differs from the backup's, and why. */
+  readonly changes: readonly string[];
+  readonly notes: readonly string[];
+}
+
+/**
+ * Puts one stream of a backup into the store directory of a stopped standalone nats-server, which loads the stream when
+ * it starts. The archive is verified before anything is changed, and the stream's directory appears complete or not at
+ * all.
+ *
+ * Throws RESTORE_REFUSED, whose context has each reason and its hint, STREAM_EXISTS, ARCHIVE_DAMAGED, BACKUP_INVALID,
+ * RESTORE_MISMATCH, FILE_SYSTEM, and the signal's reason.
+ */
+export async function extractArchive(given: StoredStream, options: ExtractOptions): Promise<ExtractReport> {
+  const { signal, onEvent, notes: told = [] } = options;
+  await using opened = await openArchive(given);
+  const { stored } = opened;
+  const account = options.account ?? globalAccount;
+  // The plan refuses an unsafe account name, so do not read that path.
+  const store = await observeStore(options.storeDirectory, accountFault(account) ? globalAccount : account);
+  const { facts, expired, config } = await proven(stored, options);
+  const plan = planExtract(
+    {
+      config,
+      facts,
+      created: facts.inside?.created ?? stored.manifest?.created ?? stored.created,
+      expired,
+      now: Date.now(),
+    },
+    store,
+    options,
+    process.getuid ? { uid: process.getuid() } : undefined,
+  );
+  if (plan.action === "refuse") throw extractRefusal(plan);
+  if (options.dryRun) return report(plan, told, undefined);
+  const bytes = await executeExtract(plan, {
+    archive: stored.archive,
+    salvaged: stored.salvaged,
+    known: knownMessages(stored),
+    addConsumers: unarchivedConsumers(stored.manifest),
+    version: options.version,
+    signal,
+    onProgress: (done) =>
+      onEvent?.({ kind: "writing", stream: plan.stream, bytes: done, totalBytes: stored.archiveBytes }),
+  });
+  return report(plan, told, bytes);
+}
+
+interface Proven {
+  readonly facts: ArchiveFacts;
+  readonly expired: number;
+  readonly config: StreamConfig;
+}
+
+/** Verifies the archive, and counts expired messages. More may expire until the server starts. */
+async function proven(stored: StoredStream, { liftMaxAge, signal, onEvent }: ExtractOptions): Promise<Proven> {
+  const cutOff = (config: StreamConfig | undefined): bigint | undefined => {
+    const maxAge = liftMaxAge ? 0 : Number(config?.max_age ?? 0);
+    return maxAge > 0 ? BigInt(Date.now()) * 1_000_000n - BigInt(maxAge) : undefined;
+  };
+  const prove = (expiredBefore: bigint | undefined): ReturnType<typeof proveArchive> =>
+    proveArchive(stored, {
+      expiredBefore,
+      signal,
+      onEvent: (event) => {
+        if (event.kind === "checking") onEvent?.(event);
+      },
+    });
+  const found = await prove(cutOff(stored.config));
+  // A configuration inside the archive was read when the archive was opened.
+  if (!stored.config) throw noConfiguration(stored);
+  return { ...found, facts: withUnarchived(found.facts, stored.manifest), config: stored.config };
+}
+
+function report(plan: ExtractPlan, told: readonly string[], bytes: number | undefined): ExtractReport {
+  const { stream, account, path, format, expected, changes, notes } = plan;
+  return {
+    status: bytes === undefined ? "planned" : "extracted",
+    stream,
+    account,
+    path,
+    format,
+    ...expected,
+    ...(bytes === undefined ? {} : { bytes }),
+    changes,
+    notes: [...told, ...notes],
+  };
+}

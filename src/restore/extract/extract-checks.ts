@@ -1,0 +1,211 @@
+import { subjectsOverlap } from "../../formats/subjects/subject-overlap.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { ServerVersion } from "../../jetstream/server-version.ts";
+import { versionRules } from "../../jetstream/version-rules.ts";
+import { shellCommand } from "../../shell-command.ts";
+import { checkAges, checkCopying, checkTtl, type PlanCheck } from "../plan/plan-checks.ts";
+import type { ExtractPlan, ExtractSource, ExtractWishes, Self, StorePicture } from "./extract-plan.ts";
+import { fieldsNewerThan29 } from "./extracted-config.ts";
+import { accountFault, streamNameFault } from "./safe-names.ts";
+import { storeRefusals } from "./store-refusals.ts";
+
+/** The account that a server without accounts uses. */
+export const globalAccount = "$G";
+
+/** The public key of an account, which is its directory name in operator mode. */
+const publicKey = /^A[A-Z2-7]{55}$/;
+/** A server checks missing sequences one by one, which takes long for larger gaps. */
+const hugeGap = 1_000_000;
+/** A server takes seconds to read this many bytes. */
+const longToRead = 512 * 1024 * 1024;
+/** Up to this many deleted sequences at the end are stored in the last block, where 2.9 finds them. */
+const blockGap = 1024;
+/** The default of nats-server. */
+const defaultDuplicateWindowNs = 120e9;
+
+/** What the checks of an extraction look at. */
+export interface ExtractCase {
+  readonly source: ExtractSource;
+  readonly store: StorePicture;
+  readonly wishes: ExtractWishes;
+  readonly self: Self;
+  readonly account: string;
+  /** As the server would load it. */
+  readonly config: StreamConfig;
+  /** Fields of the mirror or the sources that the server does not know. */
+  readonly lostOfSources: readonly string[];
+  readonly restoredOrigins: ExtractPlan["restoredOrigins"];
+}
+
+type Check = PlanCheck<ExtractCase>;
+
+const checkAccount: Check = ({ account, store }) => {
+  const fault = accountFault(account);
+  if (fault) {
+    const text = `"${account}" is not a valid account: ${fault}`;
+    return [{ code: "account", text, cure: "Pass --account with its exact name." }];
+  }
+  const keys = store.accounts.filter((name) => publicKey.test(name));
+  if (account !== globalAccount || keys.length === 0 || store.accounts.includes(globalAccount)) return [];
+  return [
+    {
+      code: "account",
+      text: `the store belongs to a server in operator mode, which has no account ${globalAccount}`,
+      cure: `Pass ${keys.map((key) => shellCommand`--account ${key}`).join(" or ")}.`,
+    },
+  ];
+};
+
+const checkName: Check = ({ config, store }) => {
+  const { name } = config;
+  const fault = streamNameFault(name);
+  if (fault) {
+    const text = `"${name}" is not a valid stream name: ${fault}`;
+    return [{ code: "name", text, cure: "Pass --name with another one." }];
+  }
+  if (!store.streams.some((stream) => stream.name === name)) return [];
+  return [
+    {
+      code: "exists",
+      text: `Stream "${name}" already exists in ${store.directory}`,
+      cure: "Use another store, or pass --name with another name; the subjects must differ too.",
+    },
+  ];
+};
+
+const checkSubjects: Check = ({ config, store }) =>
+  store.streams.flatMap(({ name, subjects = [] }) => {
+    if (name === config.name) return [];
+    const pairs = (config.subjects ?? []).flatMap((ours) => subjects.map((theirs) => [ours, theirs] as const));
+    const clash = pairs.find(([ours, theirs]) => subjectsOverlap(ours, theirs));
+    if (!clash) return [];
+    return [
+      {
+        code: "subjects",
+        text: `subject "${clash[0]}" overlaps with "${clash[1]}" of stream "${name}": the server would not load one of the two`,
+        cure: "Change the subjects in the archive first (relight archive convert --subject-map), or use another store.",
+      },
+    ];
+  });
+
+const checkSourceFields: Check = ({ lostOfSources, wishes }) =>
+  lostOfSources.length === 0
+    ? []
+    : [
+        {
+          code: "source-fields",
+          text: `nats-server ${wishes.version?.text} does not know ${lostOfSources.join(", ")}: the stream would copy the wrong messages`,
+          cure: "Restore through a server, with a configuration of your own (relight stream restore --config).",
+        },
+      ];
+
+const checkFirstStart: Check = ({ source, store, wishes }) =>
+  !wishes.version && !store.indexed && !store.encrypted && source.facts.decodedBytes > longToRead
+    ? ["the server reads all messages when it first starts; --for-server with its version avoids that from 2.10 on"]
+    : [];
+
+/** All checks, in the order in which a person reads what they find. */
+export const extractChecks: readonly Check[] = [
+  ({ store, self }) => storeRefusals(store, self),
+  checkAccount,
+  checkName,
+  checkSubjects,
+  checkSourceFields,
+  ({ source, config }) => checkAges(source.expired, source.facts.messages, config, "when the server starts"),
+  ({ source, config, wishes }) => versionNotes(source, config, wishes.version),
+  checkFirstStart,
+  ({ source, config }) => checkTtl(config.allow_msg_ttl ? source.facts.ttlMessages : 0),
+  ({ source, config }) => contentNotes(source, config),
+  ({ config }) => checkCopying(config, "the server starts"),
+  ({ config, wishes, restoredOrigins }) => sourceNotes(config, wishes, restoredOrigins),
+  ({ store, account }) => storeNotes(store, account),
+];
+
+/** Notes that depend on the version of the server. */
+function versionNotes({ facts }: ExtractSource, config: StreamConfig, version: ServerVersion | undefined): string[] {
+  const notes: string[] = [];
+  const { messages, lastSequence, streamLastSequence } = facts;
+  const readsDeletes = version !== undefined && versionRules(version).readsDeletes;
+  if (!readsDeletes && messages > 0 && streamLastSequence - lastSequence > blockGap) {
+    notes.push(
+      `the stream's last sequence is ${streamLastSequence}; nats-server 2.9 does not find it there and ` +
+        `continues from ${lastSequence}`,
+    );
+  }
+  if (version) return notes;
+  if (messages === 0 && streamLastSequence > 0) {
+    notes.push(
+      `the stream is empty and continues after ${streamLastSequence}; for nats-server 2.9, pass --for-server 2.9`,
+    );
+  }
+  const late = fieldsNewerThan29(config);
+  if (late.length > 0) {
+    notes.push(
+      `${late.join(", ")} in the configuration: a server that does not know this may not start the stream; ` +
+        "pass --for-server with the version of your server",
+    );
+  }
+  return notes;
+}
+
+/**
+ * Whether the server copies a source again if its creation time has changed. Without a version, assume that it does.
+ */
+export const remembersOrigins = ({ version }: ExtractWishes): boolean =>
+  version === undefined || versionRules(version).remembersOrigins;
+
+/** Notes about what the server will copy when it starts. */
+function sourceNotes(config: StreamConfig, wishes: ExtractWishes, together: ExtractPlan["restoredOrigins"]): string[] {
+  const sources = config.sources ?? [];
+  const others = sources.filter(({ name }) => together?.[name] === undefined).map(({ name }) => name);
+  if (others.length === 0 || !remembersOrigins(wishes)) return [];
+  return [
+    `if the creation time of ${others.join(", ")} has changed, nats-server 2.15 copies everything again: extract the stream ` +
+      "and its sources together, from the directory that has both backups",
+  ];
+}
+
+/** Notes about what the server will do with the messages when it starts. */
+function contentNotes({ facts, created, now }: ExtractSource, config: StreamConfig): string[] {
+  const notes: string[] = [];
+  if (created === undefined)
+    notes.push("the backup does not say when the stream was created: its creation time will be now");
+  const queue = config.retention === "workqueue" || config.retention === "interest";
+  if (queue && facts.acknowledged > 0) {
+    notes.push(`up to ${facts.acknowledged} messages are dropped because consumers have acknowledged them`);
+  }
+  const window = Number(config.duplicate_window ?? 0) || defaultDuplicateWindowNs;
+  const until = facts.lastTime === null ? 0 : Date.parse(facts.lastTime) + window / 1e6;
+  if (facts.largestGap > hugeGap && until > now) {
+    notes.push(
+      `${facts.largestGap} sequences in a row are missing, and a server checks each of them for recent messages: ` +
+        `start it after ${new Date(until).toISOString()}`,
+    );
+  }
+  return notes;
+}
+
+function storeNotes({ encrypted, accounts, users, streams }: StorePicture, account: string): string[] {
+  const notes: string[] = [];
+  if (encrypted)
+    notes.push(
+      "the store is encrypted: the stream is not until the server starts, which also becomes its creation time",
+    );
+  if (!accounts.includes(account) && (account !== globalAccount || accounts.length > 0)) {
+    notes.push(
+      `the store has no account "${account}" yet: the server loads the stream only if it has this account` +
+        (accounts.length > 0 ? `; it holds ${accounts.join(", ")}` : ""),
+    );
+  }
+  const unread = streams.filter(({ subjects }) => subjects === undefined).map(({ name }) => name);
+  if (unread.length > 0) {
+    notes.push(`these streams could not be read, and were not checked for overlapping subjects: ${unread.join(", ")}`);
+  }
+  if (!users.checked) {
+    notes.push("Relight cannot check on this system whether a server uses the store: make sure that it is stopped");
+  }
+  for (const { program, pid, evidence } of users.unclear) {
+    notes.push(`${program} (process ${pid}) may use this store: it ${evidence}; if so, stop it first`);
+  }
+  return notes;
+}

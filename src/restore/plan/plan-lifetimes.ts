@@ -1,0 +1,82 @@
+import type { ArchiveFacts, ConsumerFacts } from "../../formats/directory/archive-facts.ts";
+import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
+import { shellCommand } from "../../shell-command.ts";
+import { spanText } from "../../span-text.ts";
+import { consumerNames } from "./consumer-names.ts";
+
+/**
+ * How long a server keeps an ephemeral consumer without a subscriber. Source: nats-server server/consumer.go
+ * (`JsDeleteWaitTimeDefault`).
+ */
+const ephemeralNs = 5_000_000_000;
+
+export interface LifetimesPlan {
+  readonly change: readonly ConsumerChange[];
+  readonly changes: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+/** How long a server keeps an idle consumer, in ns; undefined: forever. Pure. */
+export function idleLimit({ config }: ConsumerFacts): number | undefined {
+  return Number(config.inactive_threshold ?? 0) || (config.durable_name ? undefined : ephemeralNs);
+}
+
+/**
+ * Warns of consumers that the server deletes, with their positions, if their programs stay down for too long after the
+ * restore, and of pauses. `lift`: remove the limit (inactive_threshold) of durable consumers. `now`: ms since 1970.
+ * Pure.
+ */
+export function planLifetimes(
+  { consumers, lastTime }: Pick<ArchiveFacts, "consumers" | "lastTime">,
+  stream: string,
+  { lift, now }: { readonly lift: boolean; readonly now: number },
+): LifetimesPlan {
+  const change: ConsumerChange[] = [];
+  const changes: string[] = [];
+  const warnings: string[] = [];
+  for (const consumer of consumers.filter(({ config }) => config.durable_name)) {
+    const { name, config } = consumer;
+    const limit = idleLimit(consumer);
+    if (limit !== undefined && lift) {
+      change.push({ name, fields: { inactive_threshold: null } });
+      changes.push(
+        `consumer "${name}" is restored without its inactive_threshold; to set it again once its program runs: ` +
+          shellCommand`nats consumer edit ${stream} ${name} --inactive-threshold ${limit / 1e9}s`,
+      );
+    } else if (limit !== undefined) {
+      warnings.push(
+        `the server deletes consumer "${name}" and its position unless its program uses it within ${spanText(limit / 1e6)} of the restore ` +
+          "(inactive_threshold); --lift-inactive-threshold keeps it",
+      );
+    }
+    const until = Date.parse(String(config.pause_until ?? ""));
+    // A pause that ended before the last message does not matter.
+    if (until > now) warnings.push(`consumer "${name}" stays paused until ${new Date(until).toISOString()}`);
+    else if (until > Date.parse(lastTime ?? "")) {
+      warnings.push(`consumer "${name}" was paused until ${new Date(until).toISOString()}, and delivers again at once`);
+    }
+  }
+  const ephemeral = consumers.filter(({ config }) => !config.durable_name);
+  if (ephemeral.length > 0) {
+    const shortest = Math.min(...ephemeral.map((consumer) => idleLimit(consumer) ?? ephemeralNs));
+    warnings.push(
+      `the server deletes ephemeral ${consumerNames(ephemeral)} unless a client subscribes within ${spanText(shortest / 1e6)} of the restore`,
+    );
+  }
+  return { change, changes, warnings };
+}
+
+/** After the restore: the time at which the server deletes idle consumers. `since`: ms since 1970. Pure. */
+export function deletionNotes(consumers: readonly ConsumerFacts[], since: number): string[] {
+  return consumers.flatMap((consumer) => {
+    const limit = consumer.config.durable_name ? idleLimit(consumer) : undefined;
+    if (limit === undefined) return [];
+    const until = new Date(since + limit / 1e6)
+      .toISOString()
+      .replace(/\.\d+Z$/, " UTC")
+      .replace("T", " ");
+    return [
+      `the server deletes consumer "${consumer.name}" and its position at ${until} unless its program uses it before`,
+    ];
+  });
+}

@@ -1,0 +1,211 @@
+import { nuid } from "@nats-io/nats-core";
+import { isRelightError, RelightError } from "../../errors.ts";
+import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { interimNames } from "../../jetstream/restore-leftovers.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { findUnpublishable } from "../plan/find-unpublishable.ts";
+import { liveMessages } from "../plan/live-messages.ts";
+import { serverOf } from "../plan/observe-target.ts";
+import type { PreparedRestore } from "../plan/prepare-restore.ts";
+import type { StreamRestoreEvent } from "../plan/restore-events.ts";
+import { leftOutByMirrors, withoutActedUpon } from "./acted-upon-headers.ts";
+import { awaitReplicas } from "./await-replicas.ts";
+import { copyByMirror } from "./copy-by-mirror.ts";
+import { gapConfig, type Interim, interimConfig } from "./interim-config.ts";
+import { MessagePublisher } from "./message-publisher.ts";
+import { recreateConsumers } from "./recreate-consumers.ts";
+import { RemovedHeaders } from "./removed-headers.ts";
+
+export interface PublishOptions {
+  readonly signal?: AbortSignal | undefined;
+  readonly onEvent?: ((event: StreamRestoreEvent) => void) | undefined;
+}
+
+const nothing = new Uint8Array(0);
+
+/**
+ * Restores a stream in memory to a server that cannot restore its archive: creates the stream, adds the messages with
+ * their sequences, and then sets its configuration and consumers. Returns the differences from the backup, as
+ * sentences.
+ *
+ * With the route `through-mirror` the server copies the messages from a temporary file stream, with their times. With
+ * `by-message` they are published, and gaps are filled with messages that are deleted again.
+ *
+ * Throws RESTORE_FAILED, STREAM_EXISTS, TIMEOUT, CONNECTION_LOST, CANCELLED. It then removes what it created, if the
+ * server can be reached.
+ */
+export async function publishRestore(
+  session: Session,
+  prepared: PreparedRestore,
+  options: PublishOptions,
+): Promise<string[]> {
+  const { api } = session;
+  const { plan, facts } = prepared;
+  const { config } = plan;
+  const id = nuid.next();
+  const removed = new RemovedHeaders();
+  const interim = interimConfig(config, api.serverVersion, id);
+  try {
+    const wantsMirror = plan.route === "through-mirror" && facts.messages > 0;
+    const refused = wantsMirror ? await copy(session, prepared, options, { id, removed }) : undefined;
+    const mirror = wantsMirror && refused === undefined;
+    if (!mirror) await api.createStream(interim.config);
+    await fill(session, prepared, options, { interim, removed, mirror });
+    options.onEvent?.({ kind: "finishing", stream: config.name });
+    const consumers = facts.consumers.filter(({ name }) => plan.expected.consumers.includes(name));
+    await settle(session, config, () => recreateConsumers(api, config, { ...facts, consumers }));
+    if (mirror) await api.deleteStream(interimNames.origin(config.name, id));
+    const published = `the messages were published again, and have the time of the restore: ${refused}`;
+    return [...(refused === undefined ? [] : [published]), ...removed.notes()];
+  } catch (error) {
+    await removeInterim(session, config.name, id);
+    throw failed(config.name, error);
+  }
+}
+
+interface FillOptions {
+  readonly interim: Interim;
+  readonly removed: RemovedHeaders;
+  readonly mirror: boolean;
+}
+
+/** What a server says if it has no room for the temporary stream. Its own limits are not visible beforehand. */
+const noRoom: ReadonlySet<unknown> = new Set([
+  ApiErrorCode.storageExceeded,
+  ApiErrorCode.insufficientResources,
+  ApiErrorCode.streamsLimit,
+  ApiErrorCode.noPeers,
+]);
+
+/** Returns the reason if the server has no room for the copy. Nothing is left of it then. */
+async function copy(
+  session: Session,
+  prepared: PreparedRestore,
+  { signal, onEvent }: PublishOptions,
+  { id, removed }: { readonly id: string; readonly removed: RemovedHeaders },
+): Promise<string | undefined> {
+  const { plan, facts, stored } = prepared;
+  const refusal = await copyByMirror(session, {
+    archive: stored.archive,
+    config: plan.config,
+    id,
+    messages: facts.messages,
+    lastSequence: facts.lastSequence,
+    streamLastSequence: facts.streamLastSequence,
+    signal,
+    onProgress: (messages) => onEvent?.(sending(prepared, messages)),
+  }).catch(async (error: unknown) => {
+    if (!isRelightError(error) || !noRoom.has(error.context.errCode)) throw error;
+    if (await findUnpublishable(stored, { route: "by-message" }, serverOf(session.api))) throw error;
+    return error;
+  });
+  if (refusal) return `there was no room for a temporary file stream (${refusal.message})`;
+  for await (const messages of liveMessages(stored.archive)) {
+    for (const { headers } of messages) removed.add(leftOutByMirrors(headers));
+  }
+  return undefined;
+}
+
+/** Publishes the missing messages: all of them, or after a mirror only the gap after the last message. */
+async function fill(
+  session: Session,
+  prepared: PreparedRestore,
+  { signal, onEvent }: PublishOptions,
+  { interim, removed, mirror }: FillOptions,
+): Promise<void> {
+  const { api } = session;
+  const { plan, facts, stored } = prepared;
+  const { name } = plan.config;
+  const last = facts.streamLastSequence;
+  if (mirror && facts.lastSequence === last) return;
+  if (mirror) await api.updateStream(gapConfig(interim));
+  else {
+    // On every version, a purge up to a future sequence makes that the next sequence.
+    const first = facts.messages > 0 ? facts.firstSequence : last + 1;
+    if (first > 1) await api.request(`STREAM.PURGE.${name}`, { seq: first });
+    if (facts.messages === 0) return;
+  }
+  const publisher = new MessagePublisher(api.connection, {
+    stream: name,
+    first: mirror ? facts.lastSequence + 1 : facts.firstSequence,
+    inboxPrefix: session.apiOptions.inboxPrefix,
+    signal,
+  });
+  const rules = {
+    version: api.serverVersion,
+    stream: name,
+    allowRollups: plan.config.allow_rollup_hdrs === true,
+    allowTtl: plan.config.allow_msg_ttl === true,
+  };
+  const gapTo = mirror ? interim.gapStored : interim.gapTo;
+  try {
+    let gaps = 0;
+    const fillUpTo = async (sequence: number): Promise<void> => {
+      for (; publisher.next < sequence; gaps++) await publisher.publish(gapTo, nothing, nothing);
+    };
+    let published = 0;
+    for await (const messages of mirror ? [] : liveMessages(stored.archive)) {
+      for (const message of messages) {
+        await fillUpTo(message.sequence);
+        const { block, removed: names } = withoutActedUpon(message.headers, message.sequence, rules);
+        removed.add(names);
+        await publisher.publish(interim.publishTo(message.subject), block, message.payload);
+      }
+      published += messages.length;
+      onEvent?.(sending(prepared, published));
+    }
+    await fillUpTo(last + 1);
+    await publisher.drained();
+    if (gaps > 0) {
+      await api.request(`STREAM.PURGE.${name}`, { filter: interim.gapStored }, { timeoutMs: 60_000 });
+      await awaitReplicas(api, name);
+    }
+  } finally {
+    publisher.close();
+  }
+}
+
+/**
+ * Sets the final configuration and creates the consumers. Retention `interest` comes last: without consumers the server
+ * would delete the messages.
+ */
+async function settle({ api }: Session, config: StreamConfig, consumers: () => Promise<void>): Promise<void> {
+  const interest = config.retention === "interest";
+  const { sealed, ...open } = config;
+  const first = interest ? { ...open, retention: "limits" as const } : open;
+  await api.updateStream(first);
+  await consumers();
+  if (interest || sealed) await api.updateStream(config);
+}
+
+function sending({ plan, stored, facts }: PreparedRestore, messages: number): StreamRestoreEvent {
+  const { archiveBytes } = stored;
+  const bytes = Math.round((archiveBytes * messages) / Math.max(1, facts.messages));
+  return { kind: "sending", stream: plan.stream, bytes, totalBytes: archiveBytes };
+}
+
+/** Removes only what this run created. The caller looks for leftovers that could not be removed. */
+async function removeInterim({ api }: Session, stream: string, id: string): Promise<void> {
+  try {
+    await api.deleteStream(interimNames.origin(stream, id));
+    const found = await api.findStream(stream);
+    if (found?.config.description === interimNames.description(id)) await api.deleteStream(stream);
+  } catch {
+    // The connection may be gone.
+  }
+}
+
+function failed(stream: string, error: unknown): unknown {
+  if (!isRelightError(error, "API_ERROR")) return error;
+  if (error.context.errCode === ApiErrorCode.streamNameInUse) {
+    return new RelightError("STREAM_EXISTS", `Stream "${stream}" already exists`, {
+      cause: error,
+      context: { stream },
+    });
+  }
+  return new RelightError("RESTORE_FAILED", `restore of "${stream}": ${error.message}`, {
+    cause: error,
+    context: { ...error.context, stream },
+  });
+}

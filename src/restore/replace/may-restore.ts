@@ -1,0 +1,105 @@
+import { readBackup } from "../../archive/read-backup.ts";
+import { isRelightError } from "../../errors.ts";
+import { formatBytes } from "../../format-bytes.ts";
+import { requestError } from "../../jetstream/api-error.ts";
+import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { unpackedBytes } from "../plan/choose-route.ts";
+import { findUnpublishable } from "../plan/find-unpublishable.ts";
+import { setsMaxBytesLast } from "../plan/max-bytes-last.ts";
+import { serverOf } from "../plan/observe-target.ts";
+import { planWayBack } from "../plan/plan-restore.ts";
+import type { PreparedRestore } from "../plan/prepare-restore.ts";
+import { originNames } from "../plan/restore-order.ts";
+import type { Refusal } from "../plan/restore-plan.ts";
+import { refusal } from "../plan/restore-refusal.ts";
+import { noWayBack } from "../plan/way-back-refusals.ts";
+import { neededSubjects } from "./needed-subjects.ts";
+
+/**
+ * Asks the server what no plan can see, before the existing stream is deleted: the user's permissions and the server's
+ * own limits. No request changes anything. Throws PERMISSION_DENIED, RESTORE_REFUSED, and what the API throws.
+ */
+export async function requireRestorable(session: Session, prepared: PreparedRestore): Promise<void> {
+  await requirePermissions(session, prepared);
+  const reason = await askServer(session, prepared, await session.api.streamInfo(prepared.plan.stream));
+  if (reason) throw refusal({ ...prepared, plan: { ...prepared.plan, refusals: [reason] } });
+}
+
+/** The same for the safety backup in a directory, which also gets all checks of a plan. */
+export async function requireWayBack(session: Session, directory: string): Promise<void> {
+  const { api } = session;
+  const [stored] = await readBackup(directory);
+  if (!stored?.config || !stored.manifest || restoreLeftover(stored.config)) return;
+  const { config } = stored;
+  const [account, existing] = await Promise.all([api.accountInfo(), api.streamInfo(config.name)]);
+  const target = { ...serverOf(api), account, streams: [existing], missing: [] };
+  const { content } = stored.manifest;
+  const facts = content.format === "v1" ? content : { ...content, decodedBytes: existing.state.bytes };
+  const plan = planWayBack({ config, facts, expired: 0 }, target);
+  const back = { stored, config, facts, plan, isMaxBytesLast: setsMaxBytesLast(plan, facts, target) };
+  if (plan.refusals.length > 0) throw refusal(back);
+  await requirePermissions(session, back);
+  const reason = (await findUnpublishable(stored, plan, target)) ?? (await askServer(session, back, existing));
+  if (!reason) return;
+  const cure = reason.code === "server-limits" ? "Raise the limit, or lower the stream's max_bytes." : undefined;
+  throw refusal({ ...back, plan: { ...plan, refusals: [noWayBack(reason.text, cure)] } });
+}
+
+/**
+ * Servers refuse `seq` together with `keep`, and no message has this subject. An empty request would purge everything,
+ * and so would one that is not JSON.
+ */
+const refusedPurge = JSON.stringify({ filter: "_RELIGHT.PERMISSION", seq: 1, keep: 1 });
+
+async function requirePermissions(session: Session, prepared: PreparedRestore): Promise<void> {
+  const { connection, prefix, timeoutMs } = session.api;
+  for (const subject of neededSubjects(session, prepared)) {
+    try {
+      const body = subject.startsWith(`${prefix}.STREAM.PURGE.`) ? refusedPurge : "";
+      await connection.request(subject, body, { timeout: timeoutMs });
+    } catch (error) {
+      const known = requestError(subject, error, connection.isClosed());
+      if (isRelightError(known, "PERMISSION_DENIED")) throw known;
+    }
+  }
+}
+
+/**
+ * Requests the restore while the stream exists. A server checks the configuration and the limits first, and then
+ * refuses because of the name. Source: nats-server server/jetstream_api.go (`jsStreamRestoreRequest`).
+ */
+async function askServer(
+  { api }: Session,
+  { plan, facts }: PreparedRestore,
+  existing: StreamInfo,
+): Promise<Refusal | undefined> {
+  const { config, route } = plan;
+  // A single server still counts the reservation of the existing stream.
+  const isCounted = !api.connection.info?.cluster && existing.config.storage === (config.storage ?? "file");
+  const freed = isCounted ? Math.max(0, existing.config.max_bytes ?? 0) : 0;
+  const needed = Math.max(0, config.max_bytes ?? 0) + unpackedBytes(route, facts, api.serverVersion);
+  const asked = { config: { ...config, max_bytes: needed > freed ? needed - freed : -1 }, state: {} };
+  try {
+    await api.request(`STREAM.RESTORE.${plan.stream}`, asked);
+  } catch (error) {
+    if (!isRelightError(error, "API_ERROR")) throw error;
+    const { errCode } = error.context;
+    const isFull = errCode === ApiErrorCode.storageExceeded || errCode === ApiErrorCode.memoryExceeded;
+    if (isFull && needed > freed) {
+      return {
+        code: "server-limits",
+        text: `the server or the account has no room for ${formatBytes(needed)}, which max_bytes and the archive take together`,
+        cure: "Raise the limit, or pass --config with a smaller max_bytes.",
+      };
+    }
+    // The origins of a copy may be replaced too before it is restored.
+    if (errCode === ApiErrorCode.invalidStreamConfig && originNames(config).length === 0) {
+      const text = `the server refuses the configuration: ${error.message}`;
+      return { code: "config", text, cure: "Pass --config with a corrected one." };
+    }
+  }
+  return undefined;
+}

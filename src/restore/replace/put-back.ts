@@ -1,0 +1,48 @@
+import { readBackup } from "../../archive/read-backup.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { setsMaxBytesLast } from "../plan/max-bytes-last.ts";
+import { observeTarget } from "../plan/observe-target.ts";
+import { type PreparedRestore, prepareRestore } from "../plan/prepare-restore.ts";
+import type { Patience } from "../plan/replicas-behind.ts";
+import { refusal } from "../plan/restore-refusal.ts";
+
+/** Carries out a restore: `executeRestore`, passed in to avoid an import cycle. */
+export type RestoreAgain = (
+  session: Session,
+  prepared: PreparedRestore,
+  options: {
+    readonly tool: string;
+    readonly debts: undefined;
+    readonly restored: ReadonlyMap<string, number>;
+    readonly patience: Patience;
+  },
+) => Promise<unknown>;
+
+export interface PutBackOptions {
+  readonly tool: string;
+  /** Restored origins, with their last sequences: the stream continues to copy there. */
+  readonly origins: ReadonlyMap<string, number>;
+  readonly restore: RestoreAgain;
+}
+
+/** Restores a safety backup. There is no signal, because a cancelled command must still put the stream back. */
+export async function putBackStream(
+  session: Session,
+  directory: string,
+  { tool, origins, restore }: PutBackOptions,
+): Promise<void> {
+  const [stored] = await readBackup(directory);
+  if (!stored) return;
+  const target = await observeTarget(session);
+  const prepared = await prepareRestore(stored, target, { wishes: { ifExists: "fail" } });
+  // The stream is gone, so an estimate must not stop its return. Expired messages would be gone in any case.
+  const refusals = prepared.plan.refusals.filter(({ code }) => code !== "max-age" && !code.startsWith("account-"));
+  const plan = { ...prepared.plan, refusals, action: "create" as const };
+  if (refusals.length > 0) throw refusal({ ...prepared, plan });
+  const options = { tool, debts: undefined, restored: origins, patience: { leftMs: 0 } };
+  await restore(
+    session,
+    { ...prepared, plan, isMaxBytesLast: setsMaxBytesLast(plan, prepared.facts, target) },
+    options,
+  );
+}

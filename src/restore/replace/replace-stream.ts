@@ -1,0 +1,124 @@
+import { resolve } from "node:path";
+import { backupStream } from "../../backup/stream/backup-stream.ts";
+import { RelightError } from "../../errors.ts";
+import type { Session } from "../../jetstream/session.ts";
+import type { RestoredInstead } from "../pending/debt.ts";
+import type { DebtNotes, Owed } from "../pending/debt-notes.ts";
+import { isAsBefore } from "../pending/judge-debt.ts";
+import type { PreparedRestore } from "../plan/prepare-restore.ts";
+import type { StreamRestoreEvent } from "../plan/restore-events.ts";
+import { RestoredOrigins } from "../send/restored-origins.ts";
+import { requireRestorable, requireWayBack } from "./may-restore.ts";
+import { putBackStream, type RestoreAgain } from "./put-back.ts";
+import type { ReplacedStream } from "./replaced-stream.ts";
+import type { SafetyPlace } from "./safety-place.ts";
+
+export interface ReplaceOptions {
+  readonly safety: SafetyPlace;
+  readonly tool: string;
+  readonly debts: DebtNotes;
+  /** Restores the safety backup if the stream must be put back. */
+  readonly restore: RestoreAgain;
+  readonly signal?: AbortSignal | undefined;
+  readonly onEvent?: ((event: StreamRestoreEvent) => void) | undefined;
+}
+
+/**
+ * Makes a verified safety backup of an existing stream and deletes the stream, unless something was published in
+ * between. Before the deletion it writes a note with the command that brings the stream back.
+ *
+ * Throws what the backup throws, SOURCE_CHANGED and FILE_SYSTEM, and PERMISSION_DENIED or RESTORE_REFUSED if either
+ * the backup or the safety backup could not be restored. The stream is unchanged then. An error of the deletion also
+ * says whether the stream still exists.
+ */
+export async function replaceStream(
+  session: Session,
+  prepared: PreparedRestore,
+  options: ReplaceOptions,
+): Promise<ReplacedStream> {
+  const { stream } = prepared.plan;
+  const { signal, tool, safety } = options;
+  await requireRestorable(session, prepared);
+  const directory = await safety.take(stream, prepared.stored);
+  options.onEvent?.({ kind: "safety-backup", stream, directory });
+  const { manifest } = await backupStream(session, { stream, directory, tool, signal }).catch(
+    async (error: unknown) => {
+      await safety.release(directory);
+      throw error;
+    },
+  );
+  const { streamLastSequence, lastSequence, lastTime, messages } = manifest.content;
+  const isHalfMade = options.debts.found.some(({ debt, state }) => state === "half-made" && debt.stream === stream);
+  if (!isHalfMade) await requireWayBack(session, directory);
+  const now = await session.api.streamInfo(stream);
+  if (now.created !== manifest.created || now.state.last_seq > streamLastSequence) {
+    throw new RelightError(
+      "SOURCE_CHANGED",
+      `"${stream}" was written to after its safety backup (sequence ${streamLastSequence} → ` +
+        `${now.state.last_seq}); nothing was touched, the safety backup is in ${directory}`,
+      { context: { stream, directory }, hint: "Stop the publishers, then run the command again." },
+    );
+  }
+  const before = {
+    ...{ created: now.created, messages, backup: directory },
+    ...{ lastSequence, lastTime: messages === 0 ? null : lastTime, streamLastSequence },
+  };
+  const owed = await options.debts.owe(stream, before, restoredInstead(prepared));
+  if (signal?.aborted) {
+    await owed.paid();
+    signal.throwIfAborted();
+  }
+  const replaced: ReplacedStream = {
+    directory,
+    created: manifest.created,
+    paid: owed.paid,
+    putBack: async (error, origins) => {
+      const base =
+        error instanceof RelightError ? error : new RelightError("RESTORE_FAILED", String(error), { cause: error });
+      const told = (text: string, hint = base.hint): RelightError =>
+        new RelightError(base.code, `${base.message}; ${text}`, {
+          cause: error,
+          context: { ...base.context, safety: directory },
+          hint,
+        });
+      try {
+        // If the answer to the deletion was lost, the stream may still exist.
+        const found = await session.api.findStream(stream);
+        if (found && (await isAsBefore(session.api, found, before))) {
+          await owed.paid();
+          return told("the original stream was not touched");
+        }
+        options.onEvent?.({ kind: "put-back", stream, directory });
+        await putBackStream(session, directory, { tool, origins: origins.originals, restore: options.restore });
+        origins.putBack(stream, manifest);
+        await owed.paid();
+        return told("the original stream was put back");
+      } catch (second) {
+        const why = second instanceof Error ? second.message : String(second);
+        owed.told();
+        return told(`and the original stream could NOT be put back (${why})`, hintOf(owed));
+      }
+    },
+  };
+  try {
+    await session.api.deleteStream(stream);
+  } catch (error) {
+    throw await replaced.putBack(error, new RestoredOrigins());
+  }
+  return replaced;
+}
+
+/** What the note says about the new content of the stream. Pure. */
+export function restoredInstead({ plan, facts, stored }: PreparedRestore): RestoredInstead {
+  return {
+    backup: resolve(stored.path),
+    lastSequence: facts.lastSequence,
+    // Published messages get new times. While the stream is half-made, its description says so.
+    lastTime: plan.route === "by-message" || facts.messages === 0 ? null : facts.lastTime,
+    streamLastSequence: facts.streamLastSequence,
+  };
+}
+
+function hintOf({ debt: { before, command } }: Owed): string {
+  return `Its safety backup is in ${before?.backup}. Bring it back with: ${command}`;
+}

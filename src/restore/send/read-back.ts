@@ -1,0 +1,87 @@
+import { isRelightError, RelightError } from "../../errors.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { findMessage } from "../../jetstream/capture/find-message.ts";
+import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
+import type { Session } from "../../jetstream/session.ts";
+import type { PreparedRestore } from "../plan/prepare-restore.ts";
+import { onceKnown } from "./once-known.ts";
+import { type RestoreOutcome, verifyRestored } from "./verify-restored.ts";
+import { whoWrites } from "./who-writes.ts";
+
+export interface ReadBack {
+  readonly info: StreamInfo;
+  readonly outcome: RestoreOutcome;
+}
+
+/**
+ * Compares the restored stream with the archive: counts, consumers, and a sample of messages. Throws RESTORE_MISMATCH.
+ */
+export async function proveRestored(session: Session, prepared: PreparedRestore): Promise<ReadBack> {
+  const found = await onceKnown(session, () => readBack(session, prepared));
+  if (found.outcome.mismatches.length > 0) throw mismatch(prepared.plan.stream, found.outcome);
+  return found;
+}
+
+async function readBack(session: Session, { plan, facts }: PreparedRestore): Promise<ReadBack> {
+  const { api } = session;
+  const look = async (): Promise<ReadBack> => {
+    const [{ consumers }, info] = await Promise.all([api.consumers(plan.stream), api.streamInfo(plan.stream)]);
+    return { info, outcome: verifyRestored(plan, facts, info, consumers) };
+  };
+  let { info, outcome } = await look();
+  // A cluster assigns consumers and deletes expired messages shortly after it has answered.
+  for (let attempt = 1; attempt < 20 && outcome.mismatches.length > 0; attempt++) {
+    await new Promise((resolve) => setTimeout(resolve, 250));
+    ({ info, outcome } = await look());
+  }
+  if (outcome.arrived > 0) {
+    const before = plan.expected.streamLastSequence;
+    const writers = await whoWrites(api, info, before);
+    const note = `${outcome.arrived} messages arrived after the restore (last sequence ${before} → ${info.state.last_seq}), from ${writers}`;
+    outcome = { ...outcome, notes: [...outcome.notes, note] };
+  }
+  // A 2.15 snapshot may have consumers of Relight itself. If this fails, the server deletes them later.
+  for (const { name } of facts.consumers.filter(({ config }) => isOwnConsumer(config))) {
+    await api.request(`CONSUMER.DELETE.${plan.stream}.${name}`, undefined, { timeoutMs: 2_000 }).catch(() => {});
+  }
+  if (outcome.mismatches.length > 0 || info.state.messages !== facts.messages) return { info, outcome };
+  const { first_seq: first } = info.state;
+  const unreadable: number[] = [];
+  const read = async (seq: number): Promise<void> => {
+    if (!(await findMessage(api, info, { seq }))) unreadable.push(seq);
+  };
+  try {
+    // In parallel, because each request to a distant server takes time.
+    await Promise.all(facts.samples.filter((seq) => seq >= first).map(read));
+  } catch (error) {
+    if (!isRelightError(error, "PERMISSION_DENIED") && !isRelightError(error, "SNAPSHOT_UNSUPPORTED")) throw error;
+    const note = `the message counts match, but no message could be read back: ${error.message}`;
+    return { info, outcome: { ...outcome, notes: [...outcome.notes, note] } };
+  }
+  if (unreadable.length === 0) return { info, outcome };
+  // A message may have been deleted in the meantime.
+  const again = await api.streamInfo(plan.stream);
+  if (again.state.messages < info.state.messages) return { info: again, outcome };
+  return { info, outcome: { ...outcome, mismatches: [`sequences that cannot be read: ${unreadable.join(", ")}`] } };
+}
+
+/** After a timeout or a lost connection the restore may still have succeeded. Checks that; undefined if it failed. */
+export async function proveAfterLostAnswer(
+  session: Session,
+  prepared: PreparedRestore,
+  error: unknown,
+): Promise<ReadBack | undefined> {
+  if (!isRelightError(error, "TIMEOUT") && !isRelightError(error, "CONNECTION_LOST")) return undefined;
+  try {
+    const found = await readBack(session, prepared);
+    return found.outcome.mismatches.length === 0 ? found : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function mismatch(stream: string, outcome: RestoreOutcome): RelightError {
+  return new RelightError("RESTORE_MISMATCH", `restore of "${stream}": ${outcome.mismatches.join("; ")}`, {
+    context: { stream, mismatches: outcome.mismatches },
+  });
+}

@@ -1,0 +1,86 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { isRelightError } from "../../errors.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { shellCommand } from "../../shell-command.ts";
+import type { PreparedRestore } from "../plan/prepare-restore.ts";
+
+/** A server gives up a restore after 5 s without data. Only then is it clear what is left. */
+const settleMs = 7_000;
+
+/**
+ * Deletes the stream that a failed restore left, but not one that somebody else has created with this name meanwhile.
+ * Returns a sentence about what is still left, or undefined.
+ */
+export async function removeHalfMade(
+  session: Session,
+  prepared: PreparedRestore,
+  error: unknown,
+  startedMs: number,
+): Promise<string | undefined> {
+  const { plan } = prepared;
+  if (isRelightError(error, "STREAM_EXISTS")) return undefined;
+  const unknown = ["CONNECTION_LOST", "TIMEOUT", "CANCELLED"].some(
+    (code) => isRelightError(error) && error.code === code,
+  );
+  const until = Date.now() + (unknown ? settleMs : 1_500);
+  let looked = false;
+  let seen = false;
+  let failure = "";
+  for (;;) {
+    try {
+      const found = await session.api.findStream(plan.stream);
+      looked = true;
+      if (found && !isOurs(found, prepared, startedMs)) {
+        return `a stream "${plan.stream}" exists that this run did not create; it was not touched`;
+      }
+      const stub = found === undefined && (await isStub(session, plan.stream));
+      // Only after two checks: somebody else may be creating the stream right now.
+      if (found || (stub && seen)) await session.api.deleteStream(plan.stream);
+      // If the server refused the restore, any leftover exists at once.
+      else if (!unknown && !stub) return undefined;
+      seen = stub;
+    } catch (cleanUpError) {
+      failure = cleanUpError instanceof Error ? cleanUpError.message : String(cleanUpError);
+    }
+    if (Date.now() >= until) break;
+    await sleep(500);
+  }
+  try {
+    if (!(await session.api.findStream(plan.stream)) && !(await isStub(session, plan.stream))) return undefined;
+  } catch (lookError) {
+    failure ||= lookError instanceof Error ? lookError.message : String(lookError);
+  }
+  if (looked) return `the stream "${plan.stream}" was left half-made and could not be removed (${failure})`;
+  const unclear = `a half-made stream "${plan.stream}" may be left (${failure}): check with ${shellCommand`relight stream info ${plan.stream}`}`;
+  // Up to 2.14 a cluster takes up to three minutes to call a crashed server offline, and places streams on it until
+  // then.
+  const clustered = session.api.connection.info?.cluster !== undefined;
+  return clustered
+    ? `${unclear}. If a server of the cluster has just died, wait three minutes and run this again`
+    : unclear;
+}
+
+/**
+ * A restore that is cut off can leave a name without a stream in a cluster up to 2.14: the name is assigned, but the
+ * server answers "stream not found". The name was free when this run started, so this run caused it.
+ */
+async function isStub({ api }: Session, stream: string): Promise<boolean> {
+  if (!api.connection.info?.cluster) return false;
+  return (await api.streamNames()).includes(stream) && !(await api.findStream(stream));
+}
+
+/**
+ * True for the stream that this run created: it has the creation time from the archive (v1 on a standalone server), or
+ * it was created after this run started and has nothing that is not in the archive.
+ */
+function isOurs(found: StreamInfo, { plan, facts, stored }: PreparedRestore, startedMs: number): boolean {
+  // For a v2 archive that was sent as v1, the creation time comes from the manifest.
+  const sent = [facts.inside?.created, stored.manifest?.created ?? stored.created];
+  if (sent.some((created) => created !== undefined && Date.parse(found.created) === Date.parse(created))) return true;
+  const skewMs = found.ts ? Date.parse(found.ts) - Date.now() : 0;
+  const since = Date.parse(found.created) >= startedMs + skewMs - 2_000;
+  // With this route, gaps are temporarily filled with messages.
+  const most = plan.route === "by-message" ? facts.streamLastSequence : facts.messages;
+  return since && found.state.messages <= most && found.state.last_seq <= facts.streamLastSequence;
+}

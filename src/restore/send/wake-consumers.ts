@@ -1,0 +1,72 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { isRelightError } from "../../errors.ts";
+import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
+import { findMessage } from "../../jetstream/capture/find-message.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { shellCommand } from "../../shell-command.ts";
+import { consumerNames } from "../plan/consumer-names.ts";
+
+/** How often to change the leader of a consumer, and how long each election may take. */
+const attempts = 4;
+const electionMs = 5_000;
+const pauseMs = 250;
+
+/**
+ * Changes the leader of consumers that do not deliver waiting messages; returns a sentence about those it did not help.
+ * In a cluster the leader of a consumer may have started before it had the stream's messages. Then it delivers nothing
+ * until a new message or a new leader comes. Seen after one restore in ten, on 2.14 and 2.15.
+ */
+export async function wakeConsumers(api: JetStreamApi, stream: string, signal?: AbortSignal): Promise<string[]> {
+  let stuck = await stuckConsumers(api, stream);
+  for (let attempt = 0; attempt < attempts && stuck.length > 0 && !signal?.aborted; attempt++) {
+    for (const { name, led } of stuck) {
+      if (led) await api.request(`CONSUMER.LEADER.STEPDOWN.${stream}.${name}`).catch(() => {});
+    }
+    const until = Date.now() + electionMs;
+    do {
+      await sleep(pauseMs);
+      stuck = await stuckConsumers(api, stream);
+    } while (stuck.length > 0 && Date.now() < until && !signal?.aborted);
+  }
+  if (stuck.length === 0) return [];
+  return [
+    `${consumerNames(stuck)} may not deliver waiting messages until a new one is published or another server leads: ` +
+      shellCommand`nats consumer cluster step-down ${stream} CONSUMER`,
+  ];
+}
+
+interface StuckConsumer {
+  readonly name: string;
+  /** It has a leader, which could step down. */
+  readonly led: boolean;
+}
+
+/**
+ * Consumers that report no pending messages although the stream has some for them, and those that do not answer yet.
+ */
+async function stuckConsumers(api: JetStreamApi, stream: string): Promise<readonly StuckConsumer[]> {
+  const info = await api.streamInfo(stream);
+  const { cluster, state } = info;
+  if ((cluster?.replicas ?? []).length === 0) return [];
+  const { consumers, missing } = await api.consumers(stream);
+  const stuck: StuckConsumer[] = missing.map((name) => ({ name, led: false }));
+  for (const consumer of consumers) {
+    const idle = consumer.num_pending === 0 && consumer.delivered.stream_seq < state.last_seq;
+    if (idle && (await hasNext(api, info, consumer))) stuck.push({ name: consumer.name, led: true });
+  }
+  return stuck;
+}
+
+async function hasNext(api: JetStreamApi, info: StreamInfo, { config, delivered }: ConsumerInfo): Promise<boolean> {
+  const { filter_subject: one, filter_subjects: several } = config;
+  const filters = Array.isArray(several) && several.length > 0 ? several : [one || ">"];
+  for (const filter of filters) {
+    try {
+      const next = { seq: delivered.stream_seq + 1, next_by_subj: filter };
+      if (await findMessage(api, info, next)) return true;
+    } catch (error) {
+      if (!isRelightError(error, "SNAPSHOT_UNSUPPORTED")) throw error;
+    }
+  }
+  return false;
+}

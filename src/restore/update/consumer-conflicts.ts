@@ -1,0 +1,56 @@
+import { subjectsOverlap } from "../../formats/subjects/subject-overlap.ts";
+import type { ConsumerConfig, StreamConfig } from "../../jetstream/api-types.ts";
+import { shellCommand } from "../../shell-command.ts";
+import type { Refusal } from "../plan/restore-plan.ts";
+import { filtersOf } from "./filters-of.ts";
+import type { ConsumerUpdate, LiveStream } from "./update-plan.ts";
+
+interface Consumer {
+  readonly name: string;
+  readonly config: ConsumerConfig;
+}
+
+/** The consumers that the stream would have after the update. Pure. */
+export function consumersThen({ consumers }: LiveStream, updates: readonly ConsumerUpdate[]): readonly Consumer[] {
+  return [...consumers.filter(({ name }) => !updates.some((update) => update.name === name)), ...updates];
+}
+
+/** Why a server would refuse the updates, or the new limits of the stream, because of its consumers. Pure. */
+export function consumerConflicts(
+  stream: StreamConfig,
+  live: LiveStream,
+  updates: readonly ConsumerUpdate[],
+): Refusal[] {
+  const refusals: Refusal[] = [];
+  const all = consumersThen(live, updates);
+  const remove = `Delete one that is not needed: ${shellCommand`nats consumer rm ${stream.name}`}`;
+  const most = Number(stream.max_consumers ?? -1);
+  if (most > 0 && all.length > most && updates.some(({ action }) => action === "create")) {
+    const text = `the stream would have ${all.length} consumers, and max_consumers is ${most}`;
+    refusals.push({ code: "max-consumers", text, cure: remove });
+  }
+  for (const [index, one] of stream.retention === "workqueue" ? updates.entries() : []) {
+    const others = all.filter(({ name }) => !updates.slice(0, index + 1).some((seen) => seen.name === name));
+    const filters = filtersOf(one.config);
+    const clash = others.find(({ config }) =>
+      filtersOf(config).some((theirs) => filters.some((own) => subjectsOverlap(own, theirs))),
+    );
+    if (clash === undefined) continue;
+    const text = `consumers "${one.name}" and "${clash.name}" would get the same messages, which a work queue does not allow`;
+    refusals.push({ code: "work-queue", text, cure: remove });
+  }
+  const limits = Object.entries((stream.consumer_limits ?? {}) as Readonly<Record<string, number>>);
+  const before = (live.info.config.consumer_limits ?? {}) as Readonly<Record<string, number>>;
+  const tighter = limits.some(([field, limit]) => limit > 0 && limit !== before[field]);
+  for (const { name, config } of tighter ? all : updates) {
+    const beyond = limits.filter(([field, limit]) => limit > 0 && Number(config[field] ?? 0) > limit);
+    if (beyond.length === 0) continue;
+    const text = `consumer "${name}" has more than the stream's consumer_limits allow: ${beyond.map(([field]) => field).join(", ")}`;
+    refusals.push({
+      code: "consumer-limits",
+      text,
+      cure: `Change it first: ${shellCommand`nats consumer edit ${stream.name} ${name}`}`,
+    });
+  }
+  return refusals;
+}

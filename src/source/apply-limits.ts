@@ -1,0 +1,91 @@
+import type { EntryBatch } from "../formats/archive/archive-sink.ts";
+import { SequenceRanges } from "../formats/sequence-ranges.ts";
+import type { StreamConfig } from "../jetstream/api-types.ts";
+import { limitOf } from "../jetstream/limit-of.ts";
+import { storedBytes } from "../jetstream/stored-bytes.ts";
+
+/** A stream at a moment between two backups. */
+export interface BetweenBackups {
+  readonly config: StreamConfig;
+  /** The messages of the earlier backup, and those that came from then until the moment. */
+  readonly live: SequenceRanges;
+  readonly added: SequenceRanges;
+  /** Messages of the earlier backup that the later one lacks. Only these can have been removed. */
+  readonly gone: SequenceRanges;
+  /** Reads some of the messages, in ascending order. */
+  readonly read: (only: SequenceRanges, take: (batch: EntryBatch) => void) => Promise<void>;
+}
+
+/** Returns the messages that remain after the added ones have evicted older ones, as they did on the server. */
+export async function applyLimits(stream: BetweenBackups): Promise<SequenceRanges> {
+  const { config, added, gone } = stream;
+  if (added.count === 0 || gone.count === 0) return stream.live;
+  let live = stream.live.difference((await overwritten(stream)).intersection(gone));
+  live = live.difference(oldest(gone.intersection(live), live.count - limitOf(config.max_msgs)));
+  return live.difference(await overBytes({ ...stream, live }));
+}
+
+/** Finds the messages that `max_msgs_per_subject` and rollups removed. */
+async function overwritten({ config, live, added, gone, read }: BetweenBackups): Promise<SequenceRanges> {
+  const most = limitOf(config.max_msgs_per_subject);
+  if (!Number.isFinite(most) && !config.allow_rollup_hdrs) return new SequenceRanges();
+  const subjects = new Map<string, { room: number; readonly older: number[]; readonly newer: number[] }>();
+  let isAllRolledUp = false;
+  await read(added, (batch) => {
+    for (let row = 0; row < batch.count; row++) {
+      const subject = textOf(batch, row, "subject");
+      const rollup =
+        config.allow_rollup_hdrs && /\r\nNats-Rollup: *(sub|all)\r/.exec(textOf(batch, row, "headers"))?.[1];
+      isAllRolledUp ||= rollup === "all";
+      const values = subjects.get(subject) ?? { room: most, older: [], newer: [] };
+      subjects.set(subject, values);
+      values.room = rollup ? 0 : values.room - 1;
+      values.newer.push(batch.rows.sequence[row] as number);
+    }
+  });
+  if (isAllRolledUp) return gone.difference(added);
+  // With one value for each key, the values that stay need not be counted.
+  await read((most === 1 ? gone : live).difference(added), (batch) => {
+    for (let row = 0; row < batch.count; row++) {
+      subjects.get(textOf(batch, row, "subject"))?.older.push(batch.rows.sequence[row] as number);
+    }
+  });
+  const removed = [...subjects.values()].flatMap(({ room, older, newer }) => [
+    ...older.filter((sequence) => gone.has(sequence)).slice(0, Math.max(0, older.length - room)),
+    ...newer.slice(0, -most),
+  ]);
+  return SequenceRanges.from(removed.sort((a, b) => a - b).map((sequence) => [sequence, sequence]));
+}
+
+/** Finds the messages that `max_bytes` removed. */
+async function overBytes({ config, live, gone, read }: BetweenBackups): Promise<SequenceRanges> {
+  const removed = new SequenceRanges();
+  let excess = -limitOf(config.max_bytes);
+  if (!Number.isFinite(excess)) return removed;
+  await read(live, (batch) => {
+    for (let row = 0; row < batch.count; row++) excess += storedBytes(batch, row, config);
+  });
+  await read(gone.intersection(live), (batch) => {
+    for (let row = 0; row < batch.count && excess > 0; row++) {
+      excess -= storedBytes(batch, row, config);
+      removed.append(batch.rows.sequence[row] as number);
+    }
+  });
+  return removed;
+}
+
+function oldest(sequences: SequenceRanges, count: number): SequenceRanges {
+  const found = new SequenceRanges();
+  for (const [first, last] of sequences) {
+    if (found.count >= count) break;
+    found.appendRun(first, Math.min(last, first + count - found.count - 1));
+  }
+  return found;
+}
+
+/** Latin-1 keeps subjects apart that are not valid UTF-8. */
+function textOf({ kernels, rows }: EntryBatch, row: number, part: "subject" | "headers"): string {
+  const [at, subject] = [rows.offset[row] as number, rows.nameLength[row] as number];
+  const [from, length] = part === "subject" ? [at, subject] : [at + subject, rows.headerLength[row] as number];
+  return Buffer.from(kernels.bytes.buffer, from, length).toString("latin1");
+}

@@ -1,0 +1,112 @@
+import { type Difference, readDifferences } from "../repository/differences.ts";
+import { findSnapshot } from "../repository/find-snapshot.ts";
+import { exactEntries, keyOf } from "../repository/latest-entries.ts";
+import { timeIn } from "../repository/moment.ts";
+import type { Repository } from "../repository/repository.ts";
+import type { StreamEntry } from "../repository/snapshot.ts";
+
+/** A stream as it was at one moment. */
+export interface StreamState {
+  readonly entry: StreamEntry;
+  /** The next backup, which may have more messages from before that time: see docs/repository.md, RP-41. */
+  readonly next?: StreamEntry | undefined;
+  /** Leave out messages that are newer than this. */
+  readonly until?: Date | undefined;
+  /** What a later comparison with the server found in these backups. */
+  readonly differences?: readonly Difference[] | undefined;
+}
+
+/** `snapshot` is "latest", an id, a unique part of an id, or a time. `at` overrides it. Throws SNAPSHOT_NOT_FOUND. */
+export async function statesOf(
+  repository: Repository,
+  { snapshot, at = timeIn(snapshot) }: { readonly snapshot: string; readonly at?: Date | undefined },
+): Promise<ReadonlyMap<string, StreamState>> {
+  const states: readonly (readonly [string, StreamState])[] = at
+    ? [...(await statesAt(repository, at))]
+    : [...(await entriesOf(repository, snapshot))].map(([key, entry]) => [key, { entry }]);
+  const differencesOf = await readDifferences(repository);
+  return new Map(
+    states.map(([key, state]) => {
+      const differences = [...new Set([state.entry, state.next ?? state.entry].flatMap(differencesOf))];
+      return [key, differences.length > 0 ? { ...state, differences } : state];
+    }),
+  );
+}
+
+/**
+ * Finds the state of each stream at a given time. Between two backups, new messages are exact, because the later backup
+ * has them. Deletions are those that the earlier backup knows.
+ */
+export async function statesAt(repository: Repository, at: Date): Promise<ReadonlyMap<string, StreamState>> {
+  const moment = at.toISOString();
+  const earlier = await exactEntries(repository, at);
+  const later = new Map<string, StreamEntry>();
+  // A run takes a while: it may have looked at some streams before the moment, and at others after it.
+  const place = (entry: StreamEntry): void => {
+    const key = keyOf(entry);
+    if (entry.takenAt > moment) later.set(key, later.get(key) ?? entry);
+    else if ((earlier.get(key)?.takenAt ?? "") < entry.takenAt) earlier.set(key, entry);
+  };
+  for (const name of await repository.snapshots()) {
+    if (name.time <= at) continue;
+    for (const entry of (await repository.readSnapshot(name)).streams) {
+      if (later.has(keyOf(entry))) continue;
+      if (entry.takenAt > moment) for (const one of await earlierStreams(repository, entry)) place(one);
+      place(entry);
+    }
+    if ([...earlier].every(([key, { vanishedAt }]) => vanishedAt !== null || later.has(key))) break;
+  }
+  // The snapshot that says that a stream vanished may be from a time after the moment.
+  const asOfThen = (entry: StreamEntry): StreamEntry =>
+    entry.vanishedAt !== null && entry.vanishedAt > moment ? { ...entry, vanishedAt: null } : entry;
+  for (const [key, entry] of later) {
+    if (!earlier.has(key) && !(await existedAt(repository, entry, at))) later.delete(key);
+  }
+  const keys = new Set([...earlier.keys(), ...later.keys()]);
+  return new Map(
+    [...keys].flatMap((key): readonly (readonly [string, StreamState])[] => {
+      const [entry, next] = [earlier.get(key), later.get(key)];
+      // The time of a backup means all of it, although the server's clock may be ahead of the store's.
+      if (entry?.takenAt === moment) return [[key, { entry: asOfThen(entry) }]];
+      if (entry) return [[key, { entry: asOfThen(entry), next, until: at }]];
+      return next ? [[key, { entry: next, until: at }]] : [];
+    }),
+  );
+}
+
+/** A restored stream has messages that are older than its creation time. */
+async function existedAt(repository: Repository, entry: StreamEntry, at: Date): Promise<boolean> {
+  const { created, state } = await repository.readRecord(entry.record);
+  const times = [created, ...(state.messages > 0 ? [state.first_ts] : [])];
+  return times.some((time) => Date.parse(time) <= at.getTime());
+}
+
+/** The streams that had this name before, oldest first. The snapshots that had them may be forgotten. */
+async function earlierStreams(repository: Repository, entry: StreamEntry): Promise<readonly StreamEntry[]> {
+  const { before } = await repository.readRecord(entry.record);
+  const entries = before.map(async ({ record, packs }) => {
+    const { takenAt, live, through } = await repository.readRecord(record);
+    return {
+      ...entry,
+      record,
+      packs,
+      takenAt,
+      messages: live.count,
+      lastSequence: through,
+      vanishedAt: null,
+      beforeLosses: undefined,
+    };
+  });
+  return (await Promise.all(entries)).reverse();
+}
+
+/** `wanted`: "latest", or the id of a snapshot or a part of it. Throws SNAPSHOT_NOT_FOUND. */
+export async function entriesOf(repository: Repository, wanted: string): Promise<ReadonlyMap<string, StreamEntry>> {
+  if (wanted === "latest") {
+    const entries = await exactEntries(repository);
+    if (entries.size > 0) return entries;
+  }
+  const name = await findSnapshot(repository, wanted);
+  const { streams } = await repository.readSnapshot(name);
+  return new Map(streams.map((entry) => [keyOf(entry), entry]));
+}

@@ -1,0 +1,51 @@
+import type { ConsumerInfo } from "../jetstream/api-types.ts";
+import type { StreamState } from "./choose-state.ts";
+import type { StreamReader } from "./stream-reader.ts";
+
+/**
+ * The consumers that may not be where they were at a moment. Only backups know their positions, so a consumer is exact
+ * only if the backups before and after the moment agree. Pure.
+ */
+export function consumersOfMoment(
+  { entry: { takenAt }, until }: StreamState,
+  { record, between }: StreamReader,
+): readonly ConsumerOutcome[] {
+  if (until === undefined) return [];
+  const said = ({ name }: ConsumerInfo, outcome: ConsumerOutcome["outcome"], text: string): ConsumerOutcome => {
+    return { name, outcome, text: `consumer "${name}" ${text}` };
+  };
+  if (until.toISOString() < takenAt) {
+    return record.consumers
+      .filter(({ delivered }) => delivered.stream_seq > 0)
+      .map((one) => said(one, "ahead", `has its later position of ${takenAt}, so it may skip messages`));
+  }
+  const later = new Map(between?.later.consumers.map((one) => [one.name, one]));
+  const setBack = record.consumers.flatMap((one) => {
+    const then = later.get(one.name);
+    later.delete(one.name);
+    if (then && positionOf(then) === positionOf(one)) return [];
+    const back = `is set back to ${takenAt}, when it had acknowledged up to ${one.ack_floor.stream_seq}`;
+    return [said(one, "behind", `${back}; ${since(one, then, between !== undefined)}`)];
+  });
+  const created = [...later.values()]
+    .filter((one) => one.config.durable_name && Date.parse(one.created) <= until.getTime())
+    .map((one) => said(one, "missing", `is missing: it was created after the backup of ${takenAt}`));
+  return [...setBack, ...created];
+}
+
+function since(one: ConsumerInfo, then: ConsumerInfo | undefined, hasLater: boolean): string {
+  if (!hasLater) return "messages that it acknowledged later are delivered again";
+  if (then === undefined) return "it was deleted before the next backup";
+  const floor = then.ack_floor.stream_seq;
+  const moved = floor === one.ack_floor.stream_seq ? "it had moved by the next backup" : `the next backup has ${floor}`;
+  return `${moved}, so messages may be delivered again`;
+}
+
+const positionOf = ({ delivered, ack_floor, num_ack_pending }: ConsumerInfo): string =>
+  `${delivered.stream_seq} ${ack_floor.stream_seq} ${num_ack_pending}`;
+
+export interface ConsumerOutcome {
+  readonly name: string;
+  readonly outcome: "exact" | "behind" | "ahead" | "missing" | "no-state";
+  readonly text: string;
+}

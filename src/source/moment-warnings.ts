@@ -1,0 +1,73 @@
+import { countText } from "../count-text.ts";
+import type { SequenceRanges } from "../formats/sequence-ranges.ts";
+import { comparedStream, differingFields } from "../jetstream/compared-config.ts";
+import type { StreamState } from "./choose-state.ts";
+import { consumersOfMoment } from "./consumers-of-moment.ts";
+import type { StreamReader } from "./stream-reader.ts";
+
+/** The most runs of sequences that a warning names. */
+const mostRuns = 5;
+
+/** Says how the messages of a moment may differ from those that the stream had. Empty: they are exact. Pure. */
+export function momentWarnings(state: StreamState, reader: StreamReader): readonly string[] {
+  return [...differenceWarnings(state), ...timeWarnings(state, reader)];
+}
+
+export const differenceWarnings = ({ differences = [] }: StreamState): readonly string[] =>
+  differences.map(({ text }) => `this backup differs from what the server had, as a later backup found; ${text}`);
+
+function timeWarnings({ entry, next, until }: StreamState, { between }: StreamReader): readonly string[] {
+  if (until === undefined) return [];
+  if (until.toISOString() < entry.takenAt) {
+    return [`the oldest backup is from ${entry.takenAt}: messages that were deleted before it are missing`];
+  }
+  if (between === undefined) {
+    return [
+      `the last backup is from ${entry.takenAt}: messages that came after it are missing, and those that were deleted after it are included`,
+    ];
+  }
+  const { missed, removed } = between;
+  const warnings: string[] = [];
+  if (missed.count > 0) {
+    warnings.push(
+      `up to ${named(missed, "may be missing")}: they came after the backup of ${entry.takenAt}, and were deleted ` +
+        "before the next one; older messages or values that they had replaced may be included",
+    );
+  }
+  if (removed.count > 0) {
+    warnings.push(
+      `up to ${named(removed, "may have been gone at that time")}: they were purged, deleted or replaced between the ` +
+        `backups of ${entry.takenAt} and ${next?.takenAt}, and no backup shows when; they are included`,
+    );
+  }
+  return warnings;
+}
+
+/** The same for a restore, which also brings back the stream's settings and consumers. Pure. */
+export function restoreWarnings(state: StreamState, reader: StreamReader): readonly string[] {
+  const { entry, until } = state;
+  const [beforeLoss] = entry.beforeLosses ?? [];
+  if (until === undefined && beforeLoss !== undefined) {
+    const lost = `the stream had lost messages before this backup; to restore those instead, pass --at ${beforeLoss}`;
+    return [...differenceWarnings(state), lost];
+  }
+  const { record, between } = reader;
+  const changed = between ? differingFields(comparedStream(record.config), comparedStream(between.later.config)) : [];
+  return [
+    ...momentWarnings(state, reader),
+    ...(changed.length > 0
+      ? [`these settings are those of ${entry.takenAt}, and had changed by the next backup: ${changed.join(", ")}`]
+      : []),
+    ...consumersOfMoment(state, reader).map(({ text }) => text),
+  ];
+}
+
+/** "3 messages may be missing (sequences 4, 8 to 9)". */
+function named(sequences: SequenceRanges, what: string): string {
+  const runs: string[] = [];
+  for (const [first, last] of sequences) {
+    if (runs.push(first === last ? `${first}` : `${first} to ${last}`) === mostRuns) break;
+  }
+  const list = `${runs.join(", ")}${sequences.runs > mostRuns ? " and more" : ""}`;
+  return `${countText(sequences.count, "message")} ${what} (sequence${sequences.count > 1 ? "s" : ""} ${list})`;
+}

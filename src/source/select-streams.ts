@@ -1,0 +1,77 @@
+import { RelightError } from "../errors.ts";
+import { keyOf } from "../repository/latest-entries.ts";
+import type { Repository } from "../repository/repository.ts";
+import type { StreamEntry } from "../repository/snapshot.ts";
+import { streamMatcher } from "../repository/targets.ts";
+import { type StreamState, statesOf } from "./choose-state.ts";
+
+export interface StreamSelection {
+  /** "latest", the id of a snapshot or a unique part of it, or a time. */
+  readonly snapshot: string;
+  /** Restore the state at this time instead of that of a snapshot. */
+  readonly at?: Date | undefined;
+  /** Names such as "ORDERS" or "APP/ORDERS". Empty: all streams. */
+  readonly streams: readonly string[];
+  /** Gets the streams that "all streams" leaves out, because they were gone by then. */
+  readonly onGone?: ((entries: readonly StreamEntry[]) => void) | undefined;
+}
+
+/**
+ * Finds streams and their states. Streams that were deleted by then are only included if they are named.
+ *
+ * Throws SNAPSHOT_NOT_FOUND, STREAM_NOT_FOUND.
+ */
+export async function findStreams(
+  repository: Repository,
+  { streams, onGone, ...moment }: StreamSelection,
+): Promise<readonly StreamState[]> {
+  const states = [...(await statesOf(repository, moment)).values()];
+  for (const name of streams) {
+    if (states.some(({ entry }) => isNamed(entry, name))) continue;
+    throw new RelightError("STREAM_NOT_FOUND", `the repository has no stream ${name} at that time`, {
+      hint: "List its streams with: relight show latest",
+    });
+  }
+  const isMeant = (entry: StreamEntry, name: string): boolean =>
+    isNamed(entry, name) && (entry.vanishedAt === null || !name.includes("*"));
+  const gone = states.map(({ entry }) => entry).filter(({ vanishedAt }) => vanishedAt !== null);
+  if (streams.length === 0 && gone.length > 0) onGone?.(gone);
+  if (streams.length === 0) return states.filter(({ entry }) => entry.vanishedAt === null);
+  return states.filter(({ entry }) => streams.some((name) => isMeant(entry, name)));
+}
+
+/**
+ * Like {@link findStreams}, but limited to one account for a restore. If the names do not select one of several
+ * accounts, `account` does. Throws USAGE if the account is still ambiguous, and NO_STREAMS.
+ */
+export async function selectStreams(
+  repository: Repository,
+  { account, ...selection }: StreamSelection & { readonly account?: string | undefined },
+): Promise<readonly StreamState[]> {
+  const found = await findStreams(repository, selection);
+  if (found.length === 0) {
+    throw new RelightError("NO_STREAMS", "the account had no streams at that time", {
+      hint: "Name an earlier snapshot or time, or the streams that are gone. See them with: relight show latest",
+    });
+  }
+  const isAll = selection.streams.length === 0;
+  return [...Map.groupBy(found, ({ entry }) => (isAll ? "*" : entry.stream))].flatMap(([stream, states]) => {
+    const byAccount = Map.groupBy(states, ({ entry }) => entry.account);
+    if (byAccount.size === 1) return states;
+    const isOpen = account !== undefined && (isAll || !selection.streams.some((name) => name.includes("/")));
+    const own = isOpen ? byAccount.get(account) : undefined;
+    if (own) return own;
+    const names = [...byAccount.keys()].map((one) => `'${one}/${stream}'`).join(" or ");
+    throw new RelightError(
+      "USAGE",
+      `several accounts have ${isAll ? "streams in the repository" : `a stream ${stream}`}`,
+      {
+        hint: `Name one of them: ${names}`,
+      },
+    );
+  });
+}
+
+/** `name`: "ORDERS", "APP/ORDERS", or a pattern such as "KV_*" or "APP/*". */
+export const isNamed = (entry: Pick<StreamEntry, "account" | "stream">, name: string): boolean =>
+  entry.stream === name || keyOf(entry) === name || (name.includes("*") && streamMatcher([name])(entry));

@@ -1,0 +1,256 @@
+import { batchCutAfter } from "../archive/read/whole-batches.ts";
+import { RelightError } from "../errors.ts";
+import type { EntryBatch } from "../formats/archive/archive-sink.ts";
+import type { MessageSelection } from "../formats/edit/message-filter.ts";
+import { moveRow } from "../formats/edit/move-row.ts";
+import type { Kernels } from "../formats/kernels/kernels.ts";
+import { SequenceRanges } from "../formats/sequence-ranges.ts";
+import { limitOf } from "../jetstream/limit-of.ts";
+import { isDamage } from "../repository/read-snapshots.ts";
+import type { Repository } from "../repository/repository.ts";
+import { onlySequences, SegmentReader } from "../repository/segment-reader.ts";
+import { isOtherBranch, type Segment, type StreamRecord } from "../repository/stream-record.ts";
+import { applyLimits, type BetweenBackups } from "./apply-limits.ts";
+import { type BetweenRecords, betweenRecords } from "./between-records.ts";
+import type { StreamState } from "./choose-state.ts";
+import { selectedFrom } from "./selected-from.ts";
+
+export type MessageRange = Pick<MessageSelection, "firstSequence" | "lastSequence">;
+
+interface Part {
+  readonly segments: readonly Segment[];
+  readonly live: SequenceRanges;
+}
+
+/** The messages of a segment that cannot be read. */
+export interface LostMessages {
+  readonly stream: string;
+  readonly first: number;
+  readonly last: number;
+  readonly messages: number;
+  readonly error: RelightError;
+}
+
+/** Reads the messages that a stream had at one moment. */
+export class StreamReader {
+  readonly record: StreamRecord;
+  /** Set if the moment has a later backup that continues this one. */
+  between: BetweenRecords | undefined;
+  readonly #repository: Repository;
+  readonly #parts: readonly Part[];
+  readonly #until: bigint | undefined;
+  #segments: SegmentReader | undefined;
+
+  private constructor(repository: Repository, record: StreamRecord, parts: readonly Part[], until: Date | undefined) {
+    this.record = record;
+    this.#repository = repository;
+    this.#parts = parts;
+    this.#until = until && BigInt(until.getTime()) * 1_000_000n;
+  }
+
+  /** Throws what reading the repository throws. */
+  static async open(repository: Repository, state: StreamState): Promise<StreamReader> {
+    const record = await StreamReader.#readRecord(repository, state.entry);
+    const { next, until } = state;
+    const later = next && until && (await StreamReader.#readRecord(repository, next));
+    if (!later || isOtherBranch(record, later)) {
+      const alone = new StreamReader(repository, record, [record], until);
+      if (until === undefined || record.config.allow_atomic !== true) return alone;
+      try {
+        const { live } = await alone.#inWholeBatches();
+        return new StreamReader(repository, record, [{ segments: record.segments, live }], undefined);
+      } catch (error) {
+        // Reading the messages reports the damage, and can go on after it.
+        if (isDamage(error)) return alone;
+        throw error;
+      }
+    }
+    const segments = later.segments.filter(({ last }) => last > record.through);
+    const newer = { segments, live: later.live.above(record.through) };
+    const both = new StreamReader(repository, record, [record, newer], until);
+    const hasBatches = [record, later].some(({ config }) => config.allow_atomic === true);
+    const { live: all, cut } = hasBatches ? await both.#inWholeBatches() : { live: await both.sequences() };
+    const added = all.above(record.through);
+    const config = added.count > 0 ? withHigherLimits(record.config, later.config) : record.config;
+    const live = await both.#withinLimits({ config, added, live: all, gone: record.live.difference(later.live) });
+    const parts = [
+      { segments: record.segments, live: live.upTo(record.through) },
+      { segments: segments.filter(({ first }) => first <= added.last), live: added },
+    ];
+    const reader = new StreamReader(repository, { ...record, config }, parts, undefined);
+    reader.between = betweenRecords(record, later, { live, last: all.last, cut });
+    return reader;
+  }
+
+  /** The sequences of the moment, without an atomic batch that was being stored just then. `cut`: where that begins. */
+  async #inWholeBatches(): Promise<{ readonly live: SequenceRanges; readonly cut?: number | undefined }> {
+    const live = await this.sequences();
+    const timeless = new StreamReader(this.#repository, this.record, this.#parts, undefined);
+    const cut = await batchCutAfter(selectedFrom(timeless), live.last);
+    return { live: cut === undefined ? live : live.upTo(cut - 1), cut };
+  }
+
+  /** Reads a record, without the values that were replaced while its backup ran. */
+  static async #readRecord(repository: Repository, entry: StreamState["entry"]): Promise<StreamRecord> {
+    const record = await repository.readRecord(entry.record);
+    const { config, live, exactThrough } = record;
+    if (exactThrough === undefined) return record;
+    const reader = new StreamReader(repository, record, [record], undefined);
+    return {
+      ...record,
+      live: await reader.#withinLimits({ config, live, added: live.above(exactThrough), gone: live }),
+    };
+  }
+
+  #withinLimits(stream: Omit<BetweenBackups, "read">): Promise<SequenceRanges> {
+    return applyLimits({
+      ...stream,
+      read: async (only, take) => {
+        for await (const _segment of this.read(take, {}, only));
+      },
+    });
+  }
+
+  /** The reader is created lazily, because a comparison does not read most streams. */
+  get #reader(): SegmentReader {
+    this.#segments ??= new SegmentReader();
+    return this.#segments;
+  }
+
+  /** The kernels whose memory holds the batches. */
+  get kernels(): Kernels {
+    return this.#reader.kernels;
+  }
+
+  /** No message has a higher sequence. */
+  get lastSequence(): number {
+    return this.#parts.at(-1)?.segments.at(-1)?.last ?? 0;
+  }
+
+  /** The size of all messages in the repository. */
+  get storedBytes(): number {
+    return this.#parts.flatMap(({ segments }) => segments).reduce((sum, { length }) => sum + length, 0);
+  }
+
+  /**
+   * Passes the messages to `take` in ascending order, and yields each segment that was read. `only` selects sequences,
+   * and segments without them are skipped. Throws REPOSITORY_DAMAGED and the repository's read errors.
+   */
+  async *read(
+    take: (batch: EntryBatch) => void,
+    { firstSequence = 0, lastSequence = Number.POSITIVE_INFINITY }: MessageRange = {},
+    only?: SequenceRanges,
+  ): AsyncGenerator<Segment> {
+    for (const part of this.#parts) {
+      const { segments } = part;
+      const live = only ? part.live.intersection(only) : part.live;
+      const wanted = segments.filter(
+        ({ first, last }) =>
+          last >= firstSequence && first <= lastSequence && live.countUpTo(last) > live.countUpTo(first - 1),
+      );
+      yield* this.#readPart({ segments: wanted, live }, take);
+    }
+  }
+
+  /** Like `read`, but reports each damaged segment to `onLost` and continues after it. */
+  async *readDespiteDamage(
+    take: (batch: EntryBatch) => void,
+    onLost: (lost: LostMessages) => void,
+  ): AsyncGenerator<Segment> {
+    for (const { segments, live } of this.#parts) {
+      for (let next = 0; next < segments.length; ) {
+        try {
+          for await (const segment of this.#readPart({ segments: segments.slice(next), live }, take)) {
+            next++;
+            yield segment;
+          }
+        } catch (error) {
+          if (!isDamage(error)) throw error;
+          const segment = segments[next++] as Segment;
+          const { first, last, count } = live.above(segment.first - 1).upTo(segment.last);
+          if (count > 0) onLost({ stream: this.record.stream, first, last, messages: count, error });
+        }
+      }
+    }
+  }
+
+  async *#readPart({ segments, live }: Part, take: (batch: EntryBatch) => void): AsyncGenerator<Segment> {
+    for await (const [segment, entries] of this.#repository.readPieces(segments)) {
+      const found = this.#reader.read(entries, (batch) => take(this.#select(batch, live)));
+      if (found !== segment.messages) throw damagedSegment(this.record.stream, segment);
+      yield segment;
+    }
+  }
+
+  /**
+   * The sequences of the messages. Times ascend, so only the segments from that moment on are read. Throws what reading
+   * the repository throws.
+   */
+  async sequences(): Promise<SequenceRanges> {
+    const until = this.#until;
+    let found = this.#parts.reduce((all, { live }) => all.union(live), new SequenceRanges());
+    if (until === undefined) return found;
+    for (const segment of this.#parts.flatMap(({ segments }) => segments).reverse()) {
+      if (segment.firstTime > Number(until / 1_000_000_000n)) {
+        found = found.difference(SequenceRanges.from([[segment.first, segment.last]]));
+        continue;
+      }
+      const later = new SequenceRanges();
+      this.#reader.read(await this.#repository.readPiece(segment), ({ rows, count }) => {
+        for (let row = 0; row < count; row++) {
+          if ((rows.timestamp[row] as bigint) > until) later.append(rows.sequence[row] as number);
+        }
+      });
+      if (later.count === 0) break;
+      found = found.difference(later);
+    }
+    return found;
+  }
+
+  /**
+   * Returns the last sequence older than `time` (ns since 1970), or 0 if there is none. Times ascend, so only a few
+   * segments are read. Throws the repository's read errors.
+   */
+  async lastBefore(time: bigint): Promise<number> {
+    const segments = this.#parts.flatMap((part) => part.segments);
+    let last = 0;
+    for (let [from, to] = [0, segments.length]; from < to; ) {
+      const middle = Math.floor((from + to) / 2);
+      let isOlder = true;
+      this.#reader.read(await this.#repository.readPiece(segments[middle] as Segment), ({ rows, count }) => {
+        for (let row = 0; row < count && isOlder; row++) {
+          isOlder = (rows.timestamp[row] as bigint) < time;
+          if (isOlder) last = rows.sequence[row] as number;
+        }
+      });
+      if (isOlder) from = middle + 1;
+      else to = middle;
+    }
+    return last;
+  }
+
+  /** Removes the rows of messages that the stream did not have. */
+  #select(batch: EntryBatch, live: SequenceRanges): EntryBatch {
+    const { rows } = batch;
+    const alive = onlySequences(batch, live);
+    const until = this.#until;
+    if (until === undefined) return alive;
+    let count = 0;
+    for (let row = 0; row < alive.count; row++)
+      if ((rows.timestamp[row] as bigint) <= until) moveRow(rows, row, count++);
+    return { ...batch, count };
+  }
+}
+
+/** A limit may have been raised between two backups. The messages that came meanwhile must fit. */
+function withHigherLimits(config: StreamRecord["config"], later: StreamRecord["config"]): StreamRecord["config"] {
+  const raised = ["max_msgs", "max_bytes", "max_msgs_per_subject"].filter(
+    (name) => limitOf(later[name]) > limitOf(config[name]),
+  );
+  return { ...config, ...Object.fromEntries(raised.map((name) => [name, later[name]])) };
+}
+
+export function damagedSegment(stream: string, { first, last, pack }: Segment): RelightError {
+  const message = `messages ${first} to ${last} of "${stream}" in packs/${pack} have changed since they were stored`;
+  return new RelightError("REPOSITORY_DAMAGED", message, { context: { stream, first, last, pack } });
+}

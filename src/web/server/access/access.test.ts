@@ -1,0 +1,120 @@
+import assert from "node:assert/strict";
+import { writeFile } from "node:fs/promises";
+import { type IncomingHttpHeaders, request } from "node:http";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { noServers } from "../../../../test/support/page-client.ts";
+import { inTemporaryDirectory } from "../../../../test/support/temporary-directory.ts";
+import { RepositoryView } from "../../../agent/repository-view.ts";
+import { isRelightError } from "../../../errors.ts";
+import { Repository } from "../../../repository/repository.ts";
+import { DiskStore } from "../../../repository/store/disk-store.ts";
+import { servePage } from "../serve-page.ts";
+import { WebPage } from "../web-page.ts";
+import { type AccessFiles, readAccess, refuseOpenDoor } from "./access-settings.ts";
+import { userLine } from "./passwords.ts";
+
+interface Answer {
+  readonly status: number | undefined;
+  readonly headers: IncomingHttpHeaders;
+  readonly text: string;
+}
+
+/** Unlike `fetch` it can send what only browsers send. */
+function ask(url: URL, method: string, headers: Record<string, string>, body = ""): Promise<Answer> {
+  return new Promise((resolve, reject) => {
+    const sent = request(url, { method, headers }, async (response) => {
+      let text = "";
+      for await (const part of response) text += part;
+      resolve({ status: response.statusCode, headers: response.headers, text });
+    });
+    sent.once("error", reject).end(body);
+  });
+}
+
+/** A page for one user, "alice". */
+async function withPage(
+  files: AccessFiles,
+  work: (
+    ask: (...of: [method: string, path: string, headers?: Record<string, string>, body?: object]) => Promise<Answer>,
+  ) => Promise<void>,
+): Promise<void> {
+  await inTemporaryDirectory(async (directory) => {
+    const repository = await Repository.init(new DiskStore(join(directory, "repository")), undefined);
+    const signIn = join(directory, "users");
+    await writeFile(signIn, `# people\n${await userLine("alice", "correct horse")}\n`);
+    const access = await readAccess({ signIn, ...files });
+    await using page = new WebPage({ repository, view: new RepositoryView(repository), access, servers: noServers });
+    await using served = await servePage(page, { host: "127.0.0.1", port: 0 }, { ...access, proxy: undefined });
+    await work((method, path, headers = {}, body) => {
+      return ask(new URL(path, served.address), method, headers, body && JSON.stringify(body));
+    });
+  });
+}
+
+describe("access to the page", () => {
+  it("is for people who sign in, until they sign out", async () => {
+    await withPage({ allow: ["restore"] }, async (ask) => {
+      assert.equal((await ask("GET", "/api/overview")).status, 401);
+      assert.equal((await ask("GET", "/api/events")).status, 401);
+      for (const [user, password] of [
+        ["alice", "wrong"],
+        ["bob", "correct horse"],
+        ["alice", ""],
+      ]) {
+        assert.equal((await ask("POST", "/api/session", {}, { user, password })).status, 401);
+      }
+      const { headers, text } = await ask("POST", "/api/session", {}, { user: "alice", password: "correct horse" });
+      assert.deepEqual(JSON.parse(text), { user: "alice", allow: ["restore"] });
+      const [set = ""] = headers["set-cookie"] ?? [];
+      assert.match(set, /; HttpOnly; SameSite=Strict$/);
+      const cookie = set.split(";")[0] ?? "";
+      const overview = await ask("GET", "/api/overview", { cookie });
+      assert.deepEqual([overview.status, JSON.parse(overview.text).user], [200, "alice"]);
+      assert.equal((await ask("DELETE", "/api/session", { cookie })).status, 200);
+      assert.equal((await ask("GET", "/api/overview", { cookie })).status, 401);
+    });
+  });
+
+  it("is for no other web site, whatever name leads to this host", async () => {
+    await withPage({ behindProxy: "https://relight.example.com" }, async (ask) => {
+      const statusOf = async (
+        method: string,
+        headers: Record<string, string>,
+        path = "/api/session",
+      ): Promise<unknown> => (await ask(method, path, headers)).status;
+      for (const host of ["relight.example.com", "localhost:9000", "[::1]:9000"]) {
+        assert.equal(await statusOf("GET", { host }), 401, host);
+      }
+      assert.equal(await statusOf("GET", { host: "other.example.com" }), 403);
+      const host = "relight.example.com";
+      assert.equal(await statusOf("DELETE", { host, origin: "https://relight.example.com" }), 200);
+      assert.equal(await statusOf("DELETE", { host, origin: "https://other.example.com" }), 403);
+      assert.equal(await statusOf("DELETE", { host, origin: "null" }), 403);
+      assert.equal(await statusOf("GET", { host, "sec-fetch-site": "cross-site" }), 403);
+      const link = { host, "sec-fetch-site": "cross-site", "sec-fetch-mode": "navigate" };
+      assert.notEqual(await statusOf("GET", link, "/"), 403);
+    });
+  });
+
+  it("from other hosts needs users, and TLS", async () => {
+    const refuses = (host: string, files: AccessFiles, message: RegExp): Promise<void> =>
+      assert.rejects(
+        async () => refuseOpenDoor(host, await readAccess(files)),
+        (error) => isRelightError(error, "USAGE") && message.test(error.message),
+      );
+    await refuses("0.0.0.0", {}, /^others can reach 0\.0\.0\.0, so people have to sign in$/);
+    await refuses("127.0.0.1", { behindProxy: "https://relight.example.com" }, /so people have to sign in$/);
+    await refuses("127.0.0.1", { behindProxy: "http://relight.example.com" }, /is not the address of a proxy/);
+    await refuses("127.0.0.1", { allow: ["restore"] }, /there are no users$/);
+    await inTemporaryDirectory(async (directory) => {
+      const signIn = join(directory, "users");
+      await writeFile(signIn, await userLine("alice", "correct horse"));
+      await refuses("::", { signIn }, /^others can reach ::, so the page needs TLS$/);
+      refuseOpenDoor("::", await readAccess({ signIn, behindProxy: "https://relight.example.com" }));
+      await writeFile(signIn, "alice:correct horse");
+      await refuses("127.0.0.1", { signIn }, /users:1: this is not the line of a user$/);
+    });
+    refuseOpenDoor("127.0.0.1", await readAccess({}));
+  });
+});

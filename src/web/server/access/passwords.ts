@@ -1,0 +1,48 @@
+import { randomBytes, type ScryptOptions, scrypt, timingSafeEqual } from "node:crypto";
+import { RelightError } from "../../../errors.ts";
+
+/** 32 MiB and a tenth of a second for each guess. */
+const cost = { N: 2 ** 15, r: 8, p: 1, maxmem: 64 * 1024 * 1024 };
+const keyBytes = 32;
+
+/** A line of a file of users: "alice:scrypt:<salt>:<key>". */
+export async function userLine(name: string, password: string): Promise<string> {
+  if (!/^[^\s:#][^:\n]*$/.test(name)) throw new RelightError("USAGE", `"${name}" cannot be the name of a user`);
+  const salt = randomBytes(16);
+  const key = await keyOf(password, salt);
+  return `${name}:scrypt:${salt.toString("base64url")}:${key.toString("base64url")}`;
+}
+
+/** The hashes of passwords by the names of users. Throws USAGE with the number of a line that is none. */
+export function readUsers(text: string, path: string): ReadonlyMap<string, string> {
+  const users = new Map<string, string>();
+  for (const [index, line] of text.split(/\r?\n/).entries()) {
+    if (line.trim() === "" || line.startsWith("#")) continue;
+    const [, name, hash] = /^([^:]+):(scrypt:[\w-]{22}:[\w-]{43})$/.exec(line.trim()) ?? [];
+    if (name === undefined || hash === undefined) {
+      throw new RelightError("USAGE", `${path}:${index + 1}: this is not the line of a user`, {
+        hint: "Make one with: relight web user <name>",
+      });
+    }
+    users.set(name, hash);
+  }
+  if (users.size > 0) return users;
+  throw new RelightError("USAGE", `${path} has no user`, { hint: "Make one with: relight web user <name>" });
+}
+
+/** Takes just as long for an unknown user, so that timing does not reveal names. */
+export async function isPassword(
+  password: string,
+  hash = `scrypt:${"A".repeat(22)}:${"A".repeat(43)}`,
+): Promise<boolean> {
+  const [, salt = "", key = ""] = hash.split(":");
+  const typed = await keyOf(password, Buffer.from(salt, "base64url"));
+  return timingSafeEqual(typed, Buffer.from(key, "base64url"));
+}
+
+function keyOf(password: string, salt: Uint8Array): Promise<Buffer> {
+  return new Promise((resolve, reject) => {
+    const done = (error: Error | null, key: Buffer): void => (error ? reject(error) : resolve(key));
+    scrypt(password.normalize("NFKC"), salt, keyBytes, cost satisfies ScryptOptions, done);
+  });
+}

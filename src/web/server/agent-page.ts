@@ -1,0 +1,26 @@
+import type { PreparedPage } from "../../agent/agent-host.ts";
+import type { AgentSettings } from "../../agent/configuration/settings.ts";
+import { readAccess, refuseOpenDoor } from "./access/access-settings.ts";
+import { agentServers } from "./agent-servers.ts";
+import { addressOf } from "./serve-page.ts";
+import { WebPage } from "./web-page.ts";
+
+/**
+ * The page as the agent serves it. Without users it answers only those who come from the agent's own host, wherever the
+ * agent listens. Throws USAGE, FILE_SYSTEM and CREDENTIALS_INVALID.
+ */
+export async function prepareAgentPage(settings: AgentSettings, tool: string): Promise<PreparedPage> {
+  const { listen, page } = settings;
+  const access = await readAccess(page);
+  if (access.users.size > 0 || access.proxy) refuseOpenDoor(listen.host, access);
+  return {
+    ...{ address: (port) => addressOf({ ...listen, port }, access), tls: access.tls },
+    open: (repository, view) => {
+      const opened = new WebPage({ repository, view, access, servers: agentServers(settings, view, tool) });
+      return {
+        handle: (request, response) => void opened.handle(request, response),
+        [Symbol.asyncDispose]: () => opened[Symbol.asyncDispose](),
+      };
+    },
+  };
+}

@@ -1,0 +1,240 @@
+/**
+ * What the page and its server say to each other, as JSON. Times are RFC 3339, durations are in ms. `account` and
+ * `stream` in addresses are encoded as URI components.
+ *
+ * GET  /api/overview                                 OverviewDocument
+ * GET  /api/streams/:account/:stream                 StreamDocument
+ * GET  /api/streams/:account/:stream/messages?...    MessagesDocument   (MessagesQuery)
+ * GET  /api/cluster?gone=n1&gone=n2                  ClusterDocument   gone: servers that will not come back
+ * GET  /api/drills                                   DrillsDocument
+ * GET  /api/drills/:id                               DrillDocument
+ * POST /api/restore/plan    RestoreWish              RestorePlanDocument
+ * POST /api/restore         RestoreOrder             JobDocument
+ * POST /api/recover         RecoverOrder             JobDocument
+ * GET  /api/jobs/:id                                 JobDocument
+ * GET  /api/events                                   server-sent events: "overview", "job" (JobDocument)
+ * GET  /api/session                                  SessionDocument
+ * POST /api/session         { user, password }       SessionDocument; DELETE ends it
+ *
+ * Errors have a status of 400 or more and an ErrorDocument. Status 401, on any of them: somebody has to sign in.
+ */
+import type { RaisedAlarm } from "../../maintenance/overview/alarm.ts";
+import type { OverviewTotal, StreamOverview } from "../../maintenance/overview/overview.ts";
+
+export interface SessionDocument {
+  /** null: nobody has signed in, and nobody needs to. */
+  readonly user: string | null;
+  /** What this page may do besides reading. */
+  readonly allow: readonly ("restore" | "recover")[];
+}
+
+export interface OverviewDocument extends SessionDocument {
+  readonly at: string;
+  /** Address of the repository. */
+  readonly repository: string;
+  /**
+   * The answer to "how bad would it be?", a sentence each. The page shows the first one big, and the others smaller
+   * below.
+   */
+  readonly headline: readonly string[];
+  readonly state: PageState;
+  /** Worst first. */
+  readonly alarms: readonly AlarmRow[];
+  readonly total: OverviewTotal | null;
+  readonly verifiedAt: string | null;
+  readonly streams: readonly StreamRow[];
+}
+
+/** "late": something is due, such as a drill, and nothing is lost. "wrong": more may be lost than was promised. */
+export type PageState = "safe" | "late" | "wrong";
+
+export interface AlarmRow extends RaisedAlarm {
+  readonly state: PageState;
+}
+
+export interface StreamRow extends StreamOverview {
+  readonly state: PageState;
+  /** Bytes that the repository holds of it; null: not known. */
+  readonly bytes: number | null;
+  /** How many messages it had, at even steps up to now; for a small graph. Empty: not known yet. */
+  readonly trend: readonly number[];
+  /** Anything unexpected, in a few words; empty: nothing. */
+  readonly note: string;
+}
+
+export interface StreamDocument {
+  readonly row: StreamRow;
+  readonly kind: "stream" | "bucket" | "objects";
+  /** One for each backup that differs from the one before it, oldest first. */
+  readonly backups: readonly BackupPoint[];
+  readonly events: readonly StreamEvent[];
+}
+
+export interface BackupPoint {
+  readonly at: string;
+  readonly snapshot: string;
+  readonly messages: number;
+  readonly lastSequence: number;
+}
+
+export interface StreamEvent {
+  readonly at: string;
+  readonly kind:
+    | "purge"
+    | "deleted"
+    | "created-anew"
+    | "went-back"
+    | "vanished"
+    | "differed"
+    | "failed"
+    | "alarm"
+    | "drill"
+    | "failed-drill";
+  readonly text: string;
+}
+
+export interface MessagesQuery {
+  /** Default: now. */
+  readonly at?: string | undefined;
+  /** Messages before this sequence; default: the newest. */
+  readonly before?: number | undefined;
+  readonly subject?: string | undefined;
+  /** At most 200. */
+  readonly limit?: number | undefined;
+}
+
+export interface MessagesDocument {
+  readonly at: string;
+  /** Newest first. Of a bucket: the keys or objects that it had, each with its value. */
+  readonly messages: readonly MessageDocument[];
+  /** How they may differ from what the stream had at that time. */
+  readonly warnings: readonly string[];
+  /** Pass it as `before` for older ones; null: there are none. */
+  readonly next: number | null;
+}
+
+/** Texts come from users. */
+export interface MessageDocument {
+  readonly sequence: number;
+  readonly time: string;
+  readonly subject: string;
+  /** Of the key or the object that it is about; null: the stream is no bucket. */
+  readonly name: string | null;
+  readonly headers: readonly (readonly [name: string, value: string])[];
+  /** The first bytes, as text; null: it is binary. */
+  readonly text: string | null;
+  readonly bytes: number;
+}
+
+export interface RestoreWish {
+  readonly account: string;
+  readonly stream: string;
+  /** null: all of the newest backup, including the messages that arrived while it ran. */
+  readonly at: string | null;
+  /** Another name; null: its own. */
+  readonly as: string | null;
+  /** Replace the stream that is there. */
+  readonly replace: boolean;
+}
+
+export interface RestorePlanDocument {
+  /** What will happen, a line each. */
+  readonly steps: readonly string[];
+  readonly warnings: readonly string[];
+  /** Why it cannot be done; empty: it can. */
+  readonly refusals: readonly { readonly text: string; readonly hint: string }[];
+  /** The same on the command line. */
+  readonly command: string;
+  /** The order has to repeat it. */
+  readonly plan: string;
+  /** What has to be typed. */
+  readonly confirm: string;
+}
+
+export interface RestoreOrder {
+  readonly plan: string;
+  readonly confirm: string;
+}
+
+export interface ClusterDocument {
+  readonly servers: readonly ServerRow[];
+  /** Worst first. */
+  readonly findings: readonly ClusterFinding[];
+  /** What `relight cluster apply` would do. */
+  readonly steps: readonly ClusterStep[];
+  readonly summary: string;
+  /** The same on the command line. */
+  readonly command: string;
+  /** The order has to repeat it; null: there is nothing to do. */
+  readonly plan: string | null;
+  /** What has to be typed: the names of servers that are given up, or the cluster's. */
+  readonly confirm: readonly string[];
+}
+
+export interface ClusterFinding {
+  readonly severity: PageState;
+  readonly text: string;
+  /** What it was seen by. */
+  readonly evidence: string;
+  readonly cure: string;
+}
+
+export interface ServerRow {
+  readonly name: string;
+  readonly state: PageState;
+  readonly version: string;
+  readonly text: string;
+}
+
+export interface ClusterStep {
+  readonly text: string;
+  readonly state: "planned" | "running" | "done" | "failed" | "blocked";
+  readonly note: string;
+}
+
+export interface RecoverOrder {
+  readonly plan: string;
+  readonly confirm: readonly string[];
+}
+
+export interface JobDocument {
+  readonly id: string;
+  readonly what: string;
+  readonly state: "running" | "done" | "failed";
+  readonly steps: readonly ClusterStep[];
+  /** The result, or what went wrong. */
+  readonly text: string;
+  readonly hint: string;
+}
+
+export interface DrillsDocument {
+  readonly drills: readonly DrillRow[];
+}
+
+export interface DrillRow {
+  readonly id: string;
+  readonly at: string;
+  readonly passed: boolean;
+  readonly streams: number;
+  readonly messages: number;
+  readonly totalMs: number;
+}
+
+export interface DrillDocument extends DrillRow {
+  readonly serverVersion: string;
+  readonly phases: readonly { readonly name: string; readonly ms: number }[];
+  readonly results: readonly {
+    readonly stream: string;
+    readonly messages: number;
+    readonly text: string;
+    readonly passed: boolean;
+  }[];
+  /** Anybody who has the repository's key can check it: relight drill verify-report <signature>. */
+  readonly signature: string;
+}
+
+export interface ErrorDocument {
+  readonly code: string;
+  readonly message: string;
+  readonly hint: string;
+}

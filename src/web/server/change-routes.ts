@@ -1,0 +1,64 @@
+import { RelightError } from "../../errors.ts";
+import { isStreamName } from "../../formats/directory/backup-json.ts";
+import { timeIn } from "../../repository/moment.ts";
+import type { Change } from "./access/access-settings.ts";
+import type { ClusterDocument, JobDocument, RestorePlanDocument, RestoreWish } from "./api.ts";
+import type { Route } from "./http/routes.ts";
+import type { Ask } from "./read-routes.ts";
+
+/** What plans changes, begins them, and tells how they go on. */
+export const changeRoutes: readonly Route<(ask: Ask) => Promise<unknown>>[] = [
+  { method: "POST", path: "/api/restore/plan", answer: planRestore },
+  { method: "POST", path: "/api/restore", answer: restore },
+  { method: "GET", path: "/api/cluster", answer: cluster },
+  { method: "POST", path: "/api/recover", answer: recover },
+  { method: "GET", path: "/api/jobs/:id", answer: async ({ words: [id = ""], desks }) => desks.jobs.get(id) },
+];
+
+/** Changes nothing, so everybody who sees the page may ask. */
+function planRestore({ body, desks, signal }: Ask): Promise<RestorePlanDocument> {
+  return desks.restore.plan(restoreWish(body), signal);
+}
+
+async function restore({ body, desks, session }: Ask): Promise<JobDocument> {
+  const user = permittedUser(session, "restore");
+  return await desks.restore.begin({ plan: text(body, "plan"), confirm: text(body, "confirm") }, user);
+}
+
+function cluster({ query, desks, signal }: Ask): Promise<ClusterDocument> {
+  return desks.recovery.plan(query.getAll("gone"), signal);
+}
+
+async function recover({ body, desks, session }: Ask): Promise<JobDocument> {
+  const user = permittedUser(session, "recover");
+  const { confirm } = body;
+  const typed = Array.isArray(confirm) ? confirm.map(String) : [];
+  return await desks.recovery.begin({ plan: text(body, "plan"), confirm: typed }, user);
+}
+
+function permittedUser({ user, allow }: Ask["session"], change: Change): string {
+  if (user !== null && allow.includes(change)) return user;
+  throw new RelightError("NOT_ALLOWED", `this page may not ${change} anything`, {
+    hint: `Use the command that it shows. Or permit it to people who sign in: see docs/web.md.`,
+  });
+}
+
+function restoreWish(body: Ask["body"]): RestoreWish {
+  const at = body.at === null ? null : text(body, "at");
+  const { as = null, replace = false } = body;
+  if (at !== null && !timeIn(at)) throw new RelightError("USAGE", `"${at}" is not a time such as 2026-12-18T03:10:00Z`);
+  if (as !== null && !(typeof as === "string" && isStreamName(as))) {
+    throw new RelightError("USAGE", `"${as}" cannot be the name of a stream`, {
+      hint: "Names have no blanks, dots, stars, slashes or >.",
+    });
+  }
+  // nats-server 2.9 does not tell the name of an account, so it may be empty.
+  const account = body.account === "" ? "" : text(body, "account");
+  return { account, stream: text(body, "stream"), at, as, replace: replace === true };
+}
+
+function text(body: Ask["body"], name: string): string {
+  const value = body[name];
+  if (typeof value === "string" && value !== "") return value;
+  throw new RelightError("USAGE", `"${name}" is missing`);
+}

@@ -1,0 +1,132 @@
+import { randomBytes } from "node:crypto";
+import { applyRecovery } from "../../../cluster/apply/apply-recovery.ts";
+import { planRecovery } from "../../../cluster/apply/plan-recovery.ts";
+import type { RecoveryEvent } from "../../../cluster/apply/recovery-request.ts";
+import type { ClusterPlan } from "../../../cluster/plan/cluster-plan.ts";
+import { noWords, type OperatorWords } from "../../../cluster/plan/plan-request.ts";
+import { RelightError } from "../../../errors.ts";
+import type { Repository } from "../../../repository/repository.ts";
+import { shellCommand } from "../../../shell-command.ts";
+import type { ClusterDocument, ClusterStep, JobDocument, RecoverOrder } from "../api.ts";
+import { clusterDocument, standaloneDocument, stepDocument, stepText } from "../documents/cluster-document.ts";
+import type { Jobs, RunningJob } from "./jobs.ts";
+import type { Servers } from "./servers.ts";
+
+interface OpenPlan {
+  readonly plan: ClusterPlan;
+  readonly words: OperatorWords;
+  readonly document: ClusterDocument;
+}
+
+/**
+ * Plans the recovery of a cluster as `relight cluster plan` does, with the repository's backups, and carries it out.
+ */
+export class RecoveryDesk {
+  readonly #repository: Repository;
+  readonly #servers: Servers;
+  readonly #jobs: Jobs;
+  /** The newest plan. Only this one can be carried out. */
+  #open: OpenPlan | undefined;
+
+  constructor(repository: Repository, servers: Servers, jobs: Jobs) {
+    this.#repository = repository;
+    this.#servers = servers;
+    this.#jobs = jobs;
+  }
+
+  /** `gone`: servers that will not come back. It looks twice, 12 s apart. Throws what `planRecovery` throws. */
+  async plan(gone: readonly string[], signal: AbortSignal): Promise<ClusterDocument> {
+    const words = { ...noWords, gone };
+    await using session = await this.#servers.openCluster(signal);
+    const server = (session.system ?? session.account?.connection)?.info;
+    if (server && !server.cluster) return standaloneDocument(server);
+    const { picture, ledger, file, plan } = await planRecovery({
+      repository: this.#repository,
+      // It is closed here.
+      connect: async () => ({ ...session, [Symbol.asyncDispose]: async () => {} }),
+      ...{ ledger: undefined, backups: [], accept: [], words, signal, onWait: () => {}, onReading: () => {} },
+    });
+    const isForRelight = plan.steps.some(
+      ({ by, state, kind }) => by === "relight" && state !== "blocked" && kind !== "wait",
+    );
+    const [cluster = "recover"] = picture.later.servers.flatMap((one) =>
+      typeof one.cluster === "string" ? [one.cluster] : [],
+    );
+    const document: ClusterDocument = {
+      ...clusterDocument({ picture, ledger, known: file.before, plan }),
+      command: this.#commandOf(gone),
+      plan: isForRelight ? randomBytes(8).toString("hex") : null,
+      confirm: gone.length > 0 ? gone : [cluster],
+    };
+    this.#open = { plan, words, document };
+    return document;
+  }
+
+  /** Throws PLAN_OUTDATED, USAGE for a wrong confirmation, and what beginning a job throws. */
+  async begin({ plan, confirm }: RecoverOrder, user: string): Promise<JobDocument> {
+    const open = this.#open;
+    if (!open || open.document.plan !== plan) {
+      throw new RelightError("PLAN_OUTDATED", "there is a newer plan", { hint: "Look at the cluster again." });
+    }
+    const { command, steps, confirm: wanted } = open.document;
+    if (wanted.some((word, index) => confirm[index] !== word)) {
+      throw new RelightError("USAGE", `to confirm it, these have to be typed: ${wanted.join(", ")}`);
+    }
+    const job = await this.#jobs.begin({
+      ...{ user, command, what: "Recovery of the cluster", steps: steps.map(({ text }) => text) },
+      work: (running, signal) => this.#recover(open, running, signal, user),
+    });
+    this.#open = undefined;
+    return job;
+  }
+
+  async #recover({ plan, words }: OpenPlan, job: RunningJob, signal: AbortSignal, user: string): Promise<string> {
+    const outcome = await applyRecovery(
+      {
+        ...{ connect: () => this.#servers.openCluster(signal), words, backups: [], accept: [], ledger: undefined },
+        repository: this.#repository,
+        ...{ only: new Set(plan.steps.map(({ id }) => id)), tool: this.#servers.tool },
+        occasion: `${user} ordered it on the page`,
+      },
+      { signal, onEvent: stepReporter(job) },
+    );
+    const { status, summary, left } = outcome;
+    if (status !== "whole" && status !== "recovered") {
+      const hint = left.map(({ text, cure }) => `${text}: ${cure}`).join(" ");
+      throw new RelightError("PARTIAL", summary, { hint: hint || "Look at the cluster again." });
+    }
+    return summary;
+  }
+
+  #commandOf(gone: readonly string[]): string {
+    const typed = [...this.#servers.repositoryOptions, ...this.#servers.connectionOptions("cluster")];
+    return shellCommand`relight cluster apply --gone ${gone} ${{ typed }}`;
+  }
+}
+
+/** Shows the steps that were done, and then those of the present plan. */
+function stepReporter(job: RunningJob): (event: RecoveryEvent) => void {
+  const begun = new Map<string, ClusterStep>();
+  let plan: ClusterPlan | undefined;
+  const show = (text = ""): void => {
+    const next = plan?.steps.filter(({ id, kind }) => !begun.has(id) && kind !== "wait") ?? [];
+    job.show({ text, steps: [...begun.values(), ...next.map(stepDocument)] });
+  };
+  return (event) => {
+    if (event.kind === "planned") {
+      plan = event.plan;
+      show();
+    } else if (event.kind === "step-begun" || event.kind === "progress") {
+      const note = event.kind === "progress" ? event.text : event.step.why;
+      begun.set(event.step.id, { text: stepText(event.step), state: "running", note });
+      show();
+    } else if (event.kind === "step-ended") {
+      const { id, state, seconds, error } = event.step;
+      const note = error?.message ?? `${Math.ceil(seconds)} s`;
+      begun.set(id, { text: stepText(event.step), state: state === "done" ? "done" : "failed", note });
+      show();
+    } else if (event.kind === "waiting") show(`Waiting: ${event.step.why}`);
+    else if (event.kind === "looking") show("Looking at the cluster");
+    else if (event.kind === "changed") show(event.changes.join("; "));
+  };
+}

@@ -1,0 +1,90 @@
+import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
+import { describe, it } from "node:test";
+import { eventually } from "../../../../test/support/eventually.ts";
+import { PageClient } from "../../../../test/support/page-client.ts";
+import { readStream } from "../../../../test/support/read-stream.ts";
+import { RepositoryStory } from "../../../../test/support/repository-story.ts";
+import { createStream } from "../../../../test/support/stream-setup.ts";
+import type { ErrorDocument, JobDocument, RestorePlanDocument } from "../api.ts";
+import { listChanges } from "./change-log.ts";
+
+describe("a restore on the page", () => {
+  it("is planned, confirmed, carried out and written down, and refused where the command refuses it", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const { server, repository } = story;
+    process.env.XDG_STATE_HOME = server.path("state");
+    await createStream(server.nc, { name: "ORDERS", subjects: ["ORDERS.>"] });
+    await story.publish("ORDERS", 30);
+    await story.backUp();
+    const at = await story.moment();
+    await story.publish("ORDERS", 12);
+    await story.backUp();
+    await using page = await PageClient.ofStory(story, ["restore"]);
+    const plan = (wish: object): Promise<RestorePlanDocument> =>
+      page.post("/api/restore/plan", { account: "$G", stream: "ORDERS", at, ...wish });
+
+    const refused = await plan({});
+    assert.match(refused.refusals[0]?.text ?? "", /^Stream "ORDERS" already exists$/);
+    assert.match(refused.refusals[0]?.hint ?? "", /--if-exists/);
+    const newest = await plan({ as: "ALL", at: null });
+    assert.match(newest.steps[0] ?? "", /restore 42 messages$/);
+    assert.doesNotMatch(newest.command, /--at/);
+    const copy = await plan({ as: "ORDERS_COPY" });
+    assert.deepEqual([copy.refusals, copy.confirm], [[], "ORDERS_COPY"]);
+    assert.match(copy.steps[0] ?? "", /^Create ORDERS_COPY in account \$G, and restore 30 messages$/);
+    assert.equal(
+      copy.command,
+      `relight restore latest '$G/ORDERS' --at ${at} --as ORDERS_COPY -r ${story.store.address}`,
+    );
+
+    const { plan: id } = copy;
+    await page.post("/api/restore", { plan: id, confirm: "ORDERS" }, 400);
+    const { text, steps } = await page.ended(
+      await page.post<JobDocument>("/api/restore", { plan: id, confirm: "ORDERS_COPY" }),
+    );
+    assert.equal(text, "30 messages are back in ORDERS_COPY.");
+    assert.deepEqual(new Set(steps.map(({ state }) => state)), new Set(["done"]));
+    assert.equal((await readStream(server.nc, "ORDERS_COPY")).messages.length, 30);
+    const again = await page.post<ErrorDocument>("/api/restore", { plan: id, confirm: "ORDERS_COPY" }, 409);
+    assert.equal(again.code, "PLAN_OUTDATED");
+
+    const replacing = await plan({ replace: true });
+    const replaced = await page.ended(
+      await page.post<JobDocument>("/api/restore", { plan: replacing.plan, confirm: "ORDERS" }),
+    );
+    assert.match(replaced.text, /^30 messages are back in ORDERS\. The stream that was replaced is in .*replaced/);
+    assert.equal((await readStream(server.nc, "ORDERS")).messages.length, 30);
+
+    const [first, second] = ["Restore of ORDERS as ORDERS_COPY", "Restore of ORDERS"];
+    // The end is written down a moment after the page shows it.
+    await eventually(async () => {
+      const changes = (await listChanges(repository)).map(({ user, what, state }) => `${user}: ${what}: ${state}`);
+      assert.deepEqual(changes, [
+        `alice: ${first}: begun`,
+        `alice: ${first}: done`,
+        `alice: ${second}: begun`,
+        `alice: ${second}: done`,
+      ]);
+    });
+    assert.deepEqual(readdirSync(server.path("state/relight/owed")), []);
+  });
+
+  it("is only a plan where nobody may restore, and a command where no server answers", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    await createStream(story.server.nc, { name: "ORDERS", subjects: ["ORDERS.>"] });
+    await story.backUp();
+    const wish = { account: "$G", stream: "ORDERS", at: await story.moment(), as: "COPY" };
+    await using page = await PageClient.ofStory(story);
+    const { plan } = await page.post<RestorePlanDocument>("/api/restore/plan", wish);
+    const refusal = await page.post<ErrorDocument>("/api/restore", { plan, confirm: "COPY" }, 403);
+    assert.equal(refusal.code, "NOT_ALLOWED");
+    await page.post("/api/restore/plan", { ...wish, as: "A.B" }, 400);
+    await page.post("/api/restore/plan", { ...wish, stream: "NONE" }, 404);
+
+    await story.server.server.stop();
+    const { refusals, warnings, command } = await page.post<RestorePlanDocument>("/api/restore/plan", wish);
+    assert.deepEqual([refusals, warnings.length], [[], 1]);
+    assert.match(command, /^relight restore latest '\$G\/ORDERS' --at .* --as COPY/);
+  });
+});

@@ -1,0 +1,204 @@
+import { randomBytes } from "node:crypto";
+import { dirname, join } from "node:path";
+import { countText } from "../../../count-text.ts";
+import { isRelightError, RelightError } from "../../../errors.ts";
+import type { Repository } from "../../../repository/repository.ts";
+import { exportTemporarily } from "../../../restore/export-streams.ts";
+import { foreseeSource } from "../../../restore/foresee-source.ts";
+import { defaultDebtsDirectory } from "../../../restore/pending/debt-files.ts";
+import { DebtNotes } from "../../../restore/pending/debt-notes.ts";
+import type { StreamRestoreEvent } from "../../../restore/plan/restore-events.ts";
+import type { RestorePlan, RestoreWishes } from "../../../restore/plan/restore-plan.ts";
+import { restoreStates } from "../../../restore/restore-states.ts";
+import { foreseeRestore, restoreStreams, type StreamRestoreResult } from "../../../restore/restore-streams.ts";
+import { shellCommand } from "../../../shell-command.ts";
+import type { StreamState } from "../../../source/choose-state.ts";
+import { findStreams } from "../../../source/select-streams.ts";
+import type { JobDocument, RestoreOrder, RestorePlanDocument, RestoreWish } from "../api.ts";
+import type { JobOrder, Jobs, RunningJob } from "./jobs.ts";
+import type { Servers } from "./servers.ts";
+
+/** A plan that can still be ordered. */
+interface OpenPlan {
+  readonly wish: RestoreWish;
+  readonly document: RestorePlanDocument;
+  readonly states: readonly StreamState[];
+  /** By `performance.now()`. */
+  readonly until: number;
+}
+
+/** A plan expires after this time, because the servers may have changed. */
+const planMs = 15 * 60_000;
+
+/** Plans restores as `relight restore --dry-run` does, and carries them out. */
+export class RestoreDesk implements AsyncDisposable {
+  readonly #repository: Repository;
+  readonly #servers: Servers;
+  readonly #jobs: Jobs;
+  /** The newest plan. Only this one can be carried out. */
+  #open: OpenPlan | undefined;
+  #planning: Promise<unknown> = Promise.resolve();
+
+  constructor(repository: Repository, servers: Servers, jobs: Jobs) {
+    this.#repository = repository;
+    this.#servers = servers;
+    this.#jobs = jobs;
+  }
+
+  /** Throws what selecting and reading the stream throws. */
+  async plan(wish: RestoreWish, signal: AbortSignal): Promise<RestorePlanDocument> {
+    const planned = this.#planning.then(() => this.#plan(wish, signal));
+    this.#planning = planned.catch(() => {});
+    return await planned;
+  }
+
+  /** Throws PLAN_OUTDATED, USAGE for a wrong confirmation, and what beginning a job throws. */
+  async begin({ plan, confirm }: RestoreOrder, user: string): Promise<JobDocument> {
+    const open = this.#open;
+    if (open?.document.plan !== plan || performance.now() > open.until) {
+      throw new RelightError("PLAN_OUTDATED", "this plan is old, or there is a newer one", {
+        hint: "Make the plan again.",
+      });
+    }
+    const { wish, document } = open;
+    if (confirm !== document.confirm)
+      throw new RelightError("USAGE", `"${document.confirm}" has to be typed to confirm it`);
+    this.#open = undefined;
+    const steps = [`Read the backup of ${wish.stream}, and check it`, ...document.steps];
+    const order: JobOrder = {
+      ...{
+        user,
+        steps,
+        command: document.command,
+        what: `Restore of ${wish.stream}${wish.as ? ` as ${wish.as}` : ""}`,
+      },
+      work: (job, signal) => this.#restore(open, { job, signal }),
+    };
+    try {
+      return await this.#jobs.begin(order);
+    } catch (error) {
+      this.#open = open;
+      throw error;
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#planning;
+  }
+
+  async #plan(wish: RestoreWish, signal: AbortSignal): Promise<RestorePlanDocument> {
+    signal.throwIfAborted();
+    const { account, stream, at } = wish;
+    const key = `${account}/${stream}`;
+    this.#open = undefined;
+    const selection = { snapshot: "latest", at: at === null ? undefined : new Date(at), streams: [key] };
+    const states = await findStreams(this.#repository, selection);
+    const about = { command: this.#commandOf(wish), plan: randomBytes(8).toString("hex"), confirm: wish.as ?? stream };
+    const wishes = wishesOf(wish);
+    const foreseen = await foreseeSource(this.#repository, states[0] as StreamState, wishes);
+    const doubts = [...(foreseen?.warnings ?? [])];
+    await using exported = foreseen
+      ? undefined
+      : await exportTemporarily(this.#repository, states, {
+          signal,
+          onExported: (one) => doubts.push(...one.warnings),
+        });
+    let result: StreamRestoreResult | undefined;
+    let plan: RestorePlan | undefined;
+    try {
+      await using session = await this.#servers.openAccount(account, signal);
+      if (foreseen) plan = await foreseeRestore(session, foreseen.source, wishes);
+      else {
+        const options = { stored: exported?.stored ?? [], wishes, dryRun: true, tool: this.#servers.tool, signal };
+        [result] = await restoreStreams(session, options);
+        plan = result?.plan;
+      }
+    } catch (error) {
+      if (!isRelightError(error) || signal.aborted) throw error;
+      const warnings = [`No server was asked whether this is possible: ${error.message}. The command will check it.`];
+      return {
+        ...about,
+        plan: "",
+        warnings,
+        refusals: [],
+        steps: [`Restore ${key} as it was at ${at ?? "its newest backup"}`],
+      };
+    }
+    if (!plan)
+      throw result && "error" in result ? result.error : new RelightError("INTERNAL", `there is no plan for ${key}`);
+    const refusals = plan.refusals.map(({ text, cure }) => ({ text, hint: cure }));
+    const changes = [...(foreseen?.changes ?? []), ...plan.changes]
+      .filter((change) => !change.startsWith("renamed "))
+      .map((text) => `Not as in the backup: ${text}.`);
+    const warnings = [...doubts, ...plan.warnings, ...changes];
+    const document = { ...about, refusals, warnings, steps: stepsOf(plan, account) };
+    if (refusals.length === 0) {
+      this.#open = { wish, document, states, until: performance.now() + planMs };
+    }
+    return document;
+  }
+
+  async #restore(
+    { wish, document, states }: OpenPlan,
+    { job, signal }: { readonly job: RunningJob; readonly signal: AbortSignal },
+  ): Promise<string> {
+    const { account } = wish;
+    const safetyDirectory = join(dirname(defaultDebtsDirectory()), "replaced");
+    await using session = await this.#servers.openAccount(account, signal);
+    const command = (directory: string, ifExists: string, anew: boolean): string =>
+      anew
+        ? document.command
+        : shellCommand`relight stream restore ${directory} --if-exists ${ifExists} ${{ typed: this.#servers.connectionOptions({ account }) }}`;
+    const [result] = await restoreStates(this.#repository, session, states, {
+      onBytes: (_stream, done, total) => job.step(0, percent(done, total)),
+      ...{ wishes: wishesOf(wish), safetyDirectory, tool: this.#servers.tool, signal },
+      debts: await DebtNotes.open(session.api, { registry: defaultDebtsDirectory(), near: [safetyDirectory], command }),
+      onEvent: (event) => tell(event, job),
+    });
+    if (result?.status !== "restored") {
+      throw result && "error" in result ? result.error : new RelightError("INTERNAL", "nothing was restored");
+    }
+    const { info, outcome, safety } = result.done;
+    return [
+      `${countText(info.state.messages, "message")} ${info.state.messages === 1 ? "is" : "are"} back in ${info.config.name}.`,
+      ...(safety ? [`The stream that was replaced is in ${safety} on the page's host.`] : []),
+      ...outcome.notes.map((note) => `Note: ${note}.`),
+    ].join(" ");
+  }
+
+  #commandOf({ account, stream, at, as, replace }: RestoreWish): string {
+    const typed = [...this.#servers.repositoryOptions, ...this.#servers.connectionOptions({ account })];
+    const ifExists = replace ? "replace" : undefined;
+    return shellCommand`relight restore latest ${account}/${stream} --at ${at} --as ${as} --if-exists ${ifExists} ${{ typed }}`;
+  }
+}
+
+const wishesOf = ({ as, replace }: RestoreWish): RestoreWishes => ({
+  ifExists: replace ? "replace" : "fail",
+  ...(as === null ? {} : { as }),
+});
+
+/** What happens, in the order of `tell`. */
+function stepsOf({ stream, action, config, expected }: RestorePlan, account: string): readonly string[] {
+  const { messages, consumers } = expected;
+  const replicas = config.num_replicas ?? 1;
+  const where = `${stream}${account && ` in account ${account}`}${replicas > 1 ? `, with ${replicas} replicas` : ""}`;
+  const also = consumers.length > 0 ? ` and ${countText(consumers.length, "consumer")}` : "";
+  return [
+    ...(action === "replace" ? [`Back up the ${stream} that is there, and delete it`] : []),
+    `Create ${where}, and restore ${countText(messages, "message")}${also}`,
+    "Read it back, and compare it with the backup",
+  ];
+}
+
+const percent = (done: number, total: number): string => `${Math.floor((100 * done) / Math.max(1, total))} %`;
+
+function tell(event: StreamRestoreEvent, job: RunningJob): void {
+  const last = job.document.steps.length - 1;
+  if (event.kind === "checking") job.step(0, percent(event.bytes, event.totalBytes));
+  else if (event.kind === "safety-backup") job.step(1, event.directory);
+  else if (event.kind === "sending") job.step(last - 1, percent(event.bytes, event.totalBytes));
+  else if (event.kind === "finishing") job.step(last - 1, "the server builds the stream");
+  else if (event.kind === "replicating") job.step(last, "the other replicas catch up");
+  else if (event.kind === "put-back") job.show({ text: "The restore failed. The stream that was there is put back." });
+}

@@ -1,0 +1,16 @@
+import type { ClusterSession } from "../../../cluster/apply/cluster-session.ts";
+import type { Session } from "../../../jetstream/session.ts";
+
+/** How the page reaches nats-servers. */
+export interface Servers {
+  /** Throws what connecting throws. */
+  readonly openAccount: (account: string, signal: AbortSignal) => Promise<Session>;
+  /** The same. */
+  readonly openCluster: (signal: AbortSignal) => Promise<ClusterSession>;
+  /** The options of a command that lead to the same servers. They hold secrets, which `shellCommand` hides. */
+  readonly connectionOptions: (to: { readonly account: string } | "cluster") => readonly string[];
+  /** Those that lead to the repository: "-r", "/backups/nats". */
+  readonly repositoryOptions: readonly string[];
+  /** Relight's name in manifests. */
+  readonly tool: string;
+}

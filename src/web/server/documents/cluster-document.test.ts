@@ -1,0 +1,40 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import {
+  remembered,
+  type Situation,
+  sketchRequest,
+  unanswered,
+  whole,
+} from "../../../../test/support/sketch-situation.ts";
+import { planCluster } from "../../../cluster/plan/plan-cluster.ts";
+import { clusterDocument } from "./cluster-document.ts";
+
+const documentOf = (situation: Situation): ReturnType<typeof clusterDocument> => {
+  const request = sketchRequest(situation);
+  const { picture, ledger } = request;
+  return clusterDocument({ picture, ledger, known: ledger, plan: planCluster(request) });
+};
+
+describe("the cluster's document", () => {
+  it("has nothing to do for a cluster that is well", () => {
+    const { servers, steps } = documentOf({ servers: ["n1", "n2", "n3"], streams: [whole()] });
+    assert.deepEqual(
+      servers.map(({ name, state }) => `${name} ${state}`),
+      ["n1 safe", "n2 safe", "n3 safe"],
+    );
+    assert.deepEqual(steps, []);
+  });
+
+  it("says which server is silent, and what a person has to do", () => {
+    const { servers, steps, findings } = documentOf({
+      ...{ servers: ["n1", "n2", "!n3", "n4"], offline: ["n3"], words: { gone: ["n3"] } },
+      ...{ streams: [whole(), unanswered("AUDIT")], memory: [remembered("AUDIT", ["n3"])] },
+    });
+    assert.equal(servers.find(({ name }) => name === "n3")?.state, "wrong");
+    assert.equal(findings[0]?.severity, "wrong");
+    const removal = steps.find(({ text }) => text === "Remove n3 from the cluster");
+    assert.equal(removal?.state, "blocked");
+    assert.match(removal?.note ?? "", /AUDIT/);
+  });
+});

@@ -1,0 +1,99 @@
+import type { ServerInfo } from "@nats-io/nats-core";
+import { clusterStatus } from "../../../cluster/diagnose/cluster-status.ts";
+import { examine } from "../../../cluster/doctor/examine.ts";
+import type { Severity } from "../../../cluster/doctor/finding.ts";
+import type { ClusterPlan, PlanStep, StepKind } from "../../../cluster/plan/cluster-plan.ts";
+import type { Ledger } from "../../../cluster/state/ledger.ts";
+import type { Light } from "../../../cluster/state/light.ts";
+import type { Picture } from "../../../cluster/state/picture.ts";
+import { isSeen } from "../../../cluster/state/unseen.ts";
+import { timeText } from "../../../time-text.ts";
+import type { ClusterDocument, ClusterStep, PageState } from "../api.ts";
+
+export interface ClusterSource {
+  readonly picture: Picture;
+  readonly ledger: Ledger;
+  /** As it was before this look. */
+  readonly known: Ledger | undefined;
+  readonly plan: ClusterPlan;
+}
+
+const severities: Readonly<Record<Severity, PageState>> = { critical: "wrong", warning: "late", info: "safe" };
+const lights: Readonly<Record<Light, PageState>> = { green: "safe", yellow: "late", red: "wrong", unknown: "late" };
+
+/** Evidence that is shown; the command line has all. */
+const shownLines = 3;
+
+/** Pure. */
+export function clusterDocument(
+  source: ClusterSource,
+): Pick<ClusterDocument, "servers" | "findings" | "steps" | "summary"> {
+  const { picture, ledger, known, plan } = source;
+  const { servers } = clusterStatus(picture, ledger);
+  const { findings } = examine(picture, { now: plan.plannedAt, ledger: known });
+  return {
+    summary: plan.summary,
+    servers: servers.map(({ server, light, reason }) => {
+      const version = picture.later.servers.find(({ name }) => name === server)?.version;
+      const told = version !== undefined && isSeen(version) ? version : "";
+      return { name: server, state: lights[light], version: told, text: reason };
+    }),
+    findings: findings.map(({ severity, title, evidence, cure }) => {
+      const more = evidence.length - shownLines;
+      const seen = [...evidence.slice(0, shownLines), ...(more > 0 ? [`and ${more} more`] : [])].join("; ");
+      return { severity: severities[severity], text: title, evidence: seen, cure };
+    }),
+    steps: plan.steps.map(stepDocument),
+  };
+}
+
+/** Of a server that belongs to no cluster, so nothing has to be recovered but streams. Pure. */
+export function standaloneDocument({
+  server_name: name,
+  version,
+}: Pick<ServerInfo, "server_name" | "version">): ClusterDocument {
+  return {
+    summary: "This server belongs to no cluster, so there is nothing to recover but streams.",
+    servers: [{ name, version, state: "safe", text: "it answers" }],
+    ...{ findings: [], steps: [], command: "", plan: null, confirm: [] },
+  };
+}
+
+const verbs: Readonly<Record<StepKind, (what: string) => string>> = {
+  wait: (what) => `Wait for ${what}`,
+  ask: (what) => `Decide on ${what}`,
+  "add-node": () => "Add a server",
+  "back-up-first": (what) => `Back up ${what}`,
+  salvage: (what) => `Save what can be read of ${what}`,
+  "peer-remove": (what) => `Remove ${what} from the cluster`,
+  "scale-down": (what) => `Give ${what} fewer replicas`,
+  "scale-up": (what) => `Give ${what} more replicas`,
+  "step-down": (what) => `Have ${what} choose another leader`,
+  move: (what) => `Move ${what}`,
+  "cancel-move": (what) => `Cancel the move of ${what}`,
+  evacuate: (what) => `Move everything away from ${what}`,
+  "meta-rescue": () => "Bring the cluster's own leader back",
+  "delete-stub": (what) => `Delete the empty ${what} that the cluster has created`,
+  restore: (what) => `Restore ${what}`,
+};
+
+/** A step in words, without its state. Pure. */
+export function stepText({
+  id,
+  kind,
+  target,
+  arguments: { takenAt },
+}: Pick<PlanStep, "id" | "kind" | "target" | "arguments">): string {
+  const { server, account, stream, consumer } = target;
+  const name = stream === null ? (server ?? id.slice(kind.length + 1)) : `${account}/${stream}`;
+  const from = kind === "restore" && takenAt !== null ? ` from its backup of ${timeText(takenAt)}` : "";
+  return `${verbs[kind](consumer === null ? name : `consumer ${consumer} of ${name}`)}${from}`;
+}
+
+/** Pure. */
+export function stepDocument(step: PlanStep): ClusterStep {
+  const { by, state, blockers, why } = step;
+  const isLeft = by === "operator" || state === "blocked";
+  const stands = blockers.map(({ text, cure }) => `${text}: ${cure}`).join(" ");
+  return { text: stepText(step), state: isLeft ? "blocked" : "planned", note: stands || why };
+}

@@ -1,0 +1,19 @@
+import type { RepositoryFacts } from "../../../maintenance/overview/facts.ts";
+import { newestTime } from "../../../newest-time.ts";
+
+/** Without an agent there are no targets. Most backups are then made every day. */
+const usualLossMs = 25 * 3_600_000;
+
+/** The facts, with targets for a repository that no agent works on. Pure. */
+export function judgedFacts(facts: RepositoryFacts): RepositoryFacts {
+  const { streams, newest } = facts;
+  if (newest.targets || streams.length === 0) return facts;
+  const accounts = [...new Set(streams.map(({ account }) => account))];
+  const at = newestTime(streams.map(({ takenAt }) => takenAt));
+  const content = {
+    accounts: accounts.map((name) => ({ label: `account ${name}`, name })),
+    ...{ streams: null, exclude: [], loseAtMostMs: usualLossMs, backWithinMs: null, exceptions: [] },
+    ...{ verifiedWithinMs: null, provenWithinMs: null },
+  };
+  return { ...facts, newest: { ...newest, targets: { at, content } } };
+}

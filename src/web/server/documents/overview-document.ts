@@ -1,0 +1,127 @@
+import type { RelightError } from "../../../errors.ts";
+import type { AlarmKind, RaisedAlarm } from "../../../maintenance/overview/alarm.ts";
+import { alarmChanges, alarmsOf } from "../../../maintenance/overview/alarms.ts";
+import type { RepositoryFacts } from "../../../maintenance/overview/facts.ts";
+import { streamsWithoutBackup } from "../../../maintenance/overview/new-streams.ts";
+import { overviewOf, type StreamOverview } from "../../../maintenance/overview/overview.ts";
+import { keyOf } from "../../../repository/latest-entries.ts";
+import type { AlarmRow, BackupPoint, OverviewDocument, PageState, SessionDocument, StreamRow } from "../api.ts";
+import { headline } from "./headline.ts";
+import { judgedFacts } from "./judged-facts.ts";
+
+/** Worst first: what is lost already, then what could be, then what is only due. */
+const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly note: string }>> = {
+  history: { state: "wrong", note: "lost messages" },
+  cluster: { state: "wrong", note: "" },
+  damaged: { state: "wrong", note: "its backup is damaged" },
+  "no-backup": { state: "wrong", note: "not backed up in time" },
+  "stream-not-backed-up": { state: "wrong", note: "not backed up in time" },
+  "failed-drill": { state: "wrong", note: "did not come back in the last drill" },
+  differed: { state: "late", note: "older backups differ from the server" },
+  "slow-restore": { state: "late", note: "takes too long to restore" },
+  "no-copy": { state: "late", note: "" },
+  "no-verification": { state: "late", note: "" },
+  "no-retention": { state: "late", note: "" },
+  "no-drill": { state: "late", note: "" },
+};
+const unreadable = { state: "wrong", note: "its backup cannot be read" } as const;
+const order = Object.keys(kinds);
+const rankOf = ({ kind }: Pick<RaisedAlarm, "kind">): number => order.indexOf(kind);
+
+export interface OverviewSource {
+  readonly facts: RepositoryFacts;
+  /** By the store's clock. */
+  readonly now: Date;
+  readonly address: string;
+  /** Why the facts may be old. */
+  readonly trouble: RelightError | undefined;
+  readonly histories: {
+    /** When the oldest snapshot was made; "": none was read yet. */
+    readonly since: string;
+    readonly pointsOf: (key: string) => readonly BackupPoint[];
+    readonly bytesOf: (key: string) => number | null;
+  };
+}
+
+/** Pure. */
+export function overviewDocument(source: OverviewSource): Omit<OverviewDocument, keyof SessionDocument> {
+  const { now, address, trouble, histories } = source;
+  const facts = judgedFacts(source.facts);
+  const overview = overviewOf(facts, now);
+  const { at, total, verifiedAt } = overview;
+  const told = facts.newest.alarms?.content.lasting ?? [];
+  const raised = alarmChanges(told, alarmsOf(facts, overview), at).lasting;
+  const alarms = [...raised]
+    .sort((a, b) => rankOf(a) - rankOf(b))
+    .map((alarm): AlarmRow => ({ ...alarm, state: kinds[alarm.kind].state }));
+  const faults = faultsOf(alarms, facts, overview.streams);
+  const times = histories.since === "" ? [] : trendTimes(histories.since, now);
+  const streams = overview.streams.map((stream): StreamRow => {
+    const key = keyOf(stream);
+    const fault = faults.get(key);
+    // A backup that cannot be read is not safe, however new it is.
+    const usual = trouble ? unreadable : { state: "safe" as const, note: stream.vanishedAt === null ? "" : "deleted" };
+    const { state, note } = fault ? kinds[fault] : usual;
+    return { ...stream, state, note, bytes: histories.bytesOf(key), trend: trendOf(histories.pointsOf(key), times) };
+  });
+  const safe = streams.filter(({ state, vanishedAt }) => state === "safe" && vanishedAt === null).length;
+  const unread = trouble ? [{ text: `the repository cannot be read: ${trouble.message}`, cure: trouble.hint }] : [];
+  const [worst] = alarms;
+  const mayNotRestore = alarms.some(({ kind }) => kind === "damaged" || kind === "failed-drill");
+  const withoutBackup = streamsWithoutBackup(facts).map(keyOf);
+  const deleted = streams.length - (total?.streams ?? 0);
+  return {
+    ...{ at, repository: address, alarms, total, verifiedAt, streams },
+    headline: headline({
+      now,
+      alarms: [...unread, ...alarms],
+      total: trouble ? null : total,
+      safe,
+      withoutBackup,
+      deleted,
+      mayNotRestore,
+    }),
+    state: trouble ? "wrong" : (worst?.state ?? (total && withoutBackup.length === 0 ? "safe" : "late")),
+  };
+}
+
+/** The worst fault of each stream. */
+function faultsOf(
+  alarms: readonly RaisedAlarm[],
+  { newest }: RepositoryFacts,
+  streams: readonly StreamOverview[],
+): ReadonlyMap<string, AlarmKind> {
+  const faults = new Map<string, AlarmKind>();
+  const note = (key: string, kind: AlarmKind): void => void (faults.has(key) || faults.set(key, kind));
+  for (const { kind, account, stream } of alarms) {
+    if (account !== null && stream !== null) note(keyOf({ account, stream }), kind);
+    else if (kind === "no-backup") {
+      for (const one of streams) {
+        if (one.account === account && one.lossMs > one.target.loseAtMostMs) note(keyOf(one), kind);
+      }
+    } else if (kind === "damaged") {
+      const damaged = newest.verification?.content.damages.flatMap((damage) => damage.streams) ?? [];
+      for (const stream of damaged) note(stream, kind);
+    }
+  }
+  return faults;
+}
+
+const weekMs = 7 * 24 * 3_600_000;
+const trendSteps = 16;
+
+/** Even steps of the last week, or since the first backup; RFC 3339. */
+function trendTimes(since: string, now: Date): readonly string[] {
+  const from = Math.max(Date.parse(since), now.getTime() - weekMs);
+  const step = (now.getTime() - from) / trendSteps;
+  return Array.from({ length: trendSteps }, (_, index) => new Date(from + step * (index + 1)).toISOString());
+}
+
+/** How many messages there were at these times, from the first backup on. */
+function trendOf(points: readonly BackupPoint[], times: readonly string[]): readonly number[] {
+  let next = 0;
+  return times.flatMap((time) => {
+    while ((points[next]?.at ?? "~") <= time) next++;
+    return points[next - 1]?.messages ?? [];
+  });
+}

@@ -1,0 +1,85 @@
+import { bucketKind } from "../../../archive/read/bucket-content.ts";
+import { countText } from "../../../count-text.ts";
+import type { PastDrillReport } from "../../../drill/restore/sign-report.ts";
+import { keyOf } from "../../../repository/latest-entries.ts";
+import type { Unexpected } from "../../../repository/snapshot.ts";
+import type { StreamRecord } from "../../../repository/stream-record.ts";
+import type { BackupPoint, StreamDocument, StreamEvent, StreamRow } from "../api.ts";
+import type { PastAlarm } from "./past-alarms.ts";
+import { spanWords } from "./span-words.ts";
+
+export interface StreamSource {
+  readonly row: StreamRow;
+  /** Its last backup. */
+  readonly record: Pick<StreamRecord, "config">;
+  readonly points: readonly BackupPoint[];
+  readonly unexpected: readonly (Unexpected & { readonly at: string })[];
+  readonly drills: readonly PastDrillReport[];
+  readonly alarms: readonly PastAlarm[];
+}
+
+const kinds: Readonly<Record<Unexpected["code"], StreamEvent["kind"]>> = {
+  ...{ vanished: "vanished", "created-anew": "created-anew", "went-back": "went-back", failed: "failed" },
+  "messages-lost": "purge",
+  "consumers-missing": "failed",
+  differed: "differed",
+  incomplete: "failed",
+};
+
+/** Pure. */
+export function streamDocument({ row, record, points, unexpected, drills, alarms }: StreamSource): StreamDocument {
+  const key = keyOf(row);
+  const kind = bucketKind(record.config);
+  const isOwn = (one: { readonly account: string | null; readonly stream: string | null }): boolean =>
+    one.account === row.account && one.stream === row.stream;
+  const own = unexpected.filter(isOwn);
+  // Retention deletes the snapshot that reported an event. Then its alarm is the only trace of it.
+  const reported = new Set(own.map(({ code, at }) => `${code} ${key} ${at}`));
+  // A run reports a loss at its end, shortly after the backup that shows the removal.
+  const lossFound = new Set(
+    own.filter(({ code }) => code === "messages-lost").map((loss) => points.findLast(({ at }) => at <= loss.at)?.at),
+  );
+  const [first] = points;
+  const concerns = (alarm: PastAlarm): boolean =>
+    isOwn(alarm) || (alarm.stream === null && alarm.account === row.account && alarm.since > (first?.at ?? ""));
+  const events: StreamEvent[] = [
+    ...own.map(({ at, code, text }) => ({ at, kind: kinds[code], text })),
+    ...(record.config.retention === "limits" ? removalsIn(points, record.config) : []).filter(
+      ({ at }) => !lossFound.has(at),
+    ),
+    ...alarms.filter((alarm) => concerns(alarm) && !reported.has(alarm.id)).map(alarmEvent),
+    ...drills.flatMap(({ at, report }): readonly StreamEvent[] => {
+      const drilled = report.streams.find((one) => keyOf(one) === key);
+      if (!drilled) return [];
+      const [difference = "everything came back"] = drilled.differences;
+      return [{ at, kind: drilled.differences.length > 0 ? "failed-drill" : "drill", text: difference }];
+    }),
+  ];
+  return {
+    ...{ row, kind: kind === "key-value" ? "bucket" : (kind ?? "stream"), backups: points },
+    events: events.sort((a, b) => (a.at < b.at ? -1 : 1)),
+  };
+}
+
+function alarmEvent({ since, endedAt, until, text }: PastAlarm): StreamEvent {
+  const end = endedAt && !until ? ` (ended after ${spanWords(Date.parse(endedAt) - Date.parse(since))})` : "";
+  return { at: since, kind: "alarm", text: text + end };
+}
+
+/** Finds purges and deletions by comparing each backup with the one before it. */
+function removalsIn(points: readonly BackupPoint[], config: StreamRecord["config"]): readonly StreamEvent[] {
+  const limits = [config.max_msgs, config.max_bytes, config.max_age, config.max_msgs_per_subject];
+  // A mirror may skip sequences, which looks like a removal.
+  const keepsAll =
+    !limits.some((limit) => Number(limit) > 0) && !config.allow_msg_ttl && !config.allow_rollup_hdrs && !config.mirror;
+  return points.flatMap(({ at, messages, lastSequence }, index): readonly StreamEvent[] => {
+    const before = points[index - 1];
+    if (!before || lastSequence < before.lastSequence) return [];
+    // Limits remove messages all the time. With limits, only a sharp drop shows that a person removed some.
+    const removed = before.messages - messages + (keepsAll ? lastSequence - before.lastSequence : 0);
+    const isPurge = removed > before.messages / 2;
+    if (removed <= 0 || !(isPurge || keepsAll)) return [];
+    const text = `${countText(removed, "message")} removed since the backup before`;
+    return [{ at, kind: isPurge ? "purge" : "deleted", text }];
+  });
+}

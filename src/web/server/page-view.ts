@@ -1,0 +1,96 @@
+import type { RepositoryView } from "../../agent/repository-view.ts";
+import type { RelightError } from "../../errors.ts";
+import { newestTime } from "../../newest-time.ts";
+import type { Repository } from "../../repository/repository.ts";
+import type { OverviewDocument, SessionDocument } from "./api.ts";
+import { overviewDocument } from "./documents/overview-document.ts";
+import { PastAlarms } from "./documents/past-alarms.ts";
+import { PastDrills } from "./documents/past-drills.ts";
+import { StreamHistories } from "./stream-histories.ts";
+
+/** Requests that come together read the repository once. */
+const freshMs = 3_000;
+const patienceMs = 20_000;
+
+/** What the page shows of a repository. It is read again when somebody asks. */
+export class PageView {
+  readonly repository: Repository;
+  readonly histories: StreamHistories;
+  readonly drills: PastDrills;
+  readonly alarms: PastAlarms;
+  readonly #view: RepositoryView;
+  readonly #signal: AbortSignal;
+  #readAt = Number.NEGATIVE_INFINITY;
+  #reading: Promise<void> | undefined;
+  #trouble: RelightError | undefined;
+  #growing: Promise<void> | undefined;
+  /** Called when something is known that was not known before. */
+  onChange = (): void => {};
+
+  constructor(repository: Repository, view: RepositoryView, signal: AbortSignal) {
+    this.repository = repository;
+    this.#view = view;
+    this.#signal = signal;
+    this.histories = new StreamHistories(repository);
+    this.alarms = new PastAlarms(repository);
+    this.drills = new PastDrills(repository);
+  }
+
+  get facts(): RepositoryView["facts"] {
+    return this.#view.facts;
+  }
+
+  /** Throws what the repository throws, unless it was read before. */
+  async refresh(): Promise<void> {
+    if (performance.now() - this.#readAt > freshMs) {
+      this.#reading ??= this.#read().finally(() => {
+        this.#reading = undefined;
+      });
+      await this.#reading;
+    }
+    if (this.#trouble && !this.#view.isRead) throw this.#trouble;
+  }
+
+  /** As of the last refresh. */
+  overview(): Omit<OverviewDocument, keyof SessionDocument> {
+    const { facts, now } = this.#view;
+    return overviewDocument({
+      ...{ facts, now, address: this.repository.store.address, trouble: this.#trouble },
+      histories: this.histories,
+    });
+  }
+
+  /** Waits until all that was begun has ended. */
+  async end(): Promise<void> {
+    await Promise.all([this.#reading, this.#growing]);
+  }
+
+  async #read(): Promise<void> {
+    const before = this.#state;
+    // The first read may take long. After that, old facts with a warning are better than a page that hangs.
+    if (this.#view.isRead) await this.#view.tryRefresh(patienceMs);
+    else await this.#view.refresh({ atOnce: true }).catch(() => {});
+    this.#trouble = this.#view.trouble;
+    this.#readAt = performance.now();
+    if (this.#state !== before) this.onChange();
+    // How streams have grown takes longer to read, and the page can wait for it.
+    this.#growing ??= this.#grow().finally(() => {
+      this.#growing = undefined;
+    });
+  }
+
+  async #grow(): Promise<void> {
+    // What fails here is tried again with the next refresh, which tells it.
+    const isNew = await this.histories.update(this.#signal).catch(() => false);
+    if (isNew) this.onChange();
+  }
+
+  /** Differs when the page would show something else, apart from the time. */
+  get #state(): string {
+    const { streams, drills, newest } = this.#view.facts;
+    const last = newestTime(streams.map(({ takenAt }) => takenAt));
+    const reports = Object.values(newest).map((one) => one?.at);
+    const drilled = newestTime([...drills.values()].map(({ lastAt }) => lastAt));
+    return [this.#trouble?.code, streams.length, last, drilled, ...reports].join(" ");
+  }
+}

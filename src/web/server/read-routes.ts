@@ -1,0 +1,85 @@
+import { signatureOf } from "../../drill/restore/sign-report.ts";
+import { RelightError } from "../../errors.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
+import { timeIn } from "../../repository/moment.ts";
+import type {
+  DrillDocument,
+  DrillsDocument,
+  MessagesDocument,
+  OverviewDocument,
+  SessionDocument,
+  StreamDocument,
+} from "./api.ts";
+import type { Desks } from "./desks.ts";
+import { drillDocument, drillRow } from "./documents/drills-document.ts";
+import { messagesDocument } from "./documents/messages-document.ts";
+import { streamDocument } from "./documents/stream-document.ts";
+import type { Route } from "./http/routes.ts";
+import type { PageView } from "./page-view.ts";
+
+/** A request for a document. */
+export interface Ask {
+  readonly desks: Desks;
+  readonly words: readonly string[];
+  readonly query: URLSearchParams;
+  readonly session: SessionDocument;
+  readonly body: Readonly<Record<string, unknown>>;
+  readonly view: PageView;
+  readonly signal: AbortSignal;
+}
+
+const mostMessages = 200;
+
+/** What only reads. */
+export const readRoutes: readonly Route<(ask: Ask) => Promise<unknown>>[] = [
+  { method: "GET", path: "/api/overview", answer: overview },
+  { method: "GET", path: "/api/streams/:account/:stream", answer: stream },
+  { method: "GET", path: "/api/streams/:account/:stream/messages", answer: messages },
+  { method: "GET", path: "/api/drills", answer: drills },
+  { method: "GET", path: "/api/drills/:id", answer: drill },
+];
+
+async function overview({ session, view }: Ask): Promise<OverviewDocument> {
+  await view.refresh();
+  return { ...session, ...view.overview() };
+}
+
+async function stream({ words: [account = "", name = ""], view }: Ask): Promise<StreamDocument> {
+  await view.refresh();
+  const key = keyOf({ account, stream: name });
+  const row = view.overview().streams.find((one) => keyOf(one) === key);
+  const entry = view.facts.streams.find((one) => keyOf(one) === key);
+  if (!row || !entry) throw new RelightError("STREAM_NOT_FOUND", `the repository has no stream ${key}`);
+  const { histories, drills, facts, repository } = view;
+  return streamDocument({
+    ...{ row, points: histories.pointsOf(key), unexpected: histories.unexpected, drills: await drills.list() },
+    record: await repository.readRecord(entry.record),
+    alarms: [...(await view.alarms.list()), ...(facts.newest.alarms?.content.lasting ?? [])],
+  });
+}
+
+async function messages({ words, query, view, signal }: Ask): Promise<MessagesDocument> {
+  const number = (name: string, usual: number): number => {
+    const value = Number(query.get(name) ?? usual);
+    if (Number.isSafeInteger(value) && value > 0) return value;
+    throw new RelightError("USAGE", `"${query.get(name)}" is no number for "${name}"`);
+  };
+  const typed = query.get("at");
+  const at = typed === null ? undefined : timeIn(typed);
+  if (typed !== null && !at) throw new RelightError("USAGE", `"${typed}" is not a time such as 2026-12-18T03:10:00Z`);
+  return await messagesDocument(view.repository, {
+    ...{ stream: words.join("/"), at, signal, subject: query.get("subject") ?? undefined },
+    before: number("before", Number.MAX_SAFE_INTEGER),
+    limit: Math.min(number("limit", 50), mostMessages),
+  });
+}
+
+async function drills({ view }: Ask): Promise<DrillsDocument> {
+  return { drills: (await view.drills.list()).map(drillRow) };
+}
+
+async function drill({ words: [id = ""], view }: Ask): Promise<DrillDocument> {
+  const found = await view.drills.find(id);
+  if (!found) throw new RelightError("OBJECT_MISSING", `the repository has no report of a drill ${id}`);
+  return { ...drillDocument(found), signature: signatureOf(view.repository, found) };
+}

@@ -1,0 +1,149 @@
+import type { SnapshotName } from "../../repository/catalogue.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
+import { byPlace, type PiecePlace } from "../../repository/pack-writer.ts";
+import { readableSnapshots } from "../../repository/read-snapshots.ts";
+import type { Repository } from "../../repository/repository.ts";
+import type { Snapshot, Unexpected } from "../../repository/snapshot.ts";
+import { decodeRecord } from "../../repository/stream-record.ts";
+import type { BackupPoint } from "./api.ts";
+
+interface StreamHistory {
+  /** Backups that differ from the one before, oldest first. */
+  points: BackupPoint[];
+  /** The newest snapshot that has the stream. */
+  lastSeenIn: string;
+  record: PiecePlace | undefined;
+  /** What its messages take in the repository; null: not known. */
+  bytes: number | null;
+}
+
+const mostUnexpected = 10_000;
+const hourMs = 3_600_000;
+/**
+ * The older snapshots are, the fewer of them are read: one of each such span. Each is a multiple of the one below it.
+ */
+const spans = [
+  { olderThanMs: 30 * 24 * hourMs, everyMs: 7 * 24 * hourMs },
+  { olderThanMs: 2 * 24 * hourMs, everyMs: 6 * hourMs },
+  { olderThanMs: 6 * hourMs, everyMs: hourMs / 2 },
+];
+
+/** How the streams of a repository have grown, as its snapshots tell. */
+export class StreamHistories {
+  readonly #repository: Repository;
+  /** The time of each snapshot that was read, in ms. An id may have another time, from a wrong clock. */
+  #read = new Map<string, number>();
+  /** The time of the newest one that was read, in ms. */
+  #newest = 0;
+  /** When the oldest one that was read ended; "": none was read. */
+  since = "";
+  #streams = new Map<string, StreamHistory>();
+  #unexpected: (Unexpected & { readonly at: string })[] = [];
+
+  constructor(repository: Repository) {
+    this.#repository = repository;
+  }
+
+  /** `key`: "APP/ORDERS". */
+  pointsOf(key: string): readonly BackupPoint[] {
+    return this.#streams.get(key)?.points ?? [];
+  }
+
+  bytesOf(key: string): number | null {
+    return this.#streams.get(key)?.bytes ?? null;
+  }
+
+  /** What runs did not expect, oldest first. */
+  get unexpected(): readonly (Unexpected & { readonly at: string })[] {
+    return this.#unexpected;
+  }
+
+  /** Reads new snapshots. True: there were some. Throws what the repository throws. */
+  async update(signal: AbortSignal): Promise<boolean> {
+    const names = spreadOut(await this.#repository.snapshots(), Date.now());
+    const unread = names.filter(({ id }) => !this.#read.has(id));
+    if (unread.length === 0) return false;
+    // An import or a copy has brought older ones, or the time of one was corrected.
+    if (Number(unread[0]?.time) < this.#newest) {
+      this.#read = new Map();
+      this.#streams = new Map();
+      this.#unexpected = [];
+      this.#newest = 0;
+      this.since = "";
+      return await this.update(signal);
+    }
+    for await (const snapshot of readableSnapshots(this.#repository, unread, ({ id, time }) =>
+      this.#read.set(id, time.getTime()),
+    )) {
+      signal.throwIfAborted();
+      this.#add(snapshot);
+    }
+    this.#thinOut(names);
+    await this.#measure(signal);
+    return true;
+  }
+
+  #add({ id, finished, streams, unexpected }: Snapshot): void {
+    for (const entry of streams) {
+      const key = keyOf(entry);
+      const known = this.#streams.get(key) ?? { points: [], record: undefined, bytes: null, lastSeenIn: id };
+      known.lastSeenIn = id;
+      this.#streams.set(key, known);
+      const { record, messages, lastSequence, takenAt } = entry;
+      if (known.record?.pack === record.pack && known.record.offset === record.offset) continue;
+      known.record = record;
+      known.bytes = null;
+      known.points.push({ at: takenAt, snapshot: id, messages, lastSequence });
+    }
+    this.#unexpected.push(...unexpected.map((one) => ({ ...one, at: finished })));
+    this.since ||= finished;
+    this.#read.set(id, Date.parse(finished));
+    this.#newest = Date.parse(finished);
+  }
+
+  /** Keeps what a new process would read: memory must not grow for months, and deleted backups must not be offered. */
+  #thinOut(names: readonly SnapshotName[]): void {
+    if (this.#read.size === names.length) return;
+    const times = this.#read;
+    this.#read = new Map(names.map(({ id, time }) => [id, time.getTime()]));
+    const timeOf = (id: string | undefined): number => times.get(id ?? "") ?? Number.POSITIVE_INFINITY;
+    for (const [key, stream] of this.#streams) {
+      let next = 0;
+      stream.points = stream.points.flatMap((point, index, all) => {
+        // A later snapshot holds the same state if the stream did not change until then.
+        while (next < names.length && Number(names[next]?.time) < timeOf(point.snapshot)) next++;
+        const kept = names[next];
+        if (
+          !kept ||
+          Number(kept.time) > timeOf(stream.lastSeenIn) ||
+          Number(kept.time) >= timeOf(all[index + 1]?.snapshot)
+        )
+          return [];
+        return kept.id === point.snapshot ? point : { ...point, snapshot: kept.id, at: kept.time.toISOString() };
+      });
+      if (stream.points.length === 0) this.#streams.delete(key);
+    }
+    this.#unexpected = this.#unexpected.slice(-mostUnexpected);
+  }
+
+  async #measure(signal: AbortSignal): Promise<void> {
+    const open = [...this.#streams.values()].flatMap((stream) => {
+      return stream.bytes === null && stream.record ? [{ ...stream.record, stream }] : [];
+    });
+    for await (const [{ stream }, content] of this.#repository.readPieces(open.sort(byPlace))) {
+      signal.throwIfAborted();
+      stream.bytes = decodeRecord(content).segments.reduce((sum, { length }) => sum + length, 0);
+    }
+  }
+}
+
+/** The last snapshot of each span. What is left out once is not needed later either. Pure. */
+export function spreadOut(names: readonly SnapshotName[], now: number): readonly SnapshotName[] {
+  const spanOf = ({ id, time }: SnapshotName): string => {
+    const end = (everyMs: number): number => (Math.floor(time.getTime() / everyMs) + 1) * everyMs;
+    const span = spans.find(({ olderThanMs, everyMs }) => now - end(everyMs) > olderThanMs);
+    return span ? `${span.everyMs} ${end(span.everyMs)}` : id;
+  };
+  const last = new Map(names.map((name) => [spanOf(name), name]));
+  return [...last.values()].sort((a, b) => Number(a.time) - Number(b.time));
+}

@@ -1,0 +1,133 @@
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { setTimeout as wait } from "node:timers/promises";
+import type { RepositoryView } from "../../agent/repository-view.ts";
+import { asRelightError, type ErrorCode, ExitCode, type RelightError } from "../../errors.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { pageFile } from "../page-files.ts";
+import { type AccessSettings, localAccess } from "./access/access-settings.ts";
+import { Door } from "./access/door.ts";
+import type { ErrorDocument, JobDocument } from "./api.ts";
+import { changeRoutes } from "./change-routes.ts";
+import type { Servers } from "./changes/servers.ts";
+import { Desks } from "./desks.ts";
+import { EventHub } from "./http/event-hub.ts";
+import { readJson } from "./http/read-json.ts";
+import { type Answer, respond } from "./http/respond.ts";
+import { findRoute } from "./http/routes.ts";
+import { PageView } from "./page-view.ts";
+import { type Ask, readRoutes } from "./read-routes.ts";
+
+export interface PageOptions {
+  readonly repository: Repository;
+  /** The agent shares its own. */
+  readonly view: RepositoryView;
+  /** Default: only this host, without signing in. */
+  readonly access?: AccessSettings;
+  readonly servers: Servers;
+}
+
+/** While somebody looks at the page, the repository is read this often. */
+const lookEveryMs = 10_000;
+
+/** The page and all that it asks for. */
+export class WebPage implements AsyncDisposable {
+  readonly #view: PageView;
+  readonly #door: Door;
+  readonly #desks: Desks;
+  readonly #events = new EventHub();
+  readonly #end = new AbortController();
+  readonly #looking: Promise<void>;
+
+  constructor({ repository, view, access = localAccess, servers }: PageOptions) {
+    const { signal } = this.#end;
+    const onChange = (job: JobDocument): void => this.#events.send("job", job);
+    this.#desks = new Desks({ repository, servers, signal, onChange });
+    this.#door = new Door(access);
+    this.#view = new PageView(repository, view, this.#end.signal);
+    this.#view.onChange = () => this.#events.send("overview", {});
+    this.#looking = this.#look();
+  }
+
+  /** Answers a request. Never throws. */
+  async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    try {
+      await this.#answer(request, response);
+    } catch (thrown) {
+      const error = asRelightError(thrown);
+      if (response.headersSent) return void response.destroy();
+      const { code, message, hint } = error;
+      await this.#json(request, response, { code, message, hint } satisfies ErrorDocument, { status: statusOf(error) });
+    }
+  }
+
+  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const { pathname, searchParams: query } = new URL(request.url ?? "/", "http://localhost");
+    const method = request.method === "HEAD" ? "GET" : request.method;
+    this.#door.check(request);
+    if (!pathname.startsWith("/api/") && method === "GET") {
+      return await respond(request, response, await pageFile(pathname));
+    }
+    if (pathname === "/api/session") return await this.#answerSession(request, response);
+    const session = this.#door.sessionOf(this.#door.userOf(request));
+    if (method === "GET" && pathname === "/api/events") return this.#events.add(response);
+    const route = findRoute([...readRoutes, ...changeRoutes], method, pathname);
+    if (!route) {
+      const content: ErrorDocument = { code: "USAGE", message: `there is no ${method} ${pathname}`, hint: "" };
+      return await this.#json(request, response, content, { status: 404 });
+    }
+    const left = new AbortController();
+    response.once("close", () => left.abort());
+    const ask: Ask = {
+      ...{ words: route.words, query, session, view: this.#view, desks: this.#desks },
+      body: method === "GET" ? {} : await readJson(request),
+      signal: AbortSignal.any([left.signal, this.#end.signal]),
+    };
+    await this.#json(request, response, await route.answer(ask));
+  }
+
+  async #answerSession(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    if (request.method === "POST") {
+      const typed = await readJson(request);
+      const headers = { "set-cookie": await this.#door.signIn(request, typed) };
+      return await this.#json(request, response, this.#door.sessionOf(String(typed.user)), { headers });
+    }
+    const isEnd = request.method === "DELETE";
+    const headers = isEnd ? { "set-cookie": this.#door.signOut(request) } : {};
+    const user = isEnd ? null : this.#door.userOf(request);
+    await this.#json(request, response, this.#door.sessionOf(user), { headers });
+  }
+
+  #json(
+    request: IncomingMessage,
+    response: ServerResponse,
+    content: unknown,
+    more: Partial<Answer> = {},
+  ): Promise<void> {
+    return respond(request, response, { ...more, type: "application/json", content: JSON.stringify(content) });
+  }
+
+  async #look(): Promise<void> {
+    const { signal } = this.#end;
+    while (!signal.aborted) {
+      await wait(lookEveryMs, undefined, { signal, ref: false }).catch(() => {});
+      if (this.#events.isHeard && !signal.aborted) await this.#view.refresh().catch(() => {});
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#end.abort();
+    await this.#desks[Symbol.asyncDispose]();
+    this.#events[Symbol.dispose]();
+    await Promise.all([this.#looking, this.#view.end()]);
+  }
+}
+
+const statuses: Partial<Record<ErrorCode, number>> = {
+  ...{ STREAM_NOT_FOUND: 404, SNAPSHOT_NOT_FOUND: 404, MESSAGE_NOT_FOUND: 404, OBJECT_MISSING: 404 },
+  ...{ NOT_SIGNED_IN: 401, WRONG_KEY: 403, NOT_ALLOWED: 403, LOCKED: 409, PLAN_OUTDATED: 409 },
+};
+
+function statusOf({ code, exitCode }: RelightError): number {
+  if (exitCode === ExitCode.usage) return 400;
+  return statuses[code] ?? (exitCode === ExitCode.unreachable ? 502 : 500);
+}

@@ -1,0 +1,60 @@
+import { useEffect, useRef } from "preact/hooks";
+import { visibleText } from "../../visible-text.ts";
+import type { OverviewDocument } from "../server/api.ts";
+import { ClusterPage } from "./cluster/cluster-page.tsx";
+import { DrillList } from "./drills/drill-list.tsx";
+import { DrillReport } from "./drills/drill-report.tsx";
+import { listen } from "./live.ts";
+import { Overview } from "./overview/overview.tsx";
+import { PageHeader } from "./page-header.tsx";
+import { Pending } from "./parts/pending.tsx";
+import { place, scrollBack } from "./place.ts";
+import { SignIn } from "./sign-in.tsx";
+import { StreamPage } from "./stream/stream-page.tsx";
+import { mustSignIn, useDocument } from "./use-document.ts";
+
+export function App() {
+  const { path } = place.value;
+  const [view, first = "", second = ""] = path;
+  // Other views need it for alarms, and for what this person may do.
+  const { document: overview, trouble } = useDocument<OverviewDocument>("overview");
+  useEffect(listen, []);
+  usePlace(path, overview !== undefined);
+  if (mustSignIn.value) return <SignIn />;
+  const allow = overview?.allow ?? [];
+  return (
+    <>
+      <PageHeader view={view} overview={overview} />
+      <main id="main" tabIndex={-1} aria-labelledby="title">
+        {/* An old overview would go on saying "safe" after the agent has died. */}
+        {view === undefined &&
+          (overview && !trouble ? <Overview overview={overview} /> : <Pending trouble={trouble} />)}
+        {view === "streams" && (
+          <StreamPage
+            {...{ account: first, stream: second, alarms: overview?.alarms ?? [] }}
+            mayRestore={allow.includes("restore")}
+          />
+        )}
+        {view === "cluster" && <ClusterPage mayRecover={allow.includes("recover")} />}
+        {view === "drills" &&
+          (first ? <DrillReport id={first} repository={overview?.repository ?? ""} /> : <DrillList />)}
+      </main>
+    </>
+  );
+}
+
+/** A new view has its own title, and begins where a new page would. */
+function usePlace(path: readonly string[], isLoaded: boolean): void {
+  const isFirst = useRef(true);
+  const key = path.join("/");
+  useEffect(() => {
+    const name = path.at(-1) ?? "";
+    document.title =
+      name === "" ? "Relight" : `${visibleText(name).replace(/^(?:cluster|drills)$/, capitalized)} · Relight`;
+    if (!isFirst.current) document.getElementById("main")?.focus({ preventScroll: true });
+    isFirst.current = false;
+  }, [key]);
+  useEffect(scrollBack, [key, isLoaded]);
+}
+
+const capitalized = (word: string): string => word[0]?.toUpperCase() + word.slice(1);

@@ -1,0 +1,81 @@
+import { useEffect, useState } from "preact/hooks";
+import type { ClusterDocument } from "../../server/api.ts";
+import { jobs } from "../live.ts";
+import { Findings } from "../parts/findings.tsx";
+import { JobProgress } from "../parts/job-progress.tsx";
+import { Mark } from "../parts/mark.tsx";
+import { Pending } from "../parts/pending.tsx";
+import { TroubleNote } from "../parts/trouble-note.tsx";
+import { choose, place } from "../place.ts";
+import { useDocument } from "../use-document.ts";
+import { RecoveryPlan } from "./recovery-plan.tsx";
+import { ServerTable } from "./server-table.tsx";
+
+const duration = "This takes about 15 s …";
+
+export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
+  // A look takes its time, so there is another one only when somebody asks, or has recovered the cluster.
+  const [looks, setLooks] = useState(0);
+  const { query } = place.value;
+  const job = query.get("job");
+  const gone = (query.get("gone") ?? "").split(",").filter((name) => name !== "");
+  const wanted = new URLSearchParams(gone.map((name) => ["gone", name]));
+  const { document, trouble, isLoading } = useDocument<ClusterDocument>(`cluster?${wanted}`, looks);
+  const state = jobs.value.get(job ?? "")?.state;
+  useEffect(() => {
+    if (state !== "done") return;
+    choose({ gone: null });
+    setLooks((last) => last + 1);
+  }, [state]);
+  // While the plan for other servers is made, what was seen of them stays.
+  const [last, setLast] = useState(document);
+  if (document && document !== last) setLast(document);
+  const shown = document ?? last;
+  if (!shown) return <Pending trouble={trouble} text={`Looking at the cluster, twice. ${duration}`} />;
+  const { summary, findings, servers } = shown;
+  const healthy = servers.filter((server) => server.state === "safe").length;
+  const isWhole = healthy === servers.length && healthy > 0;
+  // Healthy servers can hold streams that are in danger.
+  const worst = findings.find(({ severity }) => severity !== "safe");
+  const setGone = (name: string, isGone: boolean): void =>
+    choose({ gone: [...gone.filter((one) => one !== name), ...(isGone ? [name] : [])].join(",") });
+  return (
+    <>
+      <div class="headline">
+        <h1 id="title">
+          <Mark state={isWhole ? (worst?.severity ?? "safe") : "wrong"} />
+          {isWhole && servers.length === 1
+            ? "The server is healthy."
+            : `${isWhole ? "All" : `${healthy} of`} ${servers.length} servers are healthy.`}
+          {isWhole && worst && " Some findings need your attention."}
+        </h1>
+        <button type="button" disabled={isLoading} onClick={() => setLooks(looks + 1)}>
+          Look again
+        </button>
+        <p role="status" class="soft">
+          {isLoading && `Looking again. ${duration}`}
+        </p>
+      </div>
+      {job && <JobProgress id={job} />}
+      <TroubleNote trouble={trouble} />
+      {findings.length > 0 && (
+        <section aria-labelledby="findings">
+          <h2 id="findings">Findings</h2>
+          <Findings findings={findings.map(({ severity, ...finding }) => ({ ...finding, state: severity }))} />
+        </section>
+      )}
+      <section aria-labelledby="servers">
+        <h2 id="servers">Servers</h2>
+        <ServerTable {...{ servers, gone }} onGone={setGone} />
+      </section>
+      <section aria-labelledby="plan">
+        <h2 id="plan">Plan</h2>
+        {document && !isLoading ? (
+          <RecoveryPlan cluster={document} mayRecover={mayRecover && state !== "running"} />
+        ) : (
+          <p class="soft">{trouble ? summary : "Making the plan …"}</p>
+        )}
+      </section>
+    </>
+  );
+}

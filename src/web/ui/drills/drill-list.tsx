@@ -1,0 +1,65 @@
+import { formatSeconds } from "../../../format-seconds.ts";
+import { groupDigits } from "../../../group-digits.ts";
+import type { DrillsDocument } from "../../server/api.ts";
+import { Command } from "../parts/command.tsx";
+import { Mark } from "../parts/mark.tsx";
+import { Pending } from "../parts/pending.tsx";
+import { Time } from "../parts/time.tsx";
+import { linkTo } from "../place.ts";
+import { useDocument } from "../use-document.ts";
+
+export function DrillList() {
+  const { document, trouble } = useDocument<DrillsDocument>("drills");
+  if (!document) return <Pending trouble={trouble} />;
+  const { drills } = document;
+  return (
+    <>
+      <div class="headline">
+        <h1 id="title">Drills</h1>
+        <p class="lead">A drill restores streams into an empty server, and compares every message and consumer.</p>
+      </div>
+      {drills.length === 0 ? (
+        <>
+          <p>No drill has run yet. To run one:</p>
+          <Command text="relight drill restore" />
+        </>
+      ) : (
+        <table class="drills">
+          <thead>
+            <tr>
+              <th scope="col">Drill</th>
+              <th scope="col">Result</th>
+              <th scope="col" class="number streams">
+                Streams
+              </th>
+              <th scope="col" class="number messages">
+                Messages
+              </th>
+              <th scope="col" class="number">
+                Took
+              </th>
+            </tr>
+          </thead>
+          <tbody>
+            {drills.map(({ id, at, passed, streams, messages, totalMs }) => (
+              <tr key={id}>
+                <th scope="row">
+                  <a href={linkTo(["drills", id])}>
+                    <Time at={at} isFull />
+                  </a>
+                </th>
+                <td>
+                  <Mark state={passed ? "safe" : "wrong"} />
+                  {passed ? "all came back" : "not all came back"}
+                </td>
+                <td class="number streams">{groupDigits(streams)}</td>
+                <td class="number messages">{groupDigits(messages)}</td>
+                <td class="number">{formatSeconds(totalMs / 1_000)}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      )}
+    </>
+  );
+}

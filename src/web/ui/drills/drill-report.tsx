@@ -1,0 +1,79 @@
+import { formatSeconds } from "../../../format-seconds.ts";
+import { groupDigits } from "../../../group-digits.ts";
+import type { DrillDocument } from "../../server/api.ts";
+import { Mark } from "../parts/mark.tsx";
+import { Pending } from "../parts/pending.tsx";
+import { Time } from "../parts/time.tsx";
+import { useDocument } from "../use-document.ts";
+
+interface Props {
+  readonly id: string;
+  readonly repository: string;
+}
+
+/** One drill, also for paper. */
+export function DrillReport({ id, repository }: Props) {
+  const { document: drill, trouble } = useDocument<DrillDocument>(`drills/${encodeURIComponent(id)}`, 0);
+  if (!drill) return <Pending trouble={trouble} />;
+  const { at, passed, streams, messages, totalMs, serverVersion, phases, results, signature } = drill;
+  return (
+    <article class="report">
+      <div class="headline">
+        <p class="soft">
+          Restore drill of <Time at={at} isFull />, from {repository}
+        </p>
+        <h1 id="title">
+          <Mark state={passed ? "safe" : "wrong"} />
+          {passed
+            ? `Everything came back: ${groupDigits(messages)} messages of ${groupDigits(streams)} ${streams === 1 ? "stream" : "streams"}.`
+            : "Not everything came back."}
+        </h1>
+        <button type="button" onClick={() => print()}>
+          Print
+        </button>
+      </div>
+      <dl class="facts">
+        <div>
+          <dt>Restored into</dt>
+          <dd>nats-server {serverVersion}</dd>
+        </div>
+        {phases.map(({ name, ms }) => (
+          <div key={name}>
+            <dt>{name}</dt>
+            <dd>{formatSeconds(ms / 1_000)}</dd>
+          </div>
+        ))}
+        <div>
+          <dt>All together</dt>
+          <dd>{formatSeconds(totalMs / 1_000)}</dd>
+        </div>
+      </dl>
+      <table class="results">
+        <thead>
+          <tr>
+            <th scope="col">Stream</th>
+            <th scope="col" class="number">
+              Messages
+            </th>
+            <th scope="col">Compared with the backup</th>
+          </tr>
+        </thead>
+        <tbody>
+          {results.map(({ stream, messages: restored, text, passed: isSame }) => (
+            <tr key={stream}>
+              <th scope="row">
+                <Mark state={isSame ? "safe" : "wrong"} />
+                {stream}
+              </th>
+              <td class="number">{groupDigits(restored)}</td>
+              <td>{text}</td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      <p class="soft signature">
+        Whoever has the repository's key can check this report: <code>relight drill verify-report {signature}</code>
+      </p>
+    </article>
+  );
+}

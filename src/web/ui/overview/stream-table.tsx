@@ -1,0 +1,103 @@
+import { useMemo, useRef } from "preact/hooks";
+import { groupDigits } from "../../../group-digits.ts";
+import type { PageState, StreamRow } from "../../server/api.ts";
+import { stateNames } from "../parts/mark.tsx";
+import { choose, place } from "../place.ts";
+import { choiceIn, chosenStreams, directionOf, type Order } from "./stream-choice.ts";
+import { StreamLine } from "./stream-line.tsx";
+import { useVisibleRows } from "./visible-rows.ts";
+
+const columns: readonly { readonly name: string; readonly order?: Order; readonly kind: string }[] = [
+  { name: "Stream", order: "name", kind: "stream" },
+  { name: "Safe until", order: "until", kind: "until" },
+  { name: "Would be lost", order: "loss", kind: "loss number" },
+  { name: "Restore takes", order: "restore", kind: "restore number" },
+  { name: "Last proven", order: "proven", kind: "proven" },
+  { name: "Messages", order: "messages", kind: "messages number" },
+  { name: "Size", order: "size", kind: "size number" },
+  { name: "Trend", kind: "trend" },
+  { name: "Unexpected", order: "state", kind: "unexpected" },
+];
+
+export function StreamTable({ streams }: { readonly streams: readonly StreamRow[] }) {
+  const { query } = place.value;
+  const choice = choiceIn(query);
+  const rows = useMemo(() => chosenStreams(streams, choice), [streams, query]);
+  const body = useRef<HTMLTableSectionElement>(null);
+  const { first, end, height } = useVisibleRows(body, rows.length);
+  const hasAccounts = useMemo(() => new Set(streams.map(({ account }) => account)).size > 1, [streams]);
+  // Clicks cycle through one direction, the other direction, and the default order.
+  const sortBy = (order: Order): void =>
+    choose({ sort: choice.order !== order ? order : choice.isReversed ? null : `-${order}` });
+  return (
+    <section aria-labelledby="streams">
+      <div class="choice">
+        <h2 id="streams">Streams</h2>
+        <input
+          type="search"
+          aria-label="Find streams"
+          placeholder="Find streams"
+          value={choice.text}
+          onInput={({ currentTarget: { value } }) => choose({ find: value })}
+        />
+        <States streams={streams} chosen={choice.state} />
+        <p role="status" class="soft">
+          {rows.length < streams.length && `${groupDigits(rows.length)} of ${groupDigits(streams.length)} streams`}
+        </p>
+      </div>
+      <table class="streams" aria-rowcount={rows.length + 1}>
+        <thead>
+          <tr aria-rowindex={1}>
+            {columns.map(({ name, order, kind }) => (
+              <th
+                key={name}
+                scope="col"
+                class={kind}
+                aria-sort={order === choice.order ? directionOf(choice) : undefined}
+              >
+                {order ? (
+                  <button type="button" onClick={() => sortBy(order)}>
+                    {name}
+                  </button>
+                ) : (
+                  name
+                )}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody ref={body}>
+          <Gap height={first * height} />
+          {rows.slice(first, end).map((row, index) => (
+            <StreamLine key={`${row.account}/${row.stream}`} {...{ row, hasAccounts }} index={first + index + 2} />
+          ))}
+          <Gap height={(rows.length - end) * height} />
+        </tbody>
+      </table>
+    </section>
+  );
+}
+
+/** In the place of rows that are not in the document. */
+const Gap = ({ height }: { readonly height: number }) => (
+  // biome-ignore lint/a11y/noAriaHiddenOnFocusable: nothing in it takes the focus
+  <tr class="gap" aria-hidden="true">
+    <td style={{ height: `${height}px` }} />
+  </tr>
+);
+
+function States({ streams, chosen }: { readonly streams: readonly StreamRow[]; readonly chosen: PageState | null }) {
+  const counts = useMemo(() => Object.groupBy(streams, ({ state }) => state), [streams]);
+  const states = (["wrong", "late", "safe"] as const).filter((state) => counts[state]);
+  if (states.length < 2 && chosen === null) return null;
+  return (
+    <fieldset class="states" aria-label="Show">
+      {[null, ...states].map((state) => (
+        <button key={state} type="button" aria-pressed={state === chosen} onClick={() => choose({ state })}>
+          {state ? stateNames[state] : "All"}{" "}
+          <span class="soft">{groupDigits(state ? (counts[state]?.length ?? 0) : streams.length)}</span>
+        </button>
+      ))}
+    </fieldset>
+  );
+}

@@ -1,0 +1,274 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readdirSync, readFileSync } from "node:fs";
+import type { Readable } from "node:stream";
+import { after, afterEach, before, beforeEach, describe, it } from "node:test";
+import { gzipSync } from "node:zlib";
+import type { Browser, Locator, Page } from "playwright-core";
+import { openBrowser } from "../../../test/support/page/open-browser.ts";
+import { overviewDocument, streamRow } from "../../../test/support/page/page-documents.ts";
+import { empty, locked, many, shop, unreadable } from "../../../test/support/page/scenes.ts";
+import { type Answers, StandInServer } from "../../../test/support/page/stand-in-server.ts";
+import { PageClient } from "../../../test/support/page-client.ts";
+import { publishAll } from "../../../test/support/publish.ts";
+import { startRelight } from "../../../test/support/relight-process.ts";
+import { openShop, orders, user } from "../../../test/support/shop.ts";
+import type { StreamDocument } from "../server/api.ts";
+
+describe("the page in a browser", () => {
+  let browser: Browser;
+  let server: StandInServer;
+  let page: Page;
+  /** Whatever the page asks for has to be there. */
+  let home: string;
+  let faults: string[];
+
+  before(async () => {
+    [browser, server] = await Promise.all([openBrowser(), StandInServer.start(shop)]);
+  });
+  after(async () => {
+    await browser?.close();
+    await server?.[Symbol.asyncDispose]();
+  });
+  beforeEach(async () => {
+    server.answers = shop;
+    server.orders.length = 0;
+    home = server.address;
+    faults = [];
+    page = await browser.newPage({ viewport: { width: 1400, height: 900 } });
+    page.setDefaultTimeout(120_000);
+    page.on("pageerror", (error) => faults.push(String(error)));
+    // Also what the server's security policy has blocked.
+    page.on("console", (message) => {
+      if (message.type() === "error" && !message.text().includes("Failed to load resource"))
+        faults.push(message.text());
+    });
+    page.on("request", (request) => {
+      if (!request.url().startsWith(home) && !request.url().startsWith("data:")) faults.push(request.url());
+    });
+  });
+  afterEach(async () => {
+    await page.close();
+    assert.deepEqual(faults, []);
+  });
+
+  const open = async (hash = "", answers: Answers = shop): Promise<void> => {
+    server.answers = answers;
+    await page.goto(server.address + hash);
+  };
+  const streams = (): Promise<readonly string[]> => page.locator("table.streams tbody a").allInnerTexts();
+  const role = (name: Parameters<Page["getByRole"]>[0], text: string | RegExp): Locator =>
+    page.getByRole(name, { name: text });
+  const moment = async (): Promise<string> => {
+    const hash = (await page.evaluate("location.hash")) as string;
+    return new URLSearchParams(hash.split("?")[1]).get("at") ?? "";
+  };
+
+  it("begins with what is wrong and what to do, and shows the worst streams first", async () => {
+    await open();
+    await role("heading", /^Wrong: APP\/ORDERS: it was deleted/).waitFor();
+    await role("heading", "3 alarms").waitFor();
+    assert.match(
+      (await page.locator(".findings li").nth(1).textContent()) ?? "",
+      /PAYMENTS has not been backed up[\s\S]*relight cluster status/,
+    );
+    assert.deepEqual((await streams()).slice(0, 4), ["APP/ORDERS", "APP/PAYMENTS", "APP/TELEMETRY", "APP/INVOICES"]);
+    assert.match((await role("row", /APP\/PAYMENTS/).textContent()) ?? "", /74 min of 15 min/);
+  });
+
+  it("filters and sorts, and the address has the choice", async () => {
+    await open();
+    await role("searchbox", "Find streams").fill("kv_");
+    await page.getByText("3 of 21 streams").waitFor();
+    await role("button", "Messages").click();
+    assert.deepEqual(await streams(), ["APP/KV_prices", "APP/KV_features", "APP/KV_sessions"]);
+    assert.equal(await role("columnheader", "Messages").getAttribute("aria-sort"), "descending");
+    await page.reload();
+    await page.getByText("3 of 21 streams").waitFor();
+    assert.deepEqual(await streams(), ["APP/KV_prices", "APP/KV_features", "APP/KV_sessions"]);
+    await role("searchbox", "Find streams").fill("");
+    await role("button", /^Wrong/).click();
+    assert.deepEqual(await streams(), ["APP/PAYMENTS", "APP/ORDERS"]);
+  });
+
+  it("restores a stream to a moment, with the keyboard alone", async () => {
+    await open();
+    await role("searchbox", "Find streams").focus();
+    await page.keyboard.type("app/orders");
+    await page.getByText("1 of 21 streams").waitFor();
+    await tabTo("APP/ORDERS");
+    await page.keyboard.press("Enter");
+    await role("heading", "Wrong: ORDERS").waitFor();
+    assert.equal(await page.title(), "ORDERS · Relight");
+
+    await tabTo("Look at the time before");
+    await page.keyboard.press("Enter");
+    const at = await moment();
+    const { backups, events } = shop["GET streams/APP/ORDERS"] as StreamDocument;
+    const purge = events.find(({ kind }) => kind === "purge")?.at ?? "";
+    assert.equal(at, backups.findLast((backup) => backup.at < purge)?.at);
+
+    await tabTo("Show the plan");
+    await page.keyboard.press("Enter");
+    await page.getByText("Restore 48,211 messages into it").waitFor();
+    const wish = { account: "APP", stream: "ORDERS", at, as: "ORDERS_RESTORED", replace: false };
+    assert.deepEqual(server.orders, [{ to: "POST restore/plan", body: wish }]);
+    assert.ok(await role("button", "Restore").isDisabled(), "nothing was typed yet");
+    await page.keyboard.press("Tab");
+    await page.keyboard.type("ORDERS_RESTORED");
+    await page.keyboard.press("Enter");
+    await role("heading", "Restore of ORDERS as ORDERS_RESTORED").waitFor();
+    assert.deepEqual(server.orders[1], { to: "POST restore", body: { plan: "4c1f", confirm: "ORDERS_RESTORED" } });
+
+    // The server tells how it goes on.
+    server.events.send("job", { ...shop["GET jobs/7"], state: "done", text: "48,211 messages are back" });
+    await page.getByText("48,211 messages are back").waitFor();
+  });
+
+  /** Presses Tab until the focus is on something with this text. */
+  async function tabTo(text: string): Promise<void> {
+    for (let pressed = 0; pressed < 60; pressed++) {
+      await page.keyboard.press("Tab");
+      if (((await page.evaluate("document.activeElement.textContent")) as string).includes(text)) return;
+    }
+    assert.fail(`no Tab leads to "${text}"`);
+  }
+
+  it("shows texts of users as text", async () => {
+    await open("#/streams/APP/ORDERS");
+    const payload = page.getByText("<img src=x onerror=alert(1)>").first();
+    await payload.click();
+    assert.equal(await page.locator("img").count(), 0);
+    assert.equal(await page.locator("pre:visible").textContent(), "<img src=x onerror=alert(1)>");
+  });
+
+  it("picks a moment with a click on the timeline", async () => {
+    await open("#/streams/APP/ORDERS");
+    const chart = page.locator(".u-over");
+    const { width = 0 } = (await chart.boundingBox()) ?? {};
+    await chart.click({ position: { x: width / 2, y: 50 } });
+    await page.waitForFunction("location.hash.includes('at=')");
+    const at = await moment();
+    // The timeline has 400 backups, one each 20 minutes.
+    const hours = (Date.now() - Date.parse(at)) / 3_600_000;
+    assert.ok(Math.abs(hours - 67) < 3, `${hours} h ago`);
+  });
+
+  it("recovers a cluster only after the name of the server was typed", async () => {
+    await open("#/cluster");
+    await page.getByLabel("plan as if n3 will not come back").check();
+    await page.getByText("Remove n3 from the cluster").waitFor();
+    const recover = role("button", "Recover the cluster");
+    await page.getByLabel("Type n3 to confirm").fill("n1");
+    assert.ok(await recover.isDisabled());
+    await page.getByLabel("Type n3 to confirm").fill("n3");
+    await recover.click();
+    await role("heading", "Recovery of the cluster").waitFor();
+    assert.deepEqual(server.orders, [{ to: "POST recover", body: { plan: "9a", confirm: ["n3"] } }]);
+  });
+
+  it("shows 10,000 streams within a second, scrolls smoothly, and has few of them in the document", async (t) => {
+    // Processor time, as other tests run beside this one.
+    const devtools = await page.context().newCDPSession(page);
+    await devtools.send("Performance.enable", { timeDomain: "threadTicks" });
+    const busyMs = async (): Promise<number> => {
+      const { metrics } = await devtools.send("Performance.getMetrics");
+      return (metrics.find(({ name }) => name === "TaskDuration")?.value ?? Number.NaN) * 1_000;
+    };
+    await open("", many);
+    await role("heading", /10000 streams/).waitFor();
+    const shownMs = await busyMs();
+    assert.ok((await streams()).length < 120);
+    const before = await busyMs();
+    const { frames, blank } = (await page.evaluate(scrolling)) as { readonly frames: number; readonly blank: number };
+    const frameMs = ((await busyMs()) - before) / frames;
+    t.diagnostic(`${shownMs.toFixed()} ms until the streams were there, ${frameMs.toFixed(1)} ms for each frame`);
+    assert.ok(shownMs < 1_000, `it took ${shownMs} ms`);
+    // A frame of 60 a second has 17 ms. Processors that others use too are slower.
+    assert.ok(frameMs < 40, `each frame took ${frameMs} ms`);
+    assert.equal(blank, 0, "frames without rows");
+  });
+
+  it("says what to do where there is nothing, and where the repository cannot be read", async () => {
+    await open("", empty);
+    await page.getByText("Begin with: relight backup").waitFor();
+    await open("", unreadable);
+    await page.reload();
+    await role("heading", /cannot be read: connection refused/).waitFor();
+    await page.getByText("See whether the store runs").waitFor();
+  });
+
+  it("asks who it is where the server does, and says why it was not let in", async () => {
+    await open("", locked);
+    await page.getByLabel("Name").fill("alice");
+    await page.getByLabel("Password").fill("wrong");
+    await page.keyboard.press("Enter");
+    await page.getByRole("alert").getByText("the name or the password is wrong").waitFor();
+    assert.deepEqual(server.orders, [{ to: "POST session", body: { user: "alice", password: "wrong" } }]);
+  });
+
+  it("shows control characters in names as codes, and links to the real stream", async () => {
+    const stream = "A\x1b[31m\u202eB";
+    await open("", { ...shop, "GET overview": overviewDocument([streamRow(stream)]) });
+    const link = role("link", String.raw`A\x1b[31m\u202eB`);
+    assert.ok((await link.getAttribute("href"))?.endsWith(encodeURIComponent(stream)));
+    assert.ok(!(await page.locator("body").textContent())?.includes(stream));
+  });
+
+  it("shows a real repository with relight web, and restores a stream for somebody who may", async () => {
+    await using story = await openShop("2.15");
+    const path = (name: string): string => story.server.path(name);
+    process.env.XDG_STATE_HOME = path("state");
+    await publishAll(story.server.nc, [...orders(1, 30), user("alice", "green")]);
+    await story.backUp();
+    const { child, ended } = startRelight(path("home"), [
+      // Without a server's address it would ask the usual one, which is not this test's.
+      ...["web", "--listen", "0", "-r", path("repository"), "--server", story.server.server.url],
+    ]);
+    try {
+      home = String((await once(child.stdout as Readable, "data"))[0]).trim();
+      await page.goto(home);
+      await role("heading", /^Safe: 3 streams are safe/).waitFor();
+      await role("link", "KV_users").click();
+      await page.getByText("alice", { exact: true }).waitFor();
+      await role("link", "Streams").click();
+      await role("link", "ORDERS").click();
+      await page.getByText("order 30").first().click();
+      await page.getByText("Message 30 on orders.us").waitFor();
+    } finally {
+      child.kill();
+      await ended;
+    }
+
+    await using served = await PageClient.ofStory(story, ["restore"]);
+    home = served.address;
+    await page.goto(`${home}#/streams/%24G/ORDERS`);
+    await page.getByLabel("Name").fill("alice");
+    await page.getByLabel("Password").fill("correct horse");
+    await page.keyboard.press("Enter");
+    await role("button", "Show the plan").click();
+    await page.getByLabel("Type ORDERS_RESTORED to confirm").fill("ORDERS_RESTORED");
+    await role("button", "Restore").click();
+    await page.getByText("30 messages are back in ORDERS_RESTORED.").waitFor();
+    assert.equal((await story.server.session.api.streamInfo("ORDERS_RESTORED")).state.messages, 30);
+  });
+
+  it("takes less than 150 KB", () => {
+    const directory = new URL("../../../dist/ui/", import.meta.url);
+    const files = readdirSync(directory).map((name) => gzipSync(readFileSync(new URL(name, directory))).length);
+    assert.ok(files.length >= 3);
+    assert.ok(files.reduce((sum, size) => sum + size, 0) < 150 * 1024, `${files} bytes`);
+  });
+});
+
+/** Scrolls through the table, 120 pixels a frame. A frame is blank if the middle of the window shows no row. */
+const scrolling = `(async () => {
+  let blank = 0;
+  const frames = 120;
+  for (let frame = 0; frame < frames; frame++) {
+    scrollBy(0, 120);
+    await new Promise(requestAnimationFrame);
+    if (scrollY > 1000 && !document.elementFromPoint(innerWidth / 2, innerHeight / 2)?.closest("[aria-rowindex]")) blank++;
+  }
+  return { frames, blank };
+})()`;

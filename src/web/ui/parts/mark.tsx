@@ -1,0 +1,21 @@
+import type { PageState } from "../../server/api.ts";
+
+const shapes: Readonly<Record<PageState, string>> = {
+  safe: "M8 4.5a3.5 3.5 0 1 0 0 7a3.5 3.5 0 0 0 0-7z",
+  late: "M8 2 15 14H1z",
+  wrong: "M8 .5 15.5 8 8 15.5.5 8z",
+};
+
+export const stateNames: Readonly<Record<PageState, string>> = { safe: "Safe", late: "Due", wrong: "Wrong" };
+
+/** A state as colour, shape and, for those who do not see them, word. */
+export function Mark({ state }: { readonly state: PageState }) {
+  return (
+    <span class={`mark ${state}`}>
+      <svg viewBox="0 0 16 16" aria-hidden="true">
+        <path d={shapes[state]} />
+      </svg>
+      <span class="unseen">{stateNames[state]}: </span>
+    </span>
+  );
+}

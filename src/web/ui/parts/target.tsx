@@ -1,0 +1,26 @@
+import type { StreamRow } from "../../server/api.ts";
+import { spanText } from "../texts.ts";
+
+interface Props {
+  /** null: not known. */
+  readonly ms: number | null;
+  /** null: nothing is promised. */
+  readonly atMostMs: number | null;
+}
+
+/** A span against what was promised: "4 min of 15 min". */
+export function Target({ ms, atMostMs }: Props) {
+  if (ms === null) return <span class="soft">not known</span>;
+  const isMissed = atMostMs !== null && ms > atMostMs;
+  return (
+    <>
+      {isMissed ? <strong class="wrong">{spanText(ms)}</strong> : ms === 0 ? "nothing" : spanText(ms)}
+      {atMostMs !== null && ms > 0 && <small> of {spanText(atMostMs)}</small>}
+    </>
+  );
+}
+
+/** What would be lost now. A deleted stream has already lost whatever came after its last backup. */
+export function Loss({ row: { vanishedAt, lossMs, target } }: { readonly row: StreamRow }) {
+  return vanishedAt === null ? <Target ms={lossMs} atMostMs={target.loseAtMostMs} /> : <span>deleted</span>;
+}

@@ -1,0 +1,41 @@
+import type { ErrorDocument } from "../server/api.ts";
+
+/** What the server said in place of a document, or that it said nothing. */
+export class Trouble extends Error {
+  readonly hint: string;
+  /** Of HTTP; 0: there was no answer. */
+  readonly status: number;
+
+  constructor({ message, hint }: Omit<ErrorDocument, "code">, status: number) {
+    super(message);
+    this.hint = hint;
+    this.status = status;
+  }
+}
+
+interface Request {
+  readonly method?: "GET" | "POST" | "DELETE";
+  readonly body?: unknown;
+  readonly signal?: AbortSignal;
+}
+
+/** `path`: below /api/. Throws Trouble, and the signal's reason. */
+export async function ask<Document>(path: string, { method = "GET", body, signal }: Request = {}): Promise<Document> {
+  const content =
+    body === undefined ? {} : { body: JSON.stringify(body), headers: { "content-type": "application/json" } };
+  const response = await fetch(`api/${path}`, { method, ...content, signal: signal ?? null }).catch(() => {
+    signal?.throwIfAborted();
+    throw new Trouble(
+      {
+        message: "Relight does not answer, so the state of the backups is unknown",
+        hint: "Check that it is still running. This page keeps trying.",
+      },
+      0,
+    );
+  });
+  const answer = (await response.json().catch(() => undefined)) as unknown;
+  signal?.throwIfAborted();
+  if (response.ok) return answer as Document;
+  const unknown = { message: `the server answered with status ${response.status}`, hint: "Read its log." };
+  throw new Trouble((answer as ErrorDocument | undefined) ?? unknown, response.status);
+}

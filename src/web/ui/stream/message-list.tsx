@@ -1,0 +1,122 @@
+import { useEffect, useState } from "preact/hooks";
+import { formatBytes } from "../../../format-bytes.ts";
+import type { MessageDocument, MessagesDocument, StreamDocument } from "../../server/api.ts";
+import { Time } from "../parts/time.tsx";
+import { TroubleNote } from "../parts/trouble-note.tsx";
+import { ask } from "../server.ts";
+import { useAction } from "../use-action.ts";
+
+interface Props {
+  /** Of the stream on the server. */
+  readonly path: string;
+  readonly kind: StreamDocument["kind"];
+  readonly at: string;
+  readonly isNewest: boolean;
+}
+
+const things = { stream: "Messages", bucket: "Keys", objects: "Objects" } as const;
+
+/** What the stream held at a moment, newest first. */
+export function MessageList({ path, kind, at, isNewest }: Props) {
+  const [typed, setTyped] = useState("");
+  const [wanted, setWanted] = useState("");
+  const [shown, setShown] = useState<MessagesDocument>({ at, messages: [], warnings: [], next: null });
+  const { run, isRunning, trouble } = useAction();
+  const load = (before: number | null): Promise<void> =>
+    run(async () => {
+      const query = new URLSearchParams({ limit: "20" });
+      if (!isNewest) query.set("at", at);
+      if (before !== null) query.set("before", String(before));
+      if (wanted !== "") query.set("subject", subjectOf(wanted, kind));
+      const found = await ask<MessagesDocument>(`${path}/messages?${query}`);
+      const earlier = before === null ? [] : shown.messages;
+      setShown({ ...found, at, messages: [...earlier, ...found.messages] });
+    });
+  useEffect(() => void load(null), [wanted]);
+  const { messages, warnings, next } = shown;
+  return (
+    <section aria-labelledby="messages">
+      <h2 id="messages">
+        {things[kind]} at <Time at={shown.at} isFull />
+      </h2>
+      <form
+        class="find"
+        onSubmit={(event) => {
+          event.preventDefault();
+          setWanted(typed.trim());
+        }}
+      >
+        <input
+          type="search"
+          aria-label={kind === "stream" ? "Subject" : "Name"}
+          placeholder={{ stream: "Subject, such as orders.*", bucket: "Key, such as users.*", objects: "Name" }[kind]}
+          value={typed}
+          onInput={({ currentTarget: { value } }) => setTyped(value)}
+        />
+        <button type="submit">Find</button>
+      </form>
+      <TroubleNote trouble={trouble} />
+      {warnings.map((warning) => (
+        <p key={warning} class="note late">
+          Not exact: {warning}.
+        </p>
+      ))}
+      <ul class="contents" aria-busy={isRunning}>
+        {messages.map((message) => (
+          <Message key={message.sequence} message={message} />
+        ))}
+      </ul>
+      <p role="status" class="soft">
+        {isRunning ? "Loading …" : messages.length === 0 && !trouble && "Nothing was found."}
+      </p>
+      {next !== null && (
+        <button type="button" disabled={isRunning} onClick={() => load(next)}>
+          Show older ones
+        </button>
+      )}
+    </section>
+  );
+}
+
+function Message({
+  message: { sequence, time, subject, name, headers, text, bytes },
+}: {
+  readonly message: MessageDocument;
+}) {
+  return (
+    <li>
+      <details>
+        <summary>
+          <bdi>{name ?? subject}</bdi>
+          <span class="soft">{formatBytes(bytes)}</span>
+          <span class="soft">
+            <Time at={time} />
+          </span>
+          <code>{text === null ? "binary" : text.slice(0, 200)}</code>
+        </summary>
+        <p class="soft">
+          Message {sequence} on <bdi>{subject}</bdi>
+        </p>
+        {headers.length > 0 && (
+          <dl>
+            {headers.map(([header, value], index) => (
+              <div key={index}>
+                <dt>{header}</dt>
+                <dd>{value}</dd>
+              </div>
+            ))}
+          </dl>
+        )}
+        {text !== null && <pre>{text}</pre>}
+      </details>
+    </li>
+  );
+}
+
+/** The subject under which a bucket has what somebody calls by its name. */
+function subjectOf(name: string, kind: StreamDocument["kind"]): string {
+  if (kind === "stream") return name;
+  if (kind === "bucket") return `$KV.*.${name}`;
+  const bytes = String.fromCharCode(...new TextEncoder().encode(name));
+  return `$O.*.M.${btoa(bytes).replaceAll("+", "-").replaceAll("/", "_")}`;
+}

@@ -1,0 +1,32 @@
+import type { BackupPoint, StreamEvent } from "../../server/api.ts";
+
+/** The time of the last backup before a time. */
+export const backupBefore = (backups: readonly BackupPoint[], time: string): string | undefined =>
+  backups.findLast(({ at }) => at < time)?.at;
+
+export const backupAfter = (backups: readonly BackupPoint[], time: string): string | undefined =>
+  backups.find(({ at }) => at > time)?.at;
+
+/** For an input of type datetime-local, which knows no time zones: "2026-12-18T14:32:10" in the browser's. */
+export function localTime(time: string): string {
+  const at = new Date(time);
+  return new Date(at.getTime() - at.getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
+}
+
+/** What each kind of event is called, and how bad it is. */
+export const eventKinds = {
+  purge: { name: "Purged", state: "late" },
+  deleted: { name: "Messages deleted", state: "late" },
+  "created-anew": { name: "Created anew", state: "wrong" },
+  "went-back": { name: "Went back", state: "wrong" },
+  vanished: { name: "Vanished", state: "wrong" },
+  differed: { name: "Backups repaired", state: "wrong" },
+  failed: { name: "Not backed up", state: "wrong" },
+  alarm: { name: "Alarm", state: "wrong" },
+  "failed-drill": { name: "Failed drill", state: "wrong" },
+  drill: { name: "Drill", state: "safe" },
+} as const satisfies Readonly<Record<StreamEvent["kind"], unknown>>;
+
+/** After these the stream no longer has what it had. */
+export const losesMessages = (kind: StreamEvent["kind"]): boolean =>
+  ["purge", "deleted", "created-anew", "went-back", "vanished"].includes(kind);

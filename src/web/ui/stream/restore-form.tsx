@@ -1,0 +1,81 @@
+import { useState } from "preact/hooks";
+import type { RestorePlanDocument, RestoreWish, StreamRow } from "../../server/api.ts";
+import { Time } from "../parts/time.tsx";
+import { TroubleNote } from "../parts/trouble-note.tsx";
+import { ask } from "../server.ts";
+import { useAction } from "../use-action.ts";
+import { RestorePlan } from "./restore-plan.tsx";
+
+interface Props {
+  readonly row: StreamRow;
+  readonly at: string;
+  readonly isNewest: boolean;
+  readonly mayRestore: boolean;
+}
+
+/** Asks for the plan of a restore. Any other wish makes the plan void. */
+export function RestoreForm({ row: { account, stream, vanishedAt }, at, isNewest, mayRestore }: Props) {
+  const isGone = vanishedAt !== null;
+  const [isRenamed, setRenamed] = useState(!isGone);
+  const [name, setName] = useState(`${stream}_RESTORED`);
+  // A plan keeps its moment, even if a newer backup arrives while the person reads it.
+  const [plan, setPlan] = useState<RestorePlanDocument & { readonly at: string }>();
+  const { run, isRunning, trouble } = useAction();
+  const makePlan = async (): Promise<void> => {
+    const wish: RestoreWish = {
+      account,
+      stream,
+      at: isNewest ? null : at,
+      as: isRenamed ? name : null,
+      replace: !isRenamed && !isGone,
+    };
+    setPlan({ ...(await ask<RestorePlanDocument>("restore/plan", { method: "POST", body: wish })), at });
+  };
+  return (
+    <section aria-labelledby="restore">
+      <h2 id="restore">Restore</h2>
+      <form
+        class="wish"
+        onChange={() => setPlan(undefined)}
+        onSubmit={(event) => {
+          event.preventDefault();
+          void run(makePlan);
+        }}
+      >
+        <p>
+          {stream} as it was at <Time at={plan?.at ?? at} isFull />
+        </p>
+        <fieldset>
+          <legend class="unseen">Name</legend>
+          <label>
+            <input type="radio" name="as" checked={isRenamed} onChange={() => setRenamed(true)} />
+            under another name
+          </label>
+          {isRenamed && (
+            <input
+              type="text"
+              aria-label="Other name"
+              autocomplete="off"
+              spellcheck={false}
+              required
+              value={name}
+              onInput={({ currentTarget: { value } }) => {
+                setName(value);
+                setPlan(undefined);
+              }}
+            />
+          )}
+          <label>
+            <input type="radio" name="as" checked={!isRenamed} onChange={() => setRenamed(false)} />
+            {isGone ? "under its own name" : "in place of the stream that is there"}
+          </label>
+        </fieldset>
+        <button type="submit" disabled={isRunning}>
+          {isRunning ? "Planning …" : "Show the plan"}
+        </button>
+        <TroubleNote trouble={trouble} />
+      </form>
+      {plan && <RestorePlan {...{ plan, mayRestore }} />}
+    </section>
+  );
+}

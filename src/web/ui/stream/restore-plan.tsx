@@ -1,0 +1,58 @@
+import { useEffect, useRef } from "preact/hooks";
+import type { JobDocument, RestoreOrder, RestorePlanDocument } from "../../server/api.ts";
+import { Command } from "../parts/command.tsx";
+import { Confirmation } from "../parts/confirmation.tsx";
+import { choose } from "../place.ts";
+import { ask } from "../server.ts";
+
+interface Props {
+  readonly plan: RestorePlanDocument;
+  readonly mayRestore: boolean;
+}
+
+/** What a restore would do. It begins when somebody has typed what it is about. */
+export function RestorePlan({ plan, mayRestore }: Props) {
+  const { steps, warnings, refusals, command, confirm } = plan;
+  // Where no server was reached there is a command, and no plan.
+  const canBegin = mayRestore && plan.plan !== "";
+  const title = useRef<HTMLHeadingElement>(null);
+  useEffect(() => title.current?.focus(), []);
+  const begin = async ([typed = ""]: readonly string[]): Promise<void> => {
+    const order: RestoreOrder = { plan: plan.plan, confirm: typed };
+    const { id } = await ask<JobDocument>("restore", { method: "POST", body: order });
+    choose({ job: id });
+    scrollTo(0, 0);
+  };
+  return (
+    <div class="plan">
+      <h3 ref={title} tabIndex={-1}>
+        {refusals.length > 0 ? "This restore is not possible" : "What will happen"}
+      </h3>
+      {refusals.map(({ text, hint }) => (
+        <div key={text} class="note wrong">
+          <strong>{text}</strong>
+          <p>{hint}</p>
+        </div>
+      ))}
+      {refusals.length === 0 && (
+        <ol>
+          {steps.map((step) => (
+            <li key={step}>{step}</li>
+          ))}
+        </ol>
+      )}
+      {warnings.map((warning) => (
+        <p key={warning} class="note late">
+          {warning}
+        </p>
+      ))}
+      {refusals.length === 0 && (
+        <>
+          {canBegin && <Confirmation words={[confirm]} action="Restore" onConfirm={begin} />}
+          <p>{canBegin ? "Or on the command line:" : "Restore it on the command line:"}</p>
+          <Command text={command} />
+        </>
+      )}
+    </div>
+  );
+}

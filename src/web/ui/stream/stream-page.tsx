@@ -1,0 +1,110 @@
+import { formatBytes } from "../../../format-bytes.ts";
+import { groupDigits } from "../../../group-digits.ts";
+import type { AlarmRow, StreamDocument, StreamRow } from "../../server/api.ts";
+import { dayWords } from "../../server/documents/span-words.ts";
+import { Findings } from "../parts/findings.tsx";
+import { JobProgress } from "../parts/job-progress.tsx";
+import { Mark } from "../parts/mark.tsx";
+import { Pending } from "../parts/pending.tsx";
+import { Loss, Target } from "../parts/target.tsx";
+import { Time } from "../parts/time.tsx";
+import { TroubleNote } from "../parts/trouble-note.tsx";
+import { choose, place } from "../place.ts";
+import { useDocument } from "../use-document.ts";
+import { EventList } from "./event-list.tsx";
+import { MessageList } from "./message-list.tsx";
+import { MomentChoice } from "./moment-choice.tsx";
+import { RestoreForm } from "./restore-form.tsx";
+import { Timeline } from "./timeline.tsx";
+
+interface Props {
+  readonly account: string;
+  readonly stream: string;
+  /** Of all streams. */
+  readonly alarms: readonly AlarmRow[];
+  readonly mayRestore: boolean;
+}
+
+export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
+  const path = `streams/${encodeURIComponent(account)}/${encodeURIComponent(stream)}`;
+  const { document, trouble } = useDocument<StreamDocument>(path);
+  if (!document) return <Pending trouble={trouble} />;
+  const { row, kind, backups, events } = document;
+  const { query } = place.value;
+  // Without a chosen moment, the page follows the newest backup.
+  const chosen = query.get("at");
+  const at = chosen ?? row.safeUntil;
+  const job = query.get("job");
+  const pick = (time: string | null): void => choose({ at: time });
+  return (
+    <>
+      <div class="headline">
+        <p class="soft">
+          {account} / {{ stream: "stream", bucket: "key-value bucket", objects: "object store" }[kind]}
+        </p>
+        <h1 id="title">
+          <Mark state={trouble ? "wrong" : row.state} />
+          {stream}
+        </h1>
+      </div>
+      {trouble ? <TroubleNote trouble={trouble} /> : <Facts row={row} />}
+      <Findings
+        findings={alarms
+          .filter((alarm) => alarm.account === account && (alarm.stream ?? stream) === stream)
+          .map(({ state, text, cure, since }) => ({ state, text, cure, since }))}
+      />
+      {job && <JobProgress id={job} />}
+      <section aria-labelledby="timeline">
+        <h2 id="timeline">Timeline</h2>
+        <Timeline {...{ row, backups, events, at }} onPick={pick} />
+        <MomentChoice {...{ backups, at }} isNewest={chosen === null} onPick={pick} />
+        <EventList {...{ backups, events }} onPick={pick} />
+      </section>
+      <div class="sides">
+        <MessageList key={`${path} ${chosen}`} {...{ path, kind, at }} isNewest={chosen === null} />
+        <RestoreForm key={`${path} ${chosen}`} {...{ row, at, mayRestore }} isNewest={chosen === null} />
+      </div>
+    </>
+  );
+}
+
+function Facts({ row }: { readonly row: StreamRow }) {
+  const { safeUntil, target, restoreMs, provenAt, comparedAt, messages, bytes } = row;
+  return (
+    <dl class="facts">
+      <div>
+        <dt>Safe until</dt>
+        <dd>
+          <Time at={safeUntil} />
+        </dd>
+      </div>
+      <div>
+        <dt>Would be lost</dt>
+        <dd>
+          <Loss row={row} />
+        </dd>
+      </div>
+      <div>
+        <dt>Restore takes</dt>
+        <dd>
+          <Target ms={restoreMs} atMostMs={target.backWithinMs} />
+        </dd>
+      </div>
+      <div>
+        <dt>Last proven</dt>
+        <dd>{provenAt ? dayWords(new Date(provenAt), new Date()) : "never"}</dd>
+      </div>
+      <div>
+        <dt>Last compared</dt>
+        <dd>{comparedAt ? dayWords(new Date(comparedAt), new Date()) : "never"}</dd>
+      </div>
+      <div>
+        <dt>Messages</dt>
+        <dd>
+          {groupDigits(messages)}
+          {bytes !== null && <small> in {formatBytes(bytes)}</small>}
+        </dd>
+      </div>
+    </dl>
+  );
+}

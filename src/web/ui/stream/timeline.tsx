@@ -1,0 +1,51 @@
+import { useEffect, useRef, useState } from "preact/hooks";
+import { groupDigits } from "../../../group-digits.ts";
+import type { BackupPoint, StreamEvent, StreamRow } from "../../server/api.ts";
+import { fullTimeText } from "../texts.ts";
+import { eventKinds } from "./moments.ts";
+import { type Hovered, TimelineChart } from "./timeline-chart.ts";
+
+interface Props {
+  readonly row: StreamRow;
+  readonly backups: readonly BackupPoint[];
+  readonly events: readonly StreamEvent[];
+  /** The chosen moment. */
+  readonly at: string;
+  /** null: the newest backup. */
+  readonly onPick: (time: string | null) => void;
+}
+
+/**
+ * Messages over time, and what happened to the stream. A click picks a moment; the controls below it do the same by
+ * keyboard.
+ */
+export function Timeline({ row, backups, events, at, onPick }: Props) {
+  const holder = useRef<HTMLDivElement>(null);
+  const chart = useRef<TimelineChart>(null);
+  const [hovered, setHovered] = useState<Hovered | null>(null);
+  const { safeUntil, messages } = row;
+  const pick = useRef(onPick);
+  pick.current = (time) => onPick(time && time < safeUntil ? time : null);
+  useEffect(() => {
+    if (!holder.current) return;
+    const made = new TimelineChart(holder.current, { onHover: setHovered, onPick: (time) => pick.current(time) });
+    chart.current = made;
+    return () => made.end();
+  }, []);
+  useEffect(() => {
+    // Backups that found nothing new are left out, so the last number holds until now.
+    chart.current?.show({ points: [...backups, { at: safeUntil, messages }], events, at });
+  }, [backups, events, at, safeUntil, messages]);
+  const event = hovered?.event;
+  return (
+    <figure class="timeline">
+      <div ref={holder} role="img" aria-label={`${groupDigits(messages)} messages, ${backups.length} backups`} />
+      <figcaption class="soft" aria-hidden="true">
+        {hovered
+          ? `${fullTimeText(hovered.at)}: ${groupDigits(hovered.messages)} messages`
+          : "Click to look at a moment. Drag to zoom in, and double-click to zoom out."}
+        {event && ` · ${eventKinds[event.kind].name}: ${event.text}`}
+      </figcaption>
+    </figure>
+  );
+}

@@ -1,0 +1,26 @@
+import { spanWords } from "../server/documents/span-words.ts";
+
+const short: Readonly<Record<string, string>> = { minute: "min", hour: "h", second: "s" };
+
+/** A span for a table, as the headline counts it: "40 s", "4 min", "5 h". */
+export const spanText = (ms: number): string =>
+  spanWords(ms).replace(/(minute|hour|second)s?$/, (_, unit: string) => short[unit] ?? unit);
+
+const months = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
+const two = (value: number): string => String(value).padStart(2, "0");
+
+/** In the browser's time zone. Of today "14:32:10", of this year "18 Dec, 14:32", else "18 Dec 2025". */
+export function timeText(time: string, now = new Date()): string {
+  const at = new Date(time);
+  if (at.toDateString() === now.toDateString()) return fullTimeText(time).slice(-8);
+  return at.getFullYear() === now.getFullYear()
+    ? fullTimeText(time).replace(/ \d{4}(, .{5}).*/, "$1")
+    : fullTimeText(time).slice(0, -10);
+}
+
+/** "18 Dec 2026, 14:32:10", in the browser's time zone. */
+export function fullTimeText(time: string): string {
+  const at = new Date(time);
+  const clock = [at.getHours(), at.getMinutes(), at.getSeconds()].map(two).join(":");
+  return `${at.getDate()} ${months[at.getMonth()]} ${at.getFullYear()}, ${clock}`;
+}

@@ -1,0 +1,109 @@
+/** Up to 2.14, the snapshot of a stream lacks the consumers whose files are not on its leader. */
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import type { NatsConnection } from "@nats-io/nats-core";
+import { connect } from "@nats-io/transport-node";
+import { readBackup, type StoredStream } from "../../src/archive/read-backup.ts";
+import { backupStream } from "../../src/backup/stream/backup-stream.ts";
+import { readBackupCovers } from "../../src/cluster/apply/read-backup-covers.ts";
+import { LocalServer } from "../../src/drill/servers/local-server.ts";
+import type { ConsumerInfo } from "../../src/jetstream/api-types.ts";
+import type { Session } from "../../src/jetstream/session.ts";
+import { extractArchive } from "../../src/restore/extract/extract-archive.ts";
+import type { RestoreWishes } from "../../src/restore/plan/restore-plan.ts";
+import { restoreStreams } from "../../src/restore/restore-streams.ts";
+import { scenarioVersions } from "../support/cluster-harness/scenario-versions.ts";
+import { eventually } from "../support/eventually.ts";
+import { fillStream } from "../support/fill.ts";
+import { jsRequest } from "../support/js-request.ts";
+import { answer, fetchMessages } from "../support/pull.ts";
+import { StoryCluster } from "../support/story-cluster.ts";
+import { StoryServer } from "../support/story-server.ts";
+import { createConsumer, createStream } from "../support/stream-setup.ts";
+
+const tool = "relight test";
+
+async function assertContinues(nc: NatsConnection, stream = "S"): Promise<void> {
+  const [next] = await fetchMessages(nc, stream, "away", 1);
+  assert.equal(next?.sequence, 11);
+}
+
+for (const version of scenarioVersions(["2.9", "2.10", "2.14"], ["2.14"])) {
+  describe(`a consumer that is not in the snapshot of a ${version} cluster`, () => {
+    let story: StoryCluster;
+    let nc: NatsConnection;
+    let stored: StoredStream;
+
+    before(async () => {
+      story = await StoryCluster.start(version);
+      nc = story.session.api.connection;
+      await createStream(nc, { name: "S", subjects: ["s.>"], num_replicas: 3 });
+      await fillStream(nc, "S", { messages: 50, size: 300, kind: "json", subjects: ["s.a"] });
+      for (const config of [
+        { durable_name: "away", num_replicas: 1 },
+        { durable_name: "memory", mem_storage: true },
+      ]) {
+        await createConsumer(nc, "S", { ...config, ack_wait: 3_600_000_000_000 });
+        await answer(nc, (await fetchMessages(nc, "S", config.durable_name, 15)).slice(0, 10));
+      }
+      const directory = join(story.directory, "S");
+      await eventually(async () => {
+        const { manifest } = await backupStream(story.session, { stream: "S", directory, tool, force: true });
+        if (manifest.content.consumers.length > 0) await jsRequest(nc, "STREAM.LEADER.STEPDOWN.S");
+        const found = manifest.consumers.map(({ archived, ack_floor }) => `${archived} at ${ack_floor.stream_seq}`);
+        assert.deepEqual(found, ["absent at 10", "absent at 10"]);
+      });
+      stored = (await readBackup(directory))[0] ?? assert.fail();
+    });
+    after(() => story[Symbol.asyncDispose]());
+
+    const restore = async (session: Session, wishes: Partial<RestoreWishes>): Promise<string> => {
+      const [result] = await restoreStreams(session, {
+        stored: [stored],
+        wishes: { ifExists: "fail", ...wishes },
+        tool,
+      });
+      assert.ok(result?.status === "restored", JSON.stringify(result));
+      return [...result.plan.changes, ...result.plan.warnings, ...result.done.outcome.notes].join("\n");
+    };
+
+    it("comes back in the cluster, and continues after what it had acknowledged", async () => {
+      const said = await restore(story.session, { ifExists: "replace" });
+      assert.match(said, /consumers "away".*"memory": added from the manifest/);
+      assert.match(said, /"memory" is behind where it was/);
+      await assertContinues(nc);
+      const { config } = await jsRequest<ConsumerInfo>(nc, "CONSUMER.INFO.S.away");
+      assert.deepEqual([config.deliver_policy, config.num_replicas], ["all", 1]);
+    });
+
+    it("comes back on single servers: whole, in part, under another name, and in memory", async () => {
+      const cut = { select: { subjects: ["s.a"] } };
+      for (const target of ["2.10", "2.15"]) {
+        await using server = await StoryServer.start(target);
+        for (const wishes of [{}, { cut }, { as: "T" }, { storage: "memory" }] as Partial<RestoreWishes>[]) {
+          await restore(server.session, { replicas: 1, ...wishes });
+          await assertContinues(server.nc, wishes.as);
+          await server.session.api.deleteStream(wishes.as ?? "S");
+        }
+      }
+    });
+
+    it("is extracted into a store", async () => {
+      await using server = await LocalServer.start({ version });
+      await server.terminate("SIGTERM");
+      await extractArchive(stored, { storeDirectory: server.storeDirectory });
+      await server.launch();
+      const client = await connect({ servers: server.url });
+      await assertContinues(client).finally(() => client.close());
+    });
+
+    it("counts as backed up in a recovery", async () => {
+      const { covers } = await readBackupCovers([stored.path]);
+      assert.deepEqual(covers[0]?.cover.consumers, [
+        { name: "away", ackFloor: 10 },
+        { name: "memory", ackFloor: 0 },
+      ]);
+    });
+  });
+}

@@ -1,0 +1,28 @@
+import type { UserConfig } from "../../src/drill/servers/server-config.ts";
+import { readProjectFile } from "./documented-rules.ts";
+
+/** A row of docs/permissions.md: a command, and the subjects that each of its users may publish to. */
+export interface DocumentedPermission {
+  readonly command: string;
+  readonly subjects: readonly (readonly string[])[];
+}
+
+/** The rows about commands with this number of users. */
+export function documentedPermissions(users: number): readonly DocumentedPermission[] {
+  const lines = readProjectFile("docs/permissions.md").split("\n");
+  return lines.flatMap((line) => {
+    const [, command = "", rest = ""] = /^\| `([a-z][^`]+)` \| (.*) \|$/.exec(line) ?? [];
+    const subjects = rest.split(" | ").map((cell) => [...cell.matchAll(/`(\$[^`]+)`/g)].map(([, one = ""]) => one));
+    return command !== "" && subjects.length === users ? [{ command, subjects }] : [];
+  });
+}
+
+/** The prefix of the inboxes that restricted users may listen to. */
+export const inbox = "_INBOX_bak";
+
+/** A user with the password x and no other permissions. */
+export function restricted(user: string, publish: readonly string[], listensOn = inbox): UserConfig {
+  // An empty list would allow everything.
+  const allow = publish.length > 0 ? publish : ["nothing"];
+  return { user, password: "x", permissions: { publish: { allow }, subscribe: { allow: [`${listensOn}.>`] } } };
+}

@@ -1,0 +1,71 @@
+import { join } from "node:path";
+import { backupToRepository } from "../../../src/backup/repository/backup-to-repository.ts";
+import { resolveConnectionSettings } from "../../../src/jetstream/connection/resolve-connection-settings.ts";
+import { openSettingsSession } from "../../../src/jetstream/connection/settings-session.ts";
+import type { Session } from "../../../src/jetstream/session.ts";
+import { newKeyPair } from "../../../src/repository/keys.ts";
+import { Repository } from "../../../src/repository/repository.ts";
+import { DiskStore } from "../../../src/repository/store/disk-store.ts";
+import { verifyAndReport } from "../../../src/repository/verify-and-report.ts";
+import type { RestoreWishes } from "../../../src/restore/plan/restore-plan.ts";
+import { restoreStates } from "../../../src/restore/restore-states.ts";
+import { exitCodeOfRun } from "../../../src/results/exit-code-of.ts";
+import { selectStreams } from "../../../src/source/select-streams.ts";
+
+const tool = "relight test";
+
+/** Relight with one repository: what its commands do, without a process for each. The only door to the product. */
+export class HistoryRepository {
+  readonly #directory: string;
+  readonly #account: string;
+  readonly #identity: string;
+
+  private constructor(directory: string, account: string, identity: string) {
+    this.#directory = directory;
+    this.#account = account;
+    this.#identity = identity;
+  }
+
+  static async init(directory: string, account: string): Promise<HistoryRepository> {
+    // Keys, because deriving them from a password takes long at every opening.
+    const { identity, recipient } = await newKeyPair();
+    await Repository.init(new DiskStore(join(directory, "repository")), { recipients: [recipient] });
+    return new HistoryRepository(directory, account, identity as string);
+  }
+
+  /** Returns the snapshot and what the backup said. Throws unless the command would end with 0 or 16. */
+  async backUp(url: string): Promise<{ readonly snapshot: string; readonly said: string }> {
+    await using session = await this.#connect(url);
+    const signal = AbortSignal.timeout(180_000);
+    const backup = await backupToRepository(await this.#open(), session, { tool, signal });
+    const { id, unexpected } = backup.snapshot;
+    const exitCode = exitCodeOfRun({ ...backup, unexpected });
+    if (exitCode !== 0 && exitCode !== 16) throw new Error(unexpected.map(({ text }) => text).join("; "));
+    const how = backup.results.flatMap((result) => (result.status === "stored" ? [result.how] : []));
+    return { snapshot: id, said: [`exit ${exitCode}`, ...how, ...unexpected.map(({ code }) => code)].join(", ") };
+  }
+
+  async restore(url: string, snapshot: string, wishes: RestoreWishes): Promise<void> {
+    await using session = await this.#connect(url);
+    const repository = await this.#open();
+    const states = await selectStreams(repository, { snapshot, streams: [] });
+    const options = { wishes, tool, safetyDirectory: this.#directory, signal: AbortSignal.timeout(180_000) };
+    for (const result of await restoreStates(repository, session, states, options)) {
+      if ("error" in result) throw result.error;
+    }
+  }
+
+  /** Reads all data, and returns the damage that it finds. */
+  async verify(): Promise<readonly unknown[]> {
+    return (await verifyAndReport(await this.#open(), { share: 1 })).damages;
+  }
+
+  #open(): Promise<Repository> {
+    return Repository.open(new DiskStore(join(this.#directory, "repository")), { identities: [this.#identity] });
+  }
+
+  #connect(server: string): Promise<Session> {
+    const flags = { server, user: this.#account, password: this.#account, context: false, timeout: "10s" } as const;
+    return openSettingsSession(resolveConnectionSettings(flags, {}), { environment: {} });
+  }
+}

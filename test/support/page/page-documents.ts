@@ -1,0 +1,268 @@
+import type {
+  AlarmRow,
+  BackupPoint,
+  ClusterDocument,
+  DrillDocument,
+  JobDocument,
+  MessagesDocument,
+  OverviewDocument,
+  RestorePlanDocument,
+  StreamDocument,
+  StreamRow,
+} from "../../../src/web/server/api.ts";
+
+const minute = 60_000;
+const hour = 60 * minute;
+const day = 24 * hour;
+
+/** RFC 3339. */
+export const ago = (ms: number): string => new Date(Date.now() - ms).toISOString();
+
+/** A stream with which all is well, unless `own` says otherwise. */
+export function streamRow(stream: string, own: Partial<StreamRow> = {}): StreamRow {
+  const lossMs = own.lossMs ?? 2 * minute;
+  const messages = own.messages ?? 48_211;
+  return {
+    ...{ account: "APP", stream, messages, lossMs, safeUntil: ago(lossMs), restoreMs: 9_000, state: "safe", note: "" },
+    ...{
+      target: { loseAtMostMs: 15 * minute, backWithinMs: 10 * minute },
+      provenAt: ago(day),
+      comparedAt: ago(day),
+      hasFailedDrill: false,
+    },
+    ...{ vanishedAt: null, bytes: messages * 340 },
+    trend: Array.from({ length: 16 }, (_, step) => {
+      const kind = messages % 4;
+      const share = [0.4 + step / 25, 0.9 + 0.1 * Math.sin(step), 0.5 + (step % 8) / 16, step / 15][kind] ?? 1;
+      return Math.round(messages * share);
+    }),
+    ...own,
+  };
+}
+
+const names = [
+  ...[
+    "ORDERS",
+    "PAYMENTS",
+    "INVOICES",
+    "SHIPMENTS",
+    "CARTS",
+    "REFUNDS",
+    "AUDIT",
+    "TELEMETRY",
+    "KV_sessions",
+    "KV_prices",
+  ],
+  ...["KV_features", "OBJ_receipts", "EMAILS", "STOCK", "SEARCH", "REVIEWS", "LOGINS", "WEBHOOKS", "RETURNS", "LEDGER"],
+];
+
+/** So many streams, all safe, each a little different. */
+export function streamRows(count: number): readonly StreamRow[] {
+  return Array.from({ length: count }, (_, index) => {
+    const round = Math.floor(index / names.length);
+    return streamRow(`${names[index % names.length]}${round === 0 ? "" : `_${round}`}`, {
+      messages: 1_200 + ((index * 7_919) % 97) ** 3,
+      lossMs: (20 + ((index * 37) % 220)) * 1_000,
+      restoreMs: (1 + ((index * 13) % 40)) * 1_000,
+      provenAt: ago(day * (1 + (index % 3))),
+    });
+  });
+}
+
+export function overviewDocument(streams: readonly StreamRow[], own: Partial<OverviewDocument> = {}): OverviewDocument {
+  return {
+    ...{
+      user: null,
+      allow: ["restore", "recover"],
+      at: ago(0),
+      repository: "s3://backups/nats",
+      state: "safe",
+      alarms: [],
+    },
+    headline: [
+      `${streams.length} streams are safe.`,
+      "If everything were lost now, 4 minutes of messages would be gone, and you would be back in about 6 minutes (proven yesterday).",
+    ],
+    total: { streams: streams.length, lossMs: 4 * minute, restoreMs: 6 * minute, provenAt: ago(day) },
+    ...{ verifiedAt: ago(5 * hour), streams },
+    ...own,
+  };
+}
+
+export const alarms: readonly AlarmRow[] = [
+  {
+    ...{ id: "created-anew APP/ORDERS", kind: "history", account: "APP", stream: "ORDERS", since: ago(25 * minute) },
+    ...{ until: ago(-day), state: "wrong" },
+    text: "APP/ORDERS: it was deleted and created anew, with 48,211 messages fewer",
+    cure: "Its earlier backups are kept. Look at them with: relight diff, or give them up with: relight release ORDERS",
+  },
+  {
+    ...{ id: "no-backup PAYMENTS", kind: "stream-not-backed-up", account: "APP", stream: "PAYMENTS", since: ago(hour) },
+    ...{ until: null, state: "wrong" },
+    text: "APP/PAYMENTS has not been backed up since 2026-12-18 03:10:00 UTC: it has no leader",
+    cure: "See what is wrong with the stream: relight cluster status",
+  },
+  {
+    ...{
+      id: "no-drill",
+      kind: "no-drill",
+      account: null,
+      stream: null,
+      since: ago(3 * day),
+      until: null,
+      state: "late",
+    },
+    text: "no drill has restored APP/TELEMETRY for more than 14 days",
+    cure: "See why with: relight drill restore",
+  },
+];
+
+export function troubledOverview(): OverviewDocument {
+  const own: Readonly<Record<string, Partial<StreamRow>>> = {
+    ORDERS: {
+      state: "wrong",
+      note: "lost messages",
+      messages: 312,
+      trend: [38, 40, 41, 43, 44, 46, 47, 48, 48, 0, 0, 1],
+    },
+    PAYMENTS: { state: "wrong", note: "not backed up in time", lossMs: 74 * minute },
+    TELEMETRY: { state: "late", provenAt: null, restoreMs: null, messages: 81_204_331 },
+    RETURNS: { vanishedAt: ago(40 * day), note: "deleted", lossMs: 0 },
+  };
+  const streams = streamRows(20).map((row) => (own[row.stream] ? streamRow(row.stream, own[row.stream]) : row));
+  return overviewDocument([...streams, streamRow("ORDERS", { account: "TEST" })], {
+    ...{ state: "wrong", alarms },
+    headline: [
+      "APP/ORDERS: it was deleted and created anew, with 48,211 messages fewer.",
+      "Its earlier backups are kept. Look at them with: relight diff, or give them up with: relight release ORDERS. " +
+        "2 more things are wrong. 18 streams are safe.",
+    ],
+  });
+}
+
+export function streamDocument(row: StreamRow): StreamDocument {
+  const backups = Array.from({ length: 400 }, (_, index): BackupPoint => {
+    const purged = index >= 260 ? 31_000 : 0;
+    const messages = Math.round(12_000 + index * 130 + 900 * Math.sin(index / 9)) - purged;
+    const at = ago((400 - index) * 20 * minute);
+    return { at, snapshot: at, messages, lastSequence: 12_000 + index * 140 };
+  });
+  return {
+    ...{ row, kind: "stream", backups },
+    events: [
+      { at: ago(5.2 * day), kind: "drill", text: "everything came back" },
+      { at: ago(3 * day), kind: "failed", text: "it had no leader" },
+      { at: backups[260]?.at ?? "", kind: "purge", text: "30,871 messages fewer than at the backup before" },
+      { at: ago(day), kind: "drill", text: "everything came back" },
+    ],
+  };
+}
+
+export const messagesDocument = (): MessagesDocument => ({
+  warnings: [],
+  ...{ at: ago(2 * minute), next: 48_191 },
+  messages: Array.from({ length: 20 }, (_, index) => ({
+    ...{
+      sequence: 48_211 - index,
+      time: ago((3 + index) * minute),
+      subject: `orders.${index % 3 === 0 ? "paid" : "new"}`,
+    },
+    ...{ name: null, bytes: 148 + index, headers: [["Nats-Msg-Id", `order-${48_211 - index}`]] as const },
+    // Somebody's payload must never become part of the page.
+    text:
+      index === 1
+        ? "<img src=x onerror=alert(1)>"
+        : index === 4
+          ? null
+          : `{"order":${48_211 - index},"total":"${index * 7}.90 EUR"}`,
+  })),
+});
+
+export const restorePlan: RestorePlanDocument = {
+  steps: [
+    "Create the stream ORDERS_RESTORED in account APP, with 3 replicas",
+    "Restore 48,211 messages into it, which takes about 9 s",
+    "Read it back, and compare it with the backup",
+  ],
+  warnings: ["Its subjects overlap with those of ORDERS, so it gets none of its own."],
+  refusals: [],
+  command: "relight restore latest APP/ORDERS --at 2026-12-18T14:32:10Z --as ORDERS_RESTORED -r s3://backups/nats",
+  ...{ plan: "4c1f", confirm: "ORDERS_RESTORED" },
+};
+
+export const restoreJob: JobDocument = {
+  ...{
+    id: "7",
+    what: "Restore of ORDERS as ORDERS_RESTORED",
+    state: "running",
+    text: "12,000 of 48,211 messages",
+    hint: "",
+  },
+  steps: [
+    { text: "Create ORDERS_RESTORED", state: "done", note: "" },
+    { text: "Restore 48,211 messages", state: "running", note: "" },
+    { text: "Compare it with the backup", state: "planned", note: "" },
+  ],
+};
+
+export const clusterDocument: ClusterDocument = {
+  summary: "Nothing to do but wait.",
+  findings: [
+    {
+      severity: "wrong",
+      text: "These streams do not accept messages.",
+      evidence: "APP/AUDIT: it was on n3, which does not answer; no other server holds any of it",
+      cure: "If n3 will not come back, it can be restored from its last backup.",
+    },
+    {
+      severity: "late",
+      text: "These streams work with fewer replicas than they should have.",
+      evidence: "APP/ORDERS: n3 is down; APP/PAYMENTS: n3 is down; APP/CARTS: n3 is down; and 9 more",
+      cure: "Start n3 again, or add a server in its place.",
+    },
+  ],
+  servers: [
+    { name: "n1", state: "safe", version: "2.15.3", text: "leads the cluster" },
+    { name: "n2", state: "safe", version: "2.15.3", text: "" },
+    { name: "n3", state: "wrong", version: "2.15.3", text: "has not answered for 4 min" },
+    { name: "n4", state: "safe", version: "2.15.3", text: "spare" },
+  ],
+  steps: [{ text: "Start n3 again", state: "blocked", note: "A person has to do it." }],
+  ...{ command: "relight cluster apply --system-context sys", plan: null, confirm: [] },
+};
+
+/** The same, with n3 given up. */
+export const clusterWithoutServer: ClusterDocument = {
+  ...clusterDocument,
+  summary: "3 steps, the first can be done now.",
+  steps: [
+    { text: "Remove n3 from the cluster", state: "planned", note: "n4 takes its replicas" },
+    { text: "Delete the empty AUDIT that the cluster created", state: "planned", note: "" },
+    { text: "Restore AUDIT from its backup of 14:30", state: "planned", note: "1,999 messages" },
+  ],
+  ...{ command: "relight cluster apply --system-context sys --gone n3 --yes", plan: "9a", confirm: ["n3"] },
+};
+
+export const recoveryJob: JobDocument = {
+  ...{ id: "8", what: "Recovery of the cluster", state: "running", text: "n4 catches up", hint: "" },
+  steps: clusterWithoutServer.steps.map((step, index) => ({ ...step, state: index === 0 ? "running" : "planned" })),
+};
+
+export const drills: readonly DrillDocument[] = Array.from({ length: 8 }, (_, index) => {
+  const passed = index !== 2;
+  return {
+    ...{ id: `d${index}`, at: ago((1 + index * 7) * day), passed, streams: 20, messages: 2_404_118 - index * 80_412 },
+    ...{ totalMs: 372_000 - index * 9_000, serverVersion: "2.15.3" },
+    phases: [
+      { name: "Restore", ms: 214_000 },
+      { name: "Start after a kill", ms: 4_100 },
+      { name: "Compare", ms: 121_000 },
+    ],
+    results: names.map((stream, place) => {
+      const isSame = passed || place !== 3;
+      const text = isSame ? "the same, with 2 consumers" : "12 messages are missing, from sequence 4,711 on";
+      return { stream: `APP/${stream}`, messages: 120_206, text, passed: isSame };
+    }),
+    signature: "k1-7f3a9c42e0b15d86 5b1e0c9d27f4a8336e1d90b7c2f5a4e18d3b6c7f902e4a5d",
+  };
+});

@@ -1,0 +1,64 @@
+import { once } from "node:events";
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import { pageFile } from "../../../src/web/page-files.ts";
+import type { ErrorDocument } from "../../../src/web/server/api.ts";
+import { EventHub } from "../../../src/web/server/http/event-hub.ts";
+import { readJson } from "../../../src/web/server/http/read-json.ts";
+import { respond } from "../../../src/web/server/http/respond.ts";
+
+/** Documents by method and path below /api/: "GET overview". A Refusal is an error with its status. */
+export type Answers = Readonly<Record<string, object>>;
+
+export class Refusal {
+  readonly status: number;
+  readonly error: ErrorDocument;
+
+  constructor(status: number, error: ErrorDocument) {
+    this.status = status;
+    this.error = error;
+  }
+}
+
+/** Serves the built page on loopback, and answers with whatever documents it was given. */
+export class StandInServer implements AsyncDisposable {
+  readonly events = new EventHub();
+  /** What the page has sent. */
+  readonly orders: { readonly to: string; readonly body: unknown }[] = [];
+  answers: Answers;
+  readonly #server: Server;
+
+  private constructor(answers: Answers) {
+    this.answers = answers;
+    this.#server = createServer((request, response) => void this.#answer(request, response));
+  }
+
+  static async start(answers: Answers): Promise<StandInServer> {
+    const stand = new StandInServer(answers);
+    await once(stand.#server.listen(0, "127.0.0.1"), "listening");
+    return stand;
+  }
+
+  get address(): string {
+    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}/`;
+  }
+
+  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const path = (request.url ?? "/").replace(/\?.*/, "");
+    if (!path.startsWith("/api/")) return await respond(request, response, await pageFile(path));
+    if (path === "/api/events") return this.events.add(response);
+    const to = `${request.method} ${path.slice("/api/".length)}`;
+    if (request.method !== "GET") this.orders.push({ to, body: await readJson(request) });
+    const missing = new Refusal(404, { code: "USAGE", message: `there is no ${to}`, hint: "" });
+    const answer =
+      this.answers[`${to}${new URL(request.url ?? "/", this.address).search}`] ?? this.answers[to] ?? missing;
+    const [status, content] = answer instanceof Refusal ? [answer.status, answer.error] : [200, answer];
+    await respond(request, response, { status, type: "application/json", content: JSON.stringify(content) });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.events[Symbol.dispose]();
+    this.#server.closeAllConnections();
+    await once(this.#server.close(), "close");
+  }
+}

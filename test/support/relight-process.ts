@@ -1,0 +1,73 @@
+import { type ChildProcess, spawn } from "node:child_process";
+import { dirname } from "node:path";
+import { fileURLToPath } from "node:url";
+import { serverCache } from "../../src/drill/servers/server-cache.ts";
+
+/** The result of a command. */
+export interface RelightRun {
+  readonly code: number | null;
+  readonly signal: NodeJS.Signals | null;
+  readonly stdout: string;
+  readonly stderr: string;
+}
+
+/** A process of the command line that ignores the user's environment and contexts. */
+export interface RelightProcess {
+  readonly child: ChildProcess;
+  readonly ended: Promise<RelightRun>;
+}
+
+/** The built program, as users run it. */
+export const builtRelight = fileURLToPath(new URL("../../bin/relight.js", import.meta.url));
+const fromSource = fileURLToPath(new URL("relight-from-source.ts", import.meta.url));
+/** `npm test` has just built the program. It takes a third less processor time than the sources. */
+const usual = (): string => (process.env.RELIGHT_IS_BUILT === "1" ? builtRelight : fromSource);
+
+/** Commands that start servers find those of the tests, although they have another home directory. */
+const cache = dirname(await serverCache(process.env));
+
+const quiet = "--disable-warning=ExperimentalWarning";
+
+/** Starts `relight` with arguments. `home` is a temporary directory, so that only contexts in there are found. */
+export function startRelight(home: string, args: readonly string[], entry = usual()): RelightProcess {
+  return start(home, process.execPath, [quiet, entry, ...args]);
+}
+
+/** Runs a command line in `/bin/sh`, as somebody does who pastes it. `home` is also its working directory. */
+export function pasteIntoShell(
+  home: string,
+  line: string,
+  variables: Readonly<Record<string, string>>,
+): Promise<RelightRun> {
+  const script = `node=$0 entry=$1; relight() { "$node" ${quiet} "$entry" "$@"; }; cd "$HOME"\n${line}`;
+  return start(home, "/bin/sh", ["-c", script, process.execPath, usual()], variables).ended;
+}
+
+function start(home: string, program: string, args: readonly string[], variables = {}): RelightProcess {
+  const kept = Object.entries(process.env).filter(([name]) => !/^(NATS_|NODE_TEST|XDG_)/.test(name));
+  const child = spawn(program, args, {
+    env: { ...Object.fromEntries(kept), ...variables, HOME: home, XDG_CONFIG_HOME: home, RELIGHT_CACHE: cache },
+    stdio: ["ignore", "pipe", "pipe"],
+  });
+  const output = { stdout: "", stderr: "" };
+  for (const name of ["stdout", "stderr"] as const) {
+    child[name].setEncoding("utf8").on("data", (text: string) => {
+      output[name] += text;
+    });
+  }
+  const ended = new Promise<RelightRun>((resolve, reject) => {
+    child.once("error", reject);
+    child.once("close", (code, signal) => resolve({ code, signal, ...output }));
+  });
+  return { child, ended };
+}
+
+/** Runs `relight` to its end. */
+export function runRelight(home: string, args: readonly string[]): Promise<RelightRun> {
+  return startRelight(home, args).ended;
+}
+
+/** The last line of JSON output. */
+export function summaryOf(run: RelightRun): Record<string, unknown> {
+  return JSON.parse(run.stdout.trim().split("\n").at(-1) ?? "") as Record<string, unknown>;
+}

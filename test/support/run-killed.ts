@@ -1,0 +1,64 @@
+import { execFile } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import type { Sample } from "../../src/cluster/state/picture.ts";
+import type { KilledRecovery } from "./killed-recovery.ts";
+import type { RecoveryCluster } from "./recovery-cluster.ts";
+
+const entry = fileURLToPath(new URL("killed-recovery.ts", import.meta.url));
+/** The age that a look needs to be the older one of a picture, in ms. */
+const oldEnoughMs = 12_500;
+
+/** Keeps observing a cluster, so that every new run has an older look at once. */
+export class Watcher {
+  readonly #on: RecoveryCluster;
+  readonly #looks: Sample[] = [];
+  readonly #end = new AbortController();
+  readonly #looking: Promise<void>;
+
+  constructor(on: RecoveryCluster) {
+    this.#on = on;
+    this.#looking = this.#look();
+  }
+
+  async #look(): Promise<void> {
+    while (!this.#end.signal.aborted) {
+      this.#looks.push(await this.#on.look(this.#looks.at(-1)));
+      await sleep(1_000, undefined, { signal: this.#end.signal }).catch(() => {});
+    }
+  }
+
+  /** The file of the newest look that is old enough. */
+  async old(): Promise<string> {
+    for (;;) {
+      const look = this.#looks.findLast(({ takenAt }) => Date.now() - Date.parse(takenAt) >= oldEnoughMs);
+      if (look) {
+        writeFileSync(this.#on.at("earlier.json"), JSON.stringify(look));
+        return this.#on.at("earlier.json");
+      }
+      await sleep(200);
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#end.abort();
+    await this.#looking;
+  }
+}
+
+export interface KilledRun {
+  readonly signal: string | null;
+  readonly stdout: string;
+  readonly stderr: string;
+}
+
+/** Runs a recovery in a process of its own, which kills itself as it is told. */
+export function runKilled(told: KilledRecovery): Promise<KilledRun> {
+  const args = ["--disable-warning=ExperimentalWarning", entry, JSON.stringify(told)];
+  return new Promise((resolve) => {
+    execFile(process.execPath, args, { maxBuffer: 1e8 }, (error, stdout, stderr) => {
+      resolve({ signal: error?.signal ?? null, stdout, stderr });
+    });
+  });
+}

@@ -1,0 +1,24 @@
+import type { Store } from "../../src/repository/store/store.ts";
+
+export interface StoreRequest {
+  readonly kind: "list" | "get" | "put" | "delete" | "now";
+  /** Of the object, or the prefix of a list. */
+  readonly name: string;
+  /** What is put. */
+  readonly bytes?: Uint8Array;
+}
+
+/** Carries out a request with `work`, earlier, later, or not at all. */
+export type Watch = <Result>(request: StoreRequest, work: () => Promise<Result>) => Promise<Result>;
+
+/** A store of which every request goes through `watch`, which can count, wait and fail. */
+export function watchedStore(store: Store, watch: Watch): Store {
+  return {
+    address: store.address,
+    list: (prefix) => watch({ kind: "list", name: prefix }, () => store.list(prefix)),
+    get: (name, range) => watch({ kind: "get", name }, () => store.get(name, range)),
+    put: (name, bytes) => watch({ kind: "put", name, bytes }, () => store.put(name, bytes)),
+    delete: (name) => watch({ kind: "delete", name }, () => store.delete(name)),
+    now: () => watch({ kind: "now", name: "" }, () => store.now()),
+  };
+}
