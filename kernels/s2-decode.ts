@@ -1,6 +1,6 @@
 // S2 block decoding (what follows the size). 64 bytes behind the source must be readable and behind the destination
 // writable, because short copies move 16 bytes at a time. Format: klauspost/compress s2; Snappy's is a subset. See
-// docs/formats/s2.md.
+// docs/design/s2.md.
 
 /** For overlapping copies with offset 1..15: PATTERN + 16 * offset holds i % offset for each i. */
 const PATTERN: usize = memory.data(16 * 16, 16);

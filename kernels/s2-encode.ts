@@ -1,5 +1,5 @@
 // S2 block encoding: greedy, one hash table over six bytes, repeat offsets, nothing beyond the block. Blocks are at
-// most 4 MiB, so that every length fits the forms used here. Format: klauspost/compress s2; see docs/formats/s2.md.
+// most 4 MiB, so that every length fits the forms used here. Format: klauspost/compress s2; see docs/design/s2.md.
 
 const TABLE: usize = memory.data(4 * 16384, 16);
 const TAG_COPY1: u32 = 1;

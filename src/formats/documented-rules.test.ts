@@ -28,15 +28,15 @@ function rulesIn(page: string, folder: string, { writing = folder, usual }: Plac
 }
 
 const pages: readonly (readonly [page: string, rules: readonly DocumentedRule[]])[] = [
-  ["s2.md", rulesIn("docs/formats/s2.md", "src/formats/s2")],
-  ["v1.md", rulesIn("docs/formats/v1.md", "src/formats")],
-  ["v2.md", rulesIn("docs/formats/v2.md", "src/formats/archive", { writing: "src/formats" })],
-  ["salvage.md", rulesIn("docs/formats/salvage.md", "src/formats/salvage")],
+  ["s2.md", rulesIn("docs/design/s2.md", "src/formats/s2")],
+  ["v1.md", rulesIn("docs/design/v1.md", "src/formats")],
+  ["v2.md", rulesIn("docs/design/v2.md", "src/formats/archive", { writing: "src/formats" })],
+  ["salvage.md", rulesIn("docs/design/salvage.md", "src/formats/salvage")],
   [
     "backup-directory.md",
-    rulesIn("docs/backup-directory.md", "src", { usual: "test/stories/backup-directory.test.ts" }),
+    rulesIn("docs/design/backup-directory.md", "src", { usual: "test/stories/backup-directory.test.ts" }),
   ],
-  ["repository.md", rulesIn("docs/repository.md", "src/repository")],
+  ["repository.md", rulesIn("docs/design/repository.md", "src/repository")],
 ];
 
 describe("the rules of the formats", () => {

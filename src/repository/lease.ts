@@ -19,7 +19,7 @@ const ownClocks: Clocks = () => [performance.now(), Date.now()];
 
 /**
  * Lets one process at a time do the agent's work. The writer of the highest-numbered object holds the lease until that
- * object is 20 s old. An empty object releases the lease. See RP-70 in docs/repository.md.
+ * object is 20 s old. An empty object releases the lease. See RP-70 in docs/design/repository.md.
  */
 export class Lease {
   readonly #store: LeaseStore;

@@ -26,7 +26,7 @@ interface Config {
 
 const configName = "config";
 
-/** An open repository. See docs/repository.md. */
+/** An open repository. See docs/design/repository.md. */
 export class Repository implements Catalogue {
   readonly store: Store;
   readonly config: Config;

@@ -22,7 +22,7 @@ interface RunStart {
 
 /**
  * The repository's side of one backup run: begin, add pieces, commit. A run can safely overlap with other runs, prunes
- * and forgets. See RP-50 to RP-53 in docs/repository.md.
+ * and forgets. See RP-50 to RP-53 in docs/design/repository.md.
  */
 export class Run implements AsyncDisposable {
   readonly #repository: Catalogue;

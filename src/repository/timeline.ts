@@ -21,7 +21,7 @@ interface Objects {
 
 /**
  * The order of a repository's snapshots. The time in a snapshot's id counts, unless a correction gives it another one.
- * See RP-58 and RP-59 in docs/repository.md.
+ * See RP-58 and RP-59 in docs/design/repository.md.
  */
 export class Timeline implements SnapshotOrder {
   readonly #objects: Objects;

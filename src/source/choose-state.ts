@@ -8,7 +8,7 @@ import type { StreamEntry } from "../repository/snapshot.ts";
 /** A stream as it was at one moment. */
 export interface StreamState {
   readonly entry: StreamEntry;
-  /** The next backup, which may have more messages from before that time: see docs/repository.md, RP-41. */
+  /** The next backup, which may have more messages from before that time: see docs/design/repository.md, RP-41. */
   readonly next?: StreamEntry | undefined;
   /** Leave out messages that are newer than this. */
   readonly until?: Date | undefined;

@@ -25,7 +25,7 @@ import { fillStream } from "../support/fill.ts";
 import { openTestSession } from "../support/open-test-session.ts";
 import { createStream } from "../support/stream-setup.ts";
 
-describe("a backup directory (docs/backup-directory.md)", () => {
+describe("a backup directory (docs/design/backup-directory.md)", () => {
   const resources = new AsyncDisposableStack();
   let session: Session;
   let root: string;

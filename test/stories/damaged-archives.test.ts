@@ -20,7 +20,7 @@ import { isLong } from "../support/tested-versions.ts";
 const tool = "relight test";
 const step = 64 * 1024;
 
-/** Parts without a checksum in v1 (docs/formats/v1.md). The hash in the manifest covers them. */
+/** Parts without a checksum in v1 (docs/design/v1.md). The hash in the manifest covers them. */
 const uncoveredV1 = /^obs\/<name>\/o\.dat$/;
 
 for (const version of isLong ? ["2.15", "2.14", "2.12", "2.10"] : ["2.15", "2.14"]) {

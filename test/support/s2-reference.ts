@@ -1,6 +1,6 @@
 /**
  * A second decoder for S2 blocks, to compare the kernels with. It works byte by byte and is written for clarity.
- * Returns undefined for a corrupt block. Source: the format as described in docs/formats/s2.md.
+ * Returns undefined for a corrupt block. Source: the format as described in docs/design/s2.md.
  */
 export function decodeS2Block(block: Uint8Array, size: number): Uint8Array | undefined {
   const out: number[] = [];

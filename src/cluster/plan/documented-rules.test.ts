@@ -26,7 +26,9 @@ function rulesIn(page: string): readonly DocumentedRule[] {
     });
 }
 
-const pages = ["docs/cluster-plan.md", "docs/cluster-watch.md"].map((page) => [page, rulesIn(page)] as const);
+const pages = ["docs/design/cluster-plan.md", "docs/design/cluster-watch.md"].map(
+  (page) => [page, rulesIn(page)] as const,
+);
 
 describe("the rules of a cluster's recovery", () => {
   itHoldsRules({ pages, moreThan: 15, ids: /\b(?:CP|CA|LG|RG|UN|WA)-\d+\b/g });

@@ -14,7 +14,7 @@ import { isLeftToRepository } from "./saved-account.ts";
 import { holdStep } from "./simple-steps.ts";
 import { serversOfKind, type View, viewOf } from "./view.ts";
 
-/** What recovers a cluster, in order, for the versions that it runs. Pure. See docs/cluster-plan.md. */
+/** What recovers a cluster, in order, for the versions that it runs. Pure. See docs/design/cluster-plan.md. */
 export function planCluster(request: PlanRequest): ClusterPlan {
   const view = viewOf(request);
   const steps = stepsOf(view);

@@ -73,7 +73,7 @@ function flipEveryByte(
   }
 }
 
-/** Whether a byte of a v1 archive matters and is not covered by a checksum. docs/formats/v1.md lists them. */
+/** Whether a byte of a v1 archive matters and is not covered by a checksum. docs/design/v1.md lists them. */
 function isUncovered(decoded: Uint8Array, layout: readonly TarLayout[], at: number): boolean {
   const entry = layout.find(({ content, size }) => at >= content && at < content + size);
   if (entry === undefined) return false;

@@ -8,7 +8,7 @@ import type { V1Evidence } from "./v1-evidence.ts";
 /** A report without the sizes, which the walk knows. */
 export type Verdict = Omit<ArchiveReport, "encodedBytes" | "decodedBytes">;
 
-/** Decides which messages of a v1 archive are live, and what is missing. Pure. docs/formats/v1.md has the rules. */
+/** Decides which messages of a v1 archive are live, and what is missing. Pure. docs/design/v1.md has the rules. */
 export function judgeV1(evidence: V1Evidence, reasons = false): Verdict {
   const { stored } = evidence;
   const tombstones = evidence.tombstones.build();

@@ -3,7 +3,7 @@ import type { ArchiveProblem } from "./archive-report.ts";
 import type { Verdict } from "./judge-v1.ts";
 import type { V2Evidence } from "./v2-evidence.ts";
 
-/** Summarises a v2 archive and compares its content with its `state.json`. Pure. docs/formats/v2.md has the rules. */
+/** Summarises a v2 archive and compares its content with its `state.json`. Pure. docs/design/v2.md has the rules. */
 export function judgeV2(evidence: V2Evidence): Verdict {
   const { live, streamState: state, ages } = evidence;
   const lastSequence = Math.max(live.last, state?.last_seq ?? 0);

@@ -19,7 +19,7 @@ const utf8 = new TextEncoder();
  * time as another stream and copies it all again. Origins that were restored together with the stream usually have a
  * new one. So their identity is left empty, and the stream continues where it was.
  *
- * Source: nats-server server/filestore.go (`writeSourcesState`), server/stream.go (`streamAndSeq`); docs/formats/v1.md.
+ * Source: nats-server server/filestore.go (`writeSourcesState`), server/stream.go (`streamAndSeq`); docs/design/v1.md.
  */
 export class SourceProgress {
   readonly #restored: Readonly<Record<string, number>>;

@@ -51,7 +51,7 @@ const encoder = new TextEncoder();
  * Writes the smallest v1 archive that every server from 2.9 on accepts: configuration, blocks and consumers, without
  * index or tombstones. Call {@link messages} in ascending order, then {@link end} with the last sequence and the
  * consumers. Source: nats-server server/filestore.go (`streamSnapshot`), server/stream.go (`RestoreStream`);
- * docs/formats/v1.md.
+ * docs/design/v1.md.
  */
 export class V1Writer {
   readonly #kernels: Kernels;

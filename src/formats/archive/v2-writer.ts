@@ -30,7 +30,7 @@ const bufferBytes = 256 * 1024;
  * The head before the messages contains their number, which is sometimes known only at the end. Then `begin` writes a
  * head with the longest possible or the likely numbers, and `end` returns the true head, of the same length and for the
  * same place. To keep the length, the head is a separate, uncompressed S2 stream; readers join consecutive S2 streams.
- * Source: nats-server server/archive/archive.go; docs/formats/v2.md.
+ * Source: nats-server server/archive/archive.go; docs/design/v2.md.
  */
 export class V2Writer {
   readonly #kernels: Kernels;

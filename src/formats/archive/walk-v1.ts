@@ -13,7 +13,7 @@ import type { WalkContext } from "./walk-context.ts";
 
 /**
  * Reads a v1 archive, which is a tar of a file store, from its first header to its two final zero blocks, and verifies
- * every checksum. docs/formats/v1.md has the numbered rules.
+ * every checksum. docs/design/v1.md has the numbered rules.
  *
  * Throws ARCHIVE_DAMAGED, and SNAPSHOT_INCOMPLETE if the server left its error in the archive.
  */

@@ -14,7 +14,7 @@ const maxStateBytes = 1024 * 1024;
 const longConsumerBytes = 256 * 1024;
 
 /**
- * Reads a v2 archive (`NATSARC1`) from its magic bytes to its end marker. docs/formats/v2.md has the numbered rules.
+ * Reads a v2 archive (`NATSARC1`) from its magic bytes to its end marker. docs/design/v2.md has the numbered rules.
  * Throws ARCHIVE_DAMAGED.
  */
 export function* walkV2(context: WalkContext, sink: V2Sink): Parsing {

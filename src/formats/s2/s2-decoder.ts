@@ -7,7 +7,7 @@ const crcBytes = 4;
 
 /**
  * Incremental decoder of the S2 framing format, which includes Snappy's. Source: klauspost/compress `s2/reader.go` and
- * Snappy's framing description; docs/formats/s2.md has the numbered rules.
+ * Snappy's framing description; docs/design/s2.md has the numbered rules.
  */
 export class S2Decoder {
   readonly #window: Window;

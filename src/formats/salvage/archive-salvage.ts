@@ -14,7 +14,7 @@ import { salvageV2 } from "./salvage-v2.ts";
  * `write` receives it in pieces, each valid only during the call. Memory is one block of the archive.
  *
  * The result passes every check, and has nothing whose own checksum is wrong. {@link end} reports what is missing.
- * docs/formats/salvage.md has the rules.
+ * docs/design/salvage.md has the rules.
  */
 export class ArchiveSalvage {
   readonly #input: SalvageInput;
