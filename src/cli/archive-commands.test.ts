@@ -172,7 +172,7 @@ describe("relight archive", () => {
       ],
     );
     const verdict = await json("archive-verify", "verify", at("objects"));
-    assert.equal(verdict.code, 13, "F53");
+    assert.equal(verdict.code, 13, "an object that lacks a chunk is damage");
     assert.match(JSON.stringify(verdict.lines[0]?.findings), /torn/);
     rmSync(at("objects"), { recursive: true });
   });

@@ -6,7 +6,7 @@ import { StoryServer } from "../../test/support/story-server.ts";
 import { newKeyPair } from "../repository/keys.ts";
 
 describe("a repository whose key is lost", () => {
-  it("F62: says which keys it takes, and a second key opens it", async () => {
+  it("when a key is lost, the repository says which keys it takes, and a second key opens it", async () => {
     await using story = await StoryServer.start("2.15");
     await story.fill("ORDERS", 1);
     const place = ["-r", story.path("repository")];

@@ -12,7 +12,7 @@ const schemas = new ShippedSchemas();
 const objects = streamKinds.find(({ title }) => title.includes("object"));
 
 for (const version of ["2.10", "2.15"]) {
-  describe(`F53: an object store of nats-server ${version} with lost messages`, () => {
+  describe(`an object store of nats-server ${version} with lost messages`, () => {
     it("is backed up, and verify names the damaged objects", async () => {
       await using story = await StoryServer.start(version);
       const { nc, session } = story;

@@ -27,7 +27,7 @@ interface Command {
 }
 
 describe("a repository whose host crashes at any write of a command", () => {
-  it("F57, RP-50: the next run succeeds, whatever is left of the last object, and all earlier snapshots are whole", async (context) => {
+  it("RP-50: after a crash during an upload the next run succeeds, whatever is left of the last object, and all earlier snapshots are whole", async (context) => {
     await using story = await RepositoryStory.start("2.15");
     const { nc, session } = story.server;
     for (const name of ["S", "GONE"]) {

@@ -20,7 +20,7 @@ const cutAt = isLong ? [0.01, 0.05, 0.2, 0.4, 0.6, 0.8, 0.9, 0.97, 0.99] : [0.02
 const ways = { "2.10": "published one by one", "2.14": "copied from a stream in files" };
 
 // Most of the time is waiting: a server gives up a silent restore only after seconds.
-describe("F21: the connection is cut during a restore message by message", { concurrency: 2 }, () => {
+describe("the connection is cut during a restore message by message", { concurrency: 2 }, () => {
   for (const [version, way] of Object.entries(ways)) {
     describe(`of a stream in memory that is ${way} on nats-server ${version}`, { concurrency: 1 }, () => {
       let story: StoryServer;

@@ -103,7 +103,7 @@ for (const version of isLong ? ["2.15", "2.14", "2.12", "2.10"] : ["2.15", "2.14
       assert.ok(!(await isRefused(await withArchive("reframed", packS2(decoded), "by the CLI"), true)));
     });
 
-    it("F03: truncated at every 64 KiB, with and without its manifest", async () => {
+    it("truncated at every 64 KiB, with and without its manifest", async () => {
       const { size } = await stat(join(story.path("good"), archiveName));
       assert.ok(size > 8 * step);
       for (const made of ["by relight", "by the CLI"] as const) {
@@ -117,7 +117,7 @@ for (const version of isLong ? ["2.15", "2.14", "2.12", "2.10"] : ["2.15", "2.14
       }
     });
 
-    it("F03: cut between two entries with a valid end, as by a server that gave up", async () => {
+    it("cut between two entries with a valid end, as by a server that gave up", async () => {
       const decoded = unpackS2(await readFile(join(story.path("good"), archiveName)));
       const regions = format === "v1" ? v1Regions(decoded) : v2Regions(decoded);
       // Cut before an entry, before the end, and in the middle of both. The S2 stream itself is complete.
@@ -167,7 +167,7 @@ for (const version of isLong ? ["2.15", "2.14", "2.12", "2.10"] : ["2.15", "2.14
       assert.deepEqual(passed, []);
     });
 
-    it("F66: a flipped bit in the content, with valid S2 checksums", async () => {
+    it("a flipped bit in the content, with valid S2 checksums", async () => {
       const decoded = unpackS2(await readFile(join(story.path("good"), archiveName)));
       const regions =
         format === "v1"

@@ -15,7 +15,7 @@ const tool = "relight test";
 const versions = isLong ? ["2.15", "2.14", "2.12", "2.11", "2.10", "2.9"] : ["2.15", "2.10"];
 
 for (const version of versions) {
-  describe(`F09: a store of nats-server ${version} with a flipped bit`, () => {
+  describe(`a store of nats-server ${version} with a flipped bit`, () => {
     it("is found during the backup: the error names the place, nothing is kept, and an older backup stays", async () => {
       await using story = await StoryServer.start(version);
       // Use two blocks and damage the first: a server checks the last one when it starts.

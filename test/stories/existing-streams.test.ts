@@ -20,7 +20,7 @@ const tool = "relight test";
 const versions = isLong ? ["2.15", "2.14", "2.12", "2.10", "2.9"] : ["2.15"];
 
 for (const version of versions) {
-  describe(`F17: a restore when the stream already exists, on nats-server ${version}`, { concurrency: 2 }, () => {
+  describe(`a restore when the stream already exists, on nats-server ${version}`, { concurrency: 2 }, () => {
     let story: StoryServer;
     before(async () => {
       story = await StoryServer.start(version);

@@ -8,7 +8,7 @@ import { readBackup } from "../../src/archive/read-backup.ts";
 import { type RelightRun, runRelight, startRelight, summaryOf } from "../support/relight-process.ts";
 import { StoryServer } from "../support/story-server.ts";
 
-describe("F10: the exit code tells a script what happened", { concurrency: 2 }, () => {
+describe("the exit code tells a script what happened", { concurrency: 2 }, () => {
   let story: StoryServer;
   before(async () => {
     story = await StoryServer.start("2.15");

@@ -36,7 +36,7 @@ for (const [version, counts] of Object.entries(clusters)) {
     after(() => story?.[Symbol.asyncDispose]());
 
     for (const replicas of counts) {
-      it(`F21: leaves nothing on the server, and a second run succeeds, with ${replicas} of ${replicas} replicas`, async () => {
+      it(`a restore that is cut off leaves nothing on the server, and a second run succeeds, with ${replicas} of ${replicas} replicas`, async () => {
         const { connection: nc } = session.api;
         const name = `CUT${replicas}`;
         await createStream(nc, { name, subjects: [`${name}.>`], num_replicas: replicas });

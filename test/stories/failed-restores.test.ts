@@ -32,7 +32,7 @@ describe("a restore that fails halfway", { concurrency: 2 }, () => {
     ["MEMORY", "memory"],
     ["FILE", "file"],
   ] as const) {
-    it(`F21: connection cut, storage ${storage}: the half-made stream is removed after reconnecting, and a second run succeeds`, async () => {
+    it(`connection cut, storage ${storage}: the half-made stream is removed after reconnecting, and a second run succeeds`, async () => {
       await story.fill(name, 8, { storage });
       const original = await readStream(story.nc, name);
       await backupStream(story.session, { stream: name, directory: story.path(name), tool });
@@ -57,7 +57,7 @@ describe("a restore that fails halfway", { concurrency: 2 }, () => {
     });
   }
 
-  it("F21: the half-made stream of a v2 archive that was sent as v1 is removed too", async () => {
+  it("connection cut: the half-made stream of a v2 archive that was sent as v1 is removed too", async () => {
     const name = "LIMITED";
     await createStream(story.nc, { name, subjects: ["limited.>"] });
     await publishNumbered(story.nc, new LiveModel(), 3, () => "limited.same");
@@ -80,7 +80,7 @@ describe("a restore that fails halfway", { concurrency: 2 }, () => {
     assert.equal(await story.session.api.findStream(name), undefined, "nothing half-made is left");
   });
 
-  it("F21: if the server is gone too, the error says that a half-made stream may be left, and how to look", async () => {
+  it("connection cut: if the server is gone too, the error says that a half-made stream may be left, and how to look", async () => {
     await story.fill("GONE", 8, { storage: "memory" });
     await backupStream(story.session, { stream: "GONE", directory: story.path("GONE"), tool });
     await story.session.api.deleteStream("GONE");
@@ -98,7 +98,7 @@ describe("a restore that fails halfway", { concurrency: 2 }, () => {
     assert.match(failed.error.message, /a half-made stream "GONE" may be left .* relight stream info GONE/);
   });
 
-  it("F18: a stream that somebody else creates with the same name meanwhile is not changed", async () => {
+  it("a stream that somebody else creates with the same name meanwhile is not changed", async () => {
     await story.fill("TAKEN", 8);
     await backupStream(story.session, { stream: "TAKEN", directory: story.path("TAKEN"), tool });
     await story.session.api.deleteStream("TAKEN");
@@ -124,7 +124,7 @@ describe("a restore that fails halfway", { concurrency: 2 }, () => {
 });
 
 for (const version of isLong ? ["2.15", "2.14", "2.12", "2.10", "2.9"] : ["2.14"]) {
-  describe(`F18: an account's restore on nats-server ${version} that partly fails`, () => {
+  describe(`an account's restore on nats-server ${version} that partly fails`, () => {
     let story: StoryServer;
     const names = ["ALPHA", "BETA", "GAMMA", "DELTA"];
     before(async () => {
@@ -181,7 +181,7 @@ for (const version of isLong ? ["2.15", "2.14", "2.12", "2.10", "2.9"] : ["2.14"
       assert.equal(fates(again).GAMMA, "restored");
     });
 
-    it("F20: messages that are published right after the restore are reported, and none is lost", async () => {
+    it("messages that are published right after the restore are reported, and none is lost", async () => {
       const original = await readStream(story.nc, "DELTA");
       await story.session.api.deleteStream("DELTA");
       let publishing = true;

@@ -28,7 +28,7 @@ for (const version of versions) {
     const left = (stream: string): string[] => readdirSync(story.directory).filter((name) => name.includes(stream));
     const options = (stream: string): StreamBackupOptions => ({ stream, directory: story.path(stream), tool });
 
-    it("F07: after a cut connection, a second attempt succeeds", async () => {
+    it("after a cut connection, a second attempt succeeds", async () => {
       const { proxy, session } = await story.through({}, "4s");
       const cut = proxy.cutAfter("toClient", 3 * mebibyte);
       const retries: string[] = [];
@@ -42,7 +42,7 @@ for (const version of versions) {
       assert.equal(manifest.content.messages, size * 64);
     });
 
-    it("F07: if the stream is deleted meanwhile, there is no backup", async () => {
+    it("if the stream is deleted meanwhile, there is no backup", async () => {
       const { proxy, session } = await story.through({}, "4s");
       const stalled = proxy.stallAfter("toClient", 3 * mebibyte);
       const backup = backupStream(session, { ...options("DELETED"), idleTimeoutMs: 2_000 });
@@ -54,7 +54,7 @@ for (const version of versions) {
       assert.deepEqual(left("DELETED"), []);
     });
 
-    it("F07: if the stream is deleted and created again, the new one is backed up, and this is reported", async () => {
+    it("if the stream is deleted and created again, the new one is backed up, and this is reported", async () => {
       const { proxy, session } = await story.through({}, "4s");
       const stalled = proxy.stallAfter("toClient", 3 * mebibyte);
       const backup = backupStream(session, { ...options("RECREATED"), idleTimeoutMs: 2_000 });
@@ -87,7 +87,7 @@ for (const version of versions) {
       await connection.close();
     });
 
-    it("F07: if the server does not come back, the backup fails and leaves no files", async () => {
+    it("if the server does not come back, the backup fails and leaves no files", async () => {
       const { proxy, session } = await story.through({}, "2s");
       const cut = proxy.cutAfter("toClient", 3 * mebibyte);
       const backup = backupStream(session, { ...options("RESTARTED"), idleTimeoutMs: 2_000, comingBackMs: 3_000 });
@@ -100,7 +100,7 @@ for (const version of versions) {
   });
 
   describe(`a nats-server ${version} that is restarted during a snapshot`, () => {
-    it("F07: the backup continues with a new attempt once the server is back", async () => {
+    it("if the server restarts during the snapshot, the backup continues with a new attempt once the server is back", async () => {
       await using story = await StoryServer.start(version);
       await story.fill("RESTARTED", size);
       const { proxy, session } = await story.through({}, "5s");

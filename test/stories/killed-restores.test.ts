@@ -24,7 +24,7 @@ async function killHalfWay(story: StoryServer, backup: string, begun: (api: JetS
 const origins = async (api: JetStreamApi): Promise<string[]> =>
   (await api.streamNames()).filter((name) => name.startsWith("CACHE_relight_"));
 
-describe("F21: a restore of a stream in memory that is killed halfway", () => {
+describe("a restore of a stream in memory that is killed halfway", () => {
   it("is reported by the next restore and backup, on 2.14, where a file stream is mirrored", async () => {
     await using story = await StoryServer.start("2.14");
     const { session, nc } = story;

@@ -18,7 +18,7 @@ const boundSeconds = 120;
 const messageBound = 300;
 
 for (const version of testedVersions(["2.15"], "2.10")) {
-  describe(`F55: a bucket with ${keys} keys on nats-server ${version}`, { concurrency: 1 }, () => {
+  describe(`a bucket with ${keys} keys on nats-server ${version}`, { concurrency: 1 }, () => {
     let story: StoryServer;
 
     before(async () => {

@@ -38,7 +38,7 @@ async function backUpAndForget(story: RepositoryStory): Promise<{ readonly text:
 }
 
 describe("a server that has lost streams", () => {
-  it("F42, F59: a stream that is gone after a restart is reported, and its last backup stays and restores", async () => {
+  it("a stream that is gone after a restart is reported, and its last backup stays and restores", async () => {
     await using story = await openShop("2.15");
     const { nc, server } = story.server;
     await publishAll(nc, [...orders(1, 20), user("alice", "green")]);
@@ -52,7 +52,7 @@ describe("a server that has lost streams", () => {
     assertSameStream(before, await readStream(nc, "ORDERS"));
   });
 
-  it("F49: a store that is empty, where programs create everything anew: all streams are named, and nothing is forgotten", async () => {
+  it("a store that is empty, where programs create everything anew: all streams are named, and nothing is forgotten", async () => {
     await using story = await openShop("2.15");
     const { nc, server } = story.server;
     await publishAll(nc, [...orders(1, 20), user("alice", "green")]);

@@ -14,7 +14,7 @@ interface KeyLine {
 }
 
 for (const version of ["2.10", "2.15"]) {
-  describe(`F54: mirrors of buckets on nats-server ${version}`, () => {
+  describe(`mirrors of buckets on nats-server ${version}`, () => {
     let story: StoryServer;
     const relight = (...args: readonly string[]): Promise<RelightRun> => runRelight(story.directory, args);
 

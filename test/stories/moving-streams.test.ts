@@ -74,7 +74,7 @@ for (const version of versions) {
         Array.from({ length: messages }, (_, index) => ({ subject: `${stream}.new`, payload: `late ${index}` })),
       );
 
-    it("F08: new messages are reported, and not taken for damage", async () => {
+    it("messages published during the snapshot are reported, and not taken for damage", async () => {
       await story.fill("PUBLISHED", size);
       const result = await backUpDuring("PUBLISHED", () => publish("PUBLISHED", 100).then(() => {}));
       assert.deepEqual(kinds(result), ["published"]);
@@ -83,7 +83,7 @@ for (const version of versions) {
       assert.ok(kept.length >= count && kept.length <= count + 100);
     });
 
-    it("F08: deleted messages are reported, and not taken for damage", async () => {
+    it("messages deleted during the snapshot are reported, and not taken for damage", async () => {
       await story.fill("DELETED", size);
       const sequences = [1, 2, count - 3, count - 2, 700];
       let refused = 0;
@@ -102,7 +102,7 @@ for (const version of versions) {
       assert.ok(kept.length >= count - sequences.length && kept.length <= count);
     });
 
-    it("F08: a purge is reported, and the backup has at least the remaining messages", async () => {
+    it("a purge during the snapshot is reported, and the backup has at least the remaining messages", async () => {
       await story.fill("PURGED", size);
       const result = await backUpDuring("PURGED", () => purgeStream(story.nc, "PURGED", { seq: count - 99 }));
       assert.ok((await story.session.api.streamInfo("PURGED")).state.messages === 100);
@@ -111,7 +111,7 @@ for (const version of versions) {
       await assertHoldsWhatStayed("PURGED", count);
     });
 
-    it("F08: an emptied stream is reported", async () => {
+    it("a stream that is emptied during the snapshot is reported", async () => {
       await story.fill("EMPTIED", size);
       const result = await backUpDuring("EMPTIED", () => purgeStream(story.nc, "EMPTIED"));
       assert.deepEqual(kinds(result), ["purged"]);
@@ -119,7 +119,7 @@ for (const version of versions) {
       assert.ok(kept.length <= count);
     });
 
-    it("F08: expired messages are not taken for damage", async () => {
+    it("messages that expire during the snapshot are not taken for damage", async () => {
       await story.fill("EXPIRED", size);
       const { config } = await story.session.api.streamInfo("EXPIRED");
       const result = await backUpDuring("EXPIRED", async () => {
@@ -131,7 +131,7 @@ for (const version of versions) {
       assert.equal(result.manifest.stream, "EXPIRED");
     });
 
-    it("F12: if limits remove the oldest blocks, the backup has all remaining messages, or is refused", async () => {
+    it("if limits remove the oldest blocks, the backup has all remaining messages, or is refused", async () => {
       const maxBytes = 20 * mebibyte;
       await story.fill("LIMITED", size, { max_bytes: maxBytes });
       let publishing = true;

@@ -48,7 +48,7 @@ async function forge(path: string, format: "v1" | "v2", names: readonly string[]
 }
 
 for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.14")) {
-  describe(`F16: a backup with consumers whose names nats-server ${version} refuses`, () => {
+  describe(`a backup with consumers whose names nats-server ${version} refuses`, () => {
     let story: StoryServer;
     before(async () => {
       story = await StoryServer.start(version);

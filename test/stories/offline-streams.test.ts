@@ -52,7 +52,7 @@ for (const version of versions) {
     const leaderOf = async (stream: string): Promise<string> =>
       (await session.api.streamInfo(stream)).cluster?.leader ?? "";
 
-    it("F07: the leader steps down during the snapshot: the backup succeeds, and the new leader is reported", async () => {
+    it("the leader steps down during the snapshot: the backup succeeds, and the new leader is reported", async () => {
       const leader = await leaderOf("THREE");
       await using proxy = await TcpProxy.start({ targetPort: cluster.node(leader).port });
       await using proxied = await openTestSession(proxy.url);
@@ -70,7 +70,7 @@ for (const version of versions) {
       );
     });
 
-    it("F20: messages that are published during a restore to a cluster are reported, and none is lost", async () => {
+    it("messages that are published during a restore to a cluster are reported, and none is lost", async () => {
       await backupStream(session, { stream: "THREE", directory: join(directory, "THREE"), tool });
       const original = await readStream(session.api.connection, "THREE");
       await session.api.deleteStream("THREE");
@@ -102,7 +102,7 @@ for (const version of versions) {
       }
     });
 
-    it("F15: a backup with three replicas is refused on a standalone server, with a hint, and restores with --replicas 1", async () => {
+    it("a backup with three replicas is refused on a standalone server, with a hint, and restores with --replicas 1", async () => {
       const path = join(directory, "step-down");
       const original = await readStream(session.api.connection, "ONE");
       await using single = await LocalServer.start({ version });
@@ -120,7 +120,7 @@ for (const version of versions) {
     });
 
     // This test is last, because it stops a server.
-    it("F06: an offline stream is reported, the others are backed up, and the exit code is 3", async () => {
+    it("an offline stream is reported, the others are backed up, and the exit code is 3", async () => {
       const host = await leaderOf("ONE");
       await cluster.node(host).kill();
       const others = cluster.servers.filter((server) => server.name !== host).map((server) => server.url);

@@ -77,7 +77,7 @@ describe("restores that would fail or lose something are refused before anything
     for (const story of [old, v210, v214, v215]) await story[Symbol.asyncDispose]();
   });
 
-  it("F22: a v1 archive restores to memory storage with its messages, which servers alone would lose silently", async () => {
+  it("a v1 archive restores to memory storage with its messages, which servers alone would lose silently", async () => {
     await fill(v214, "FILED", 50);
     const original = await readStream(v214.nc, "FILED");
     const directory = await backUp(v214, "FILED");
@@ -97,7 +97,7 @@ describe("restores that would fail or lose something are refused before anything
   });
 
   for (const version of ["2.15", "2.10"] as const) {
-    it(`F29: a max_age that would empty the stream at once is refused, and --lift-max-age works: ${version}`, async () => {
+    it(`a max_age that would empty the stream at once is refused, and --lift-max-age works: ${version}`, async () => {
       const story = version === "2.15" ? v215 : v210;
       await fill(story, "AGED", 40);
       await sleep(1_000);
@@ -119,7 +119,7 @@ describe("restores that would fail or lose something are refused before anything
     });
   }
 
-  it("F64: an archive of 2.10 or newer restores to 2.9 without the deleted messages", async () => {
+  it("an archive of 2.10 or newer restores to 2.9 without the deleted messages", async () => {
     for (const source of [v210, v214]) {
       await fill(source, "DELETES", 60);
       for (const sequence of [2, 30, 31]) await deleteMessage(source.nc, "DELETES", sequence, false);
@@ -137,7 +137,7 @@ describe("restores that would fail or lose something are refused before anything
     }
   });
 
-  it("F64: a purged stream keeps its last sequence on 2.9", async () => {
+  it("a purged stream keeps its last sequence on 2.9", async () => {
     await fill(v210, "EMPTIED", 60);
     await purgeStream(v210.nc, "EMPTIED");
     const directory = await backUp(v210, "EMPTIED");
@@ -154,7 +154,7 @@ describe("restores that would fail or lose something are refused before anything
     await old.session.api.deleteStream("EMPTIED");
   });
 
-  it("F64: an archive of 2.10 without deletes restores to 2.9 unchanged", async () => {
+  it("an archive of 2.10 without deletes restores to 2.9 unchanged", async () => {
     await fill(v210, "PLAIN", 60);
     const original = await readStream(v210.nc, "PLAIN");
     const directory = await backUp(v210, "PLAIN");
@@ -179,7 +179,7 @@ describe("restores that would fail or lose something are refused before anything
     assertRefused(await restore(v215, all), "config", /server's API needs no_ack/);
   });
 
-  it("F23: an archive of 2.15 is converted for an older server", async () => {
+  it("an archive of 2.15 is converted for an older server", async () => {
     await fill(v215, "NEWER", 20);
     const original = await readStream(v215.nc, "NEWER");
     const directory = await backUp(v215, "NEWER");
@@ -193,7 +193,7 @@ describe("restores that would fail or lose something are refused before anything
     }
   });
 
-  it("F19: a stream restores under another name, from both formats, to every version, and with only the selected messages", async () => {
+  it("a stream restores under another name, from both formats, to every version, and with only the selected messages", async () => {
     for (const source of [v210, v215]) {
       await fill(source, "NAMED", 30);
       await deleteMessage(source.nc, "NAMED", 7, false);
@@ -222,7 +222,7 @@ describe("restores that would fail or lose something are refused before anything
     }
   });
 
-  it("F19: a bucket restores under another name with matching subjects, and the plan says so", async () => {
+  it("a bucket restores under another name with matching subjects, and the plan says so", async () => {
     await createStream(v214.nc, { name: "KV_old", subjects: ["$KV.old.>"], max_msgs_per_subject: 1 });
     await publishAll(
       v214.nc,
@@ -268,7 +268,7 @@ describe("restores that would fail or lose something are refused before anything
     }
   });
 
-  it("F65: first_seq would silently empty the stream on 2.10, so it is left out, and the plan says so", async () => {
+  it("first_seq would silently empty the stream on 2.10, so it is left out, and the plan says so", async () => {
     await fill(v210, "LATER", 50, { first_seq: 1_000 });
     const original = await readStream(v210.nc, "LATER");
     assert.equal(original.info.state.first_seq, 1_000);
@@ -285,7 +285,7 @@ describe("restores that would fail or lose something are refused before anything
   });
 
   // This test is last, because it needs older messages.
-  it("F29: a max_age that removes a part is a warning with the number", async () => {
+  it("a max_age that removes a part is a warning with the number", async () => {
     await sleep(Math.max(0, agedSince + 10_000 - Date.now()));
     await publishAll(
       v215.nc,

@@ -12,7 +12,7 @@ const rounds = isLong ? 40 : 3;
 const streams = ["A", "B", "C"];
 
 describe("processes that back up, forget and prune at the same moment", () => {
-  it(`F58: lose nothing that a snapshot needs, and leave no lock, in ${rounds} rounds`, async () => {
+  it(`backups and prunes that run at once lose nothing that a snapshot needs, and leave no lock, in ${rounds} rounds`, async () => {
     await using story = await RepositoryStory.start("2.15", { encrypted: false });
     const { nc, session, directory } = story.server;
     for (const name of streams) await createStream(nc, { name, subjects: [`${name}.>`] });

@@ -22,7 +22,7 @@ describe("leftovers of clients in a snapshot", () => {
     await older[Symbol.asyncDispose]();
   });
 
-  it("F56: a watcher's ordered consumer is not restored, others are", async () => {
+  it("a watcher's ordered consumer is not restored, others are", async () => {
     await createStream(story.nc, { name: "KV_watched", subjects: ["$KV.watched.>"], max_msgs_per_subject: 1 });
     await publishAll(
       story.nc,
@@ -60,7 +60,7 @@ describe("leftovers of clients in a snapshot", () => {
     ["2.9", "2.10"],
     ["2.10", "2.15"],
   ] as const) {
-    it(`F24: after a restore from ${from} to ${to}, every listed key of a bucket has its value`, async () => {
+    it(`after a restore from ${from} to ${to}, every listed key of a bucket has its value`, async () => {
       await using story = await StoryServer.start(to);
       await using older = await StoryServer.start(from);
       await createStream(older.nc, {

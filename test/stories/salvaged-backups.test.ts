@@ -40,7 +40,7 @@ interface VerdictLine {
 }
 
 for (const version of versions) {
-  describe(`F09: a v1 backup from a damaged store of nats-server ${version}`, { concurrency: 1 }, () => {
+  describe(`a v1 backup from a damaged store of nats-server ${version}`, { concurrency: 1 }, () => {
     let story: StoryServer;
     let rotten: string;
     let good: readonly ReadMessage[];

@@ -42,7 +42,7 @@ for (const version of versions) {
     }
 
     if (patience[version] !== undefined) {
-      it("F01 F02: late acknowledgements end the snapshot with 408, and the next attempt succeeds with a smaller window", async () => {
+      it("late acknowledgements end the snapshot with 408, and the next attempt succeeds with a smaller window", async () => {
         const { proxy, session } = await story.through({}, "2s");
         const stream = "LATE";
         const heard = listen(stream);
@@ -79,7 +79,7 @@ for (const version of versions) {
       });
     }
 
-    it("F01: a short pause of the link does not need a second attempt", async () => {
+    it("a short pause of the link does not need a second attempt", async () => {
       const { proxy, session } = await story.through();
       const stalled = proxy.stallAfter("toClient", 3 * mebibyte);
       const backup = backupStream(session, { stream: "SILENT", directory: story.path("silence"), tool });
@@ -91,7 +91,7 @@ for (const version of versions) {
       assert.equal(manifest.content.messages, messages);
     });
 
-    it("F01: a dead link ends with SNAPSHOT_STALLED, and leaves no files", async () => {
+    it("a dead link ends with SNAPSHOT_STALLED, and leaves no files", async () => {
       const { proxy, session } = await story.through({}, "2s");
       proxy.stallAfter("toClient", 3 * mebibyte);
       const directory = story.path("silent-for-good");
@@ -103,7 +103,7 @@ for (const version of versions) {
       );
     });
 
-    it("F01: a slow link only takes longer", async () => {
+    it("a slow link only takes longer", async () => {
       const { session } = await story.through({ bytesPerSecond: 8 * mebibyte, delayMs: 20 });
       const { manifest } = await backupStream(session, { stream: "SLOW", directory: story.path("slow"), tool });
       assert.equal(manifest.attempts, 1);

@@ -20,7 +20,7 @@ import { backupStream } from "./backup-stream.ts";
 const tool = "relight test";
 const versions: Readonly<Record<string, string>> = { n1: "2.15", n2: "2.14", n3: "2.14" };
 
-describe("F04: a stream in memory in a cluster of nats-servers 2.14 and 2.15", () => {
+describe("a stream in memory in a cluster of nats-servers 2.14 and 2.15", () => {
   let cluster: LocalCluster;
   let directory: string;
   before(async () => {

@@ -26,7 +26,7 @@ describe("serverNotes", () => {
     }
   });
 
-  it("F12: warns if the server only applies limits after the snapshot", () => {
+  it("warns that a stream outgrows its limits if the server applies them only after the snapshot", () => {
     for (const limit of [{ max_bytes: 1 }, { max_msgs: 1 }, { max_age: 1 }, { max_msgs_per_subject: 1 }]) {
       assert.match(notesOf("2.9.25", limit).join(), /grow past its limits .* leave room/);
       assert.deepEqual(notesOf("2.10.26", limit), []);

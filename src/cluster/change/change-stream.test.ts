@@ -75,7 +75,7 @@ for (const version of clusterVersions("2.10", "2.15")) {
       }
     });
 
-    it("F33: refuses to remove the only replica, and changes nothing", async () => {
+    it("refuses to remove the only replica, and changes nothing", async () => {
       const contents = await at.contents("ONE");
       const outcome = await change({ verb: "peer-remove", stream: "ONE", server: "n2" });
       assert.deepEqual([outcome.status, outcome.blockers[0]?.code, outcome.record], ["refused", "last-copy", null]);

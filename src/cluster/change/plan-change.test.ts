@@ -67,7 +67,7 @@ describe("planChange: peer-remove", () => {
     );
   });
 
-  it("F33: refuses to remove the only replica of a stream, and says how to move it", () => {
+  it("refuses to remove the only replica of a stream, and says how to move it", () => {
     const { blockers } = plan({ verb: "peer-remove", server: "n1" }, { peers: ["+n1"] });
     assert.deepEqual(
       blockers.map(({ code }) => code),
@@ -120,7 +120,7 @@ describe("planChange: peer-remove", () => {
     );
   });
 
-  it("F41: replaces the only replica that lacks messages, but not one that has more than the others", () => {
+  it("replaces the only replica that lacks messages, but not one that has more than the others", () => {
     const state = { messages: 10, bytes: 100, firstSeq: 1, lastSeq: 10, deleted: 0 };
     const told = (states: Readonly<Record<string, Partial<typeof state>>>): Situation => ({
       stream: {

@@ -70,7 +70,7 @@ for (const version of clusterVersions("2.15")) {
       );
     });
 
-    it("F33: does not remove the server with a stream's last copy if no backup has it, and reports the effect on every stream", async () => {
+    it("does not remove the server with a stream's last copy if no backup has it, and reports the effect on every stream", async () => {
       await at.cluster.node(victim).terminate("SIGTERM");
       await at.reconnect();
       const outcome = await removeSettled(victim);
@@ -80,7 +80,7 @@ for (const version of clusterVersions("2.15")) {
       assert.match(seen, /APP\/THREE: n\d can take its replica/);
     });
 
-    it("F31: removes a dead server if backups cover its streams, waits until the others are whole, and lists the remaining steps", async () => {
+    it("removes a dead server if backups cover its streams, waits until the others are whole, and lists the remaining steps", async () => {
       const [contents] = await at.contents("THREE");
       const shown = await remove(victim, { backups: [at.at("all")], dryRun: true });
       assert.equal(shown.status, "planned", JSON.stringify(shown));

@@ -73,7 +73,7 @@ describe("clusterStatus", () => {
     assert.match(status.meta.reason, /n3 is down; one more loss stops it$/);
   });
 
-  it("F35: reports a removed server that is back, even if it says that it is healthy; so does the doctor", () => {
+  it("reports a removed server that is back, even if it says that it is healthy; so does the doctor", () => {
     assert.ok(isSeen(healthy.meta));
     const without = { ...healthy, meta: { ...healthy.meta, size: 2, peers: [sketchPeer("+n1"), sketchPeer("+n2")] } };
     const ledger = mergeLedger(emptyLedger, sketchPicture(healthy));

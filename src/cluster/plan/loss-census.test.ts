@@ -4,7 +4,7 @@ import { backup, before, remembered, replicated, three, whole } from "../../../t
 
 const rows: readonly PlanRow[] = [
   {
-    story: "CP-63, F39, F42, F43, F44: half of all streams gone at once: stop, before more is deleted",
+    story: "CP-63: half of all streams gone at once: stop, before more is deleted",
     situation: {
       servers: three,
       streams: [whole("C")],
@@ -44,7 +44,7 @@ const rows: readonly PlanRow[] = [
     steps: ["restore:APP/A ready", "restore:APP/B blocked"],
   },
   {
-    story: "CP-63, F49: all streams with new creation times: the store is on the wrong volume",
+    story: "CP-63: all streams with new creation times: the store is on the wrong volume",
     situation: {
       servers: three,
       streams: [

@@ -57,13 +57,14 @@ const rows: readonly PlanRow[] = [
     steps: ["delete-stub:APP/ONE blocked", "restore:APP/ONE blocked"],
   },
   {
-    story: "CP-62, F42: a stream that only a backup has is restored if it is named",
+    story: "CP-62: a stream that only a backup has is restored if it is named",
     situation: { servers: three, streams: [whole()], backups: [backup("ONE")], words: { restore: ["APP/ONE"] } },
     outlook: "act",
     steps: ["restore:APP/ONE ready"],
   },
   {
-    story: "CP-62, F42: otherwise it is only a note, because it may have been deleted long ago",
+    story:
+      "CP-62: a stream that only a backup has is a note unless it is named, because it may have been deleted long ago",
     situation: { servers: three, streams: [whole()], backups: [backup("ONE")] },
     outlook: "whole",
     steps: [],
@@ -84,7 +85,7 @@ const rows: readonly PlanRow[] = [
 describe("a stream that only a backup has", () => {
   const notes = (words: object): string => planOf({ servers: three, backups: [backup("ONE")], words }).notes.join("\n");
 
-  it("CP-62, F42: is a note that says how to restore it, until the operator names it", () => {
+  it("CP-62: is a note that says how to restore it, until the operator names it", () => {
     assert.match(notes({}), /neither the cluster nor the ledger knows: ONE\. To restore one: --restore APP\/ONE\.$/);
     assert.equal(notes({ restore: ["APP/ONE"] }), "");
   });

@@ -218,7 +218,7 @@ const rows: readonly StepsRow[] = [
     steps: ["wait:server:n3 waiting safe", "peer-remove:n2 blocked", "wait:healed:n2 later safe"],
   },
   {
-    story: "CP-36, F30: a mirror of a stream that will be lost is backed up before the removal, and checked afterwards",
+    story: "CP-36: a mirror of a stream that will be lost is backed up before the removal, and checked afterwards",
     situation: {
       servers: withSpare,
       ...n3Gone,

@@ -76,7 +76,7 @@ const rows: readonly PlanRow[] = [
     steps: ["wait:sight blocked"],
   },
   {
-    story: "CP-06, F40: nothing is done while two servers claim to lead the meta group",
+    story: "CP-06: nothing is done while two servers claim to lead the meta group",
     situation: {
       servers: ["n1", "n2", "n3", "!n4", "n5"],
       offline: ["n4"],
@@ -119,7 +119,7 @@ const rows: readonly PlanRow[] = [
     steps: ["wait:partition blocked"],
   },
   {
-    story: "CP-06, F48: two leaders of one stream, or two groups under one name, are only reported",
+    story: "CP-06: two leaders of one stream, or two groups under one name, are only reported",
     situation: {
       servers: [...three, "!n4", "n5"],
       offline: ["n4"],
@@ -215,7 +215,7 @@ const rows: readonly PlanRow[] = [
     steps: ["wait:look-again waiting"],
   },
   {
-    story: "CP-10, F32: without --gone a meta group below its quorum waits for its members",
+    story: "CP-10: without --gone a meta group below its quorum waits for its members",
     situation: {
       servers: ["n1", "!n2", "!n3"],
       silentMs: 9_000_000,
@@ -295,7 +295,7 @@ const rows: readonly PlanRow[] = [
     steps: ["add-node:meta ready"],
   },
   {
-    story: "CP-13, F38: meta group below its quorum, 2.12 to 2.14: servers under all old names, or a new cluster",
+    story: "CP-13: meta group below its quorum, 2.12 to 2.14: servers under all old names, or a new cluster",
     situation: {
       version: "2.12.4",
       servers: ["n1", "!n2", "!n3"],
@@ -360,7 +360,7 @@ describe("the plan of a cluster", () => {
     assert.equal(planOf({ servers: ["n1", "n2", "!n3", "n4"], streams }).complete, true, "waiting is no person's work");
   });
 
-  it("F35: says how a removed server may come back, and how the server version behaves", () => {
+  it("says how a removed server may come back, and how the server version behaves", () => {
     const made = planOf({ version: "2.12.4", servers: ["n1", "n2", "!n3", "n4"], words: { gone: ["n3"] } });
     assert.match(made.notes.join("\n"), /new server_name and an empty store directory/);
     assert.match(made.notes.join("\n"), /remove all dead servers/);

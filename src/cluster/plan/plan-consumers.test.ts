@@ -107,7 +107,7 @@ const rows: readonly PlanRow[] = [
     steps: ["wait:sign:APP/ORDERS > work waiting"],
   },
   {
-    story: "CP-67, F34: a consumer whose peers were removed is left to a person, with the sequence to go on at",
+    story: "CP-67: a consumer whose peers were removed is left to a person, with the sequence to go on at",
     situation: { servers: three, streams: [{ ...whole(), consumers: [consumer(["n9"])] }] },
     outlook: "blocked",
     steps: ["ask:consumer:APP/ORDERS > work blocked"],

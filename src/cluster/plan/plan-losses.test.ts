@@ -166,7 +166,7 @@ const rows: readonly PlanRow[] = [
     steps: ["delete-stub:APP/ONE ready", "restore:APP/ONE later"],
   },
   {
-    story: "CP-69, F13: a lost stream of three replicas is restored with one, and then scaled up",
+    story: "CP-69: a lost stream of three replicas is restored with one, and then scaled up",
     situation: {
       servers: three,
       memory: [remembered("ORDERS", three)],

@@ -23,7 +23,7 @@ const unled = (ms: number) => remembered("ONE", ["n3"], { leaderlessSince: befor
 
 const rows: readonly PlanRow[] = [
   {
-    story: "CP-106, F44: if a server has forgotten its streams, a person removes its state of the meta group",
+    story: "CP-106: if a server has forgotten its streams, a person removes its state of the meta group",
     situation: {
       servers: three,
       streams: [forgotten(), unanswered("ONE"), whole("C")],

@@ -13,7 +13,7 @@ import {
 
 const rows: readonly StepsRow[] = [
   {
-    story: "CP-20, F31: R3, one node gone, with a spare server: the node is removed, and the stream becomes whole",
+    story: "CP-20: R3, one node gone, with a spare server: the node is removed, and the stream becomes whole",
     situation: { servers: withSpare, ...n3Gone, streams: [shortOfN3()] },
     steps: ["peer-remove:n3 ready safe", "wait:healed:n3 later safe"],
   },
@@ -43,7 +43,7 @@ const rows: readonly StepsRow[] = [
     ],
   },
   {
-    story: "CP-02, F32: a server that is not silent for long is waited for",
+    story: "CP-02: a server that is not silent for long is waited for",
     situation: { servers: withSpare, offline: ["n3"], silentMs: 200_000, streams: [shortOfN3()] },
     steps: ["wait:server:n3 waiting safe"],
   },
@@ -68,7 +68,7 @@ const rows: readonly StepsRow[] = [
     steps: ["peer-remove:n3 ready", "wait:healed:n3 later safe"],
   },
   {
-    story: "CP-23, F33: an R1 stream without a backup blocks the removal",
+    story: "CP-23: an R1 stream without a backup blocks the removal",
     situation: {
       servers: withSpare,
       ...n3Gone,
@@ -94,7 +94,7 @@ const rows: readonly StepsRow[] = [
     ],
   },
   {
-    story: "CP-24, F26, F31, F47: an R1 stream with a backup is restored after the removal",
+    story: "CP-24: an R1 stream with a backup is restored after the removal",
     situation: {
       servers: withSpare,
       ...n3Gone,
@@ -234,7 +234,7 @@ const rows: readonly StepsRow[] = [
     ],
   },
   {
-    story: "CP-29, F37: a ghost of the meta group that was silent for long is removed by its id",
+    story: "CP-29: a ghost of the meta group that was silent for long is removed by its id",
     situation: {
       servers: ["n1", "n2", "n3"],
       later: (sample) =>

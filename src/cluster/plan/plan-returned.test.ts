@@ -32,13 +32,13 @@ const comeBack = (ms: number): Pick<Situation, "ledger" | "later" | "earlier"> =
 
 const rows: readonly PlanRow[] = [
   {
-    story: "CP-68, F35: a removed server that comes back under its name is kept out for five minutes (2.15)",
+    story: "CP-68: a removed server that comes back under its name is kept out for five minutes (2.15)",
     situation: { servers: ["n1", "n2", "n3", "n4"], streams: [whole()], ...comeBack(60_000) },
     outlook: "wait",
     steps: ["wait:returned:n4 waiting"],
   },
   {
-    story: "CP-68, F35: after that, and on older versions, a person gives it a new name",
+    story: "CP-68: after five minutes, and on older versions, a person gives the returned server a new name",
     situation: { servers: ["n1", "n2", "n3", "n4"], streams: [whole()], ...comeBack(900_000) },
     outlook: "blocked",
     steps: ["ask:returned:n4 blocked"],
@@ -81,7 +81,7 @@ describe("the plan for removed servers that are back", () => {
     assert.deepEqual([owedAfter("n4"), owedAfter("n1")], [true, false]);
   });
 
-  it("CP-68, F35: a removed server that serves an old stream beside the new one blocks everything until it is stopped", () => {
+  it("CP-68: a removed server that serves an old stream beside the new one blocks everything until it is stopped", () => {
     const both = replicated("ONE", ["+n1"], "n1", { claimants: ["n1", "n4"] });
     const made = planOf({ servers: ["n1", "n2", "n3", "n4"], streams: [both], ...comeBack(60_000) });
     assert.equal(made.outlook, "hold");

@@ -33,7 +33,7 @@ function follow(start: readonly Ledger["streams"][number][], stages: readonly [S
 }
 
 describe("a recovery, step by step", () => {
-  it("CP-90, F31: a node with an R1 stream and an R3 replica is lost: it is removed, and the R1 stream is restored (2.15)", () => {
+  it("CP-90: a node with an R1 stream and an R3 replica is lost: it is removed, and the R1 stream is restored (2.15)", () => {
     const dead = {
       servers: ["n1", "n2", "!n3", "n4"],
       offline: ["n3"],

@@ -6,7 +6,7 @@ import { seenOr } from "../state/unseen.ts";
 
 const rows: readonly PlanRow[] = [
   {
-    story: "CP-66, F34: a removed peer that a stream still counts is taken out of that stream",
+    story: "CP-66: a removed peer that a stream still counts is taken out of that stream",
     situation: {
       servers: [...three, "n4"],
       streams: [replicated("ORDERS", ["+n1", "+n2", "xn9"], "n1")],

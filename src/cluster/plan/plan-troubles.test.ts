@@ -135,7 +135,7 @@ const rows: readonly PlanRow[] = [
     steps: ["wait:catch-up:APP/ORDERS waiting"],
   },
   {
-    story: "CP-43, F41: a replica that never catches up is left to a person",
+    story: "CP-43: a replica that never catches up is left to a person",
     situation: {
       servers: three,
       streams: [replicated("ORDERS", ["+n1", "+n2", "~n3"], "n1")],
@@ -145,7 +145,7 @@ const rows: readonly PlanRow[] = [
     steps: ["ask:behind:APP/ORDERS blocked"],
   },
   {
-    story: "CP-44, F41: replicas that differ are left to a person, and their dead peers stay",
+    story: "CP-44: replicas that differ are left to a person, and their dead peers stay",
     situation: {
       servers: [...three, "!n4", "n5"],
       offline: ["n4"],
@@ -179,7 +179,7 @@ const rows: readonly PlanRow[] = [
     steps: ["add-node:in cluster C ready"],
   },
   {
-    story: "CP-46, F32: a server that answers but is not ready is never called dead, even with --gone",
+    story: "CP-46: a server that answers but is not ready is never called dead, even with --gone",
     situation: {
       servers: three,
       words: { gone: ["n3"] },
@@ -190,7 +190,7 @@ const rows: readonly PlanRow[] = [
     steps: ["wait:starting:n3 waiting", "wait:catch-up:APP/ORDERS waiting", "ask:answers:n3 blocked"],
   },
   {
-    story: "CP-47, F36: a server that answers cannot be removed",
+    story: "CP-47: a server that answers cannot be removed",
     situation: { servers: three, words: { gone: ["n3"] }, streams: [whole()] },
     outlook: "blocked",
     steps: ["ask:answers:n3 blocked"],
@@ -206,7 +206,7 @@ const rows: readonly PlanRow[] = [
     steps: ["ask:disabled:n3 blocked"],
   },
   {
-    story: "CP-48, F36: a person must stop a running server that was removed by hand but still has streams",
+    story: "CP-48: a person must stop a running server that was removed by hand but still has streams",
     situation: {
       servers: [...three, "n4"],
       streams: [replicated("ORDERS", ["+n1", "+n2", "-n3"], "n1")],
@@ -217,7 +217,7 @@ const rows: readonly PlanRow[] = [
     steps: ["ask:removed:n3 blocked"],
   },
   {
-    story: "CP-48, F36: this also holds if that server still serves its streams",
+    story: "CP-48: a person must also stop a removed server that still serves its streams",
     situation: {
       servers: [...three, "n4"],
       streams: [replicated("ORDERS", ["+n1", "+n2", "+n3"], "n3", { desired: leaving })],

@@ -124,7 +124,7 @@ describe("the step that removes a server", () => {
     assert.equal(plan.summary, "Nothing to do; APP/FIVE has fewer replicas than it should.");
   });
 
-  it("F05: names consumers that are only on this server, with their position", () => {
+  it("names consumers that are only on this server, with their position", () => {
     const consumer = { name: "audit", durable: true, replicas: 1, servers: ["n3"], delivered: 90, ackFloor: 80 };
     const situation = {
       version: "2.14.6",

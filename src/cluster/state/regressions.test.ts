@@ -20,7 +20,7 @@ const kinds = (situation: Situation): string[] => found(situation).map(({ kind, 
 const memory = [remembered("ONE", ["n3"])];
 
 describe("signs that something was lost", () => {
-  it("RG-01, F49: an R1 stream that was re-created empty, with its old creation time", () => {
+  it("RG-01: an R1 stream that was re-created empty, with its old creation time", () => {
     const streams = [replicated("ONE", ["+n1"], "n1", { lastSeq: 0 })];
     assert.deepEqual(kinds({ servers: three, memory, streams }), ["emptied true"]);
     assert.match(found({ servers: three, memory, streams })[0]?.text ?? "", /up to 500 .* empty now/);

@@ -53,7 +53,7 @@ describe("the rules of cluster recovery by server version", () => {
     assert.deepEqual(answers, [false, false, true, false, true, true]);
   });
 
-  it("F43: names versions that forget streams, and versions that let any user remove servers", () => {
+  it("names versions that forget streams, and versions that let any user remove servers", () => {
     assert.deepEqual(ids("2.10.21"), ["lost-streams", "open-admin-api", "membership"]);
     assert.deepEqual(ids("2.11.0"), ["open-admin-api", "membership"]);
     assert.deepEqual(ids("2.15.1"), []);

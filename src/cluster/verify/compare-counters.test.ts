@@ -33,7 +33,7 @@ describe("compareCounters", () => {
     assert.deepEqual(verdicts(found), { n1: "proven", n2: "proven", n3: "proven" });
   });
 
-  it("F41: finds a replica whose counters differ in both looks", () => {
+  it("finds a replica whose counters differ in both looks", () => {
     const found = compare(look([replica("n1"), replica("n2", 10, 9), replica("n3")]));
     assert.equal(found.verdict, "damaged");
     assert.equal(found.reason, "n2 has 9 messages, but its leader has 10");

@@ -236,7 +236,7 @@ for (const version of clusterVersions("2.10", "2.15")) {
       assert.equal(result.verdict, "proven", JSON.stringify(result));
     });
 
-    it("F41: names the replica and its unreadable sequences, although all counters look right", async () => {
+    it("names the replica and its unreadable sequences, although all counters look right", async () => {
       const { cluster: group } = await session.api.streamInfo("ORDERS");
       const node = cluster.servers.find(({ name }) => name !== group?.leader);
       assert.ok(node);
@@ -269,7 +269,7 @@ for (const version of clusterVersions("2.10", "2.15")) {
       damaged = node;
     });
 
-    it("F32: does the same for a work queue, which is read by direct gets", { skip: !direct }, async () => {
+    it("names the unreadable replica of a work queue, which is read by direct gets", { skip: !direct }, async () => {
       const { verdict, replicas } = streamOf(await verify({ streams: ["QUEUE"] }), "QUEUE");
       assert.equal(verdict, "damaged", JSON.stringify(replicas));
       for (const { server, verdict, read, unreadable, missing, unlike } of replicas) {

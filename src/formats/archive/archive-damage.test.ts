@@ -86,7 +86,7 @@ function isUncovered(decoded: Uint8Array, layout: readonly TarLayout[], at: numb
   return !hasHeaders && (inRecord === 20 || inRecord === 21);
 }
 
-describe("damage inside a v1 archive whose S2 checksums are right (F66)", () => {
+describe("damage inside a v1 archive whose S2 checksums are right", () => {
   for (const [version, stream, stride] of [
     ["2.14.6", "HEAD", 1],
     ["2.10.26", "WORK", 5],
@@ -223,7 +223,7 @@ function withMagic(bytes: Uint8Array): Uint8Array {
   return archive;
 }
 
-describe("a truncated archive (F03)", () => {
+describe("a truncated archive", () => {
   for (const [version, stream] of [
     ["2.14.6", "PURGED_MORE"],
     ["2.9.25", "EMPTY"],

@@ -97,7 +97,7 @@ describe("a v2 archive", () => {
   });
 });
 
-describe("changes during the snapshot of a v2 archive (F08)", () => {
+describe("changes during the snapshot of a v2 archive", () => {
   it("V2-20 is a note when counts differ from what state.json announced, never damage", () => {
     const fewer = inspect({ messages: messages(4, 5), state: { messages: 10, first_seq: 1, last_seq: 10 } });
     assert.deepEqual([codes(fewer), fewer.lastSequence], [["counts-differ note"], 10]);

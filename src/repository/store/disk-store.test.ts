@@ -17,7 +17,7 @@ describe("a store in a directory", () => {
     return { store: new DiskStore(join(directory, "made", "when", "needed")), [Symbol.asyncDispose]: dispose };
   });
 
-  it("F57: shows no partial objects after a writer is killed", async () => {
+  it("shows no partial objects after a writer is killed", async () => {
     await inTemporaryDirectory(async (directory) => {
       const bytes = 4 * 1024 * 1024;
       const module = JSON.stringify(new URL("disk-store.ts", import.meta.url).href);

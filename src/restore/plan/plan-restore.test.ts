@@ -115,14 +115,18 @@ describe("the plan of a restore", () => {
       return made.route;
     };
     for (const version of ["2.9.25", "2.10.26", "2.12.8", "2.14.6"]) {
-      assert.equal(route({ facts: { format: "v2" }, version }), "as-v1", "F23");
+      assert.equal(route({ facts: { format: "v2" }, version }), "as-v1", "older servers cannot read v2");
     }
-    assert.equal(route({ facts: { resurrects: 3 }, version: "2.9.25" }), "as-v1", "F64");
+    assert.equal(
+      route({ facts: { resurrects: 3 }, version: "2.9.25" }),
+      "as-v1",
+      "2.9 would bring deleted messages back",
+    );
     assert.equal(route({ facts: { resurrects: 3 }, version: "2.10.26" }), "as-is");
     assert.equal(route({ facts: { trailingZeros: true }, version: "2.14.6" }), "as-v1");
     assert.equal(route({ facts: { trailingZeros: true }, version: "2.10.26" }), "as-is");
     const inside = { name: "OTHER", created: "2026-01-01T00:00:00Z", config: { name: "OTHER" } };
-    assert.equal(route({ facts: { inside } }), "as-v1", "F19");
+    assert.equal(route({ facts: { inside } }), "as-v1", "a v1 archive has the old name inside");
     assert.equal(route({ facts: { messages: 0, lastSequenceBefore210: 0 }, version: "2.9.25" }), "as-v1");
     assert.equal(route({ facts: { messages: 0 }, version: "2.9.25" }), "as-v1", "a record that says so is not read");
     const far = { lastSequence: 10, lastSequenceBefore210: 10, streamLastSequence: 2_000 };
@@ -147,7 +151,7 @@ describe("the plan of a restore", () => {
     assert.deepEqual(refused({ wishes: both, target: { streams: [original] } }), ["exists"]);
   });
 
-  it("F16: leaves out consumers with invalid names, and fields that this server does not know", () => {
+  it("leaves out consumers with invalid names, and fields that this server does not know", () => {
     const consumers = [
       { name: "a/b", config: {} },
       { name: "groups", config: { priority_groups: ["g"] } },

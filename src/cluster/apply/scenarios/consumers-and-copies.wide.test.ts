@@ -51,7 +51,7 @@ async function settled(scene: RecoveryScene, stream: string): Promise<StreamFact
 
 for (const version of ["2.10", "2.15"]) {
   describe(`consumers and copies of a stream in a cluster of ${version}`, () => {
-    it("F05: a consumer with one replica of an R3 stream gets a leader again, and a reset position is reported", async () => {
+    it("a consumer with one replica of an R3 stream gets a leader again, and a reset position is reported", async () => {
       await using scene = await RecoveryScene.start({ version });
       await scene.load({ name: "THREE", num_replicas: 3 });
       const nc = await scene.connect();
@@ -97,7 +97,7 @@ for (const version of ["2.10", "2.15"]) {
       } else assertRecovered(outcome);
     });
 
-    it("F30: the mirror and sources of a lost R1 are backed up first, and a person is asked to check them", async () => {
+    it("the mirror and sources of a lost R1 are backed up first, and a person is asked to check them", async () => {
       await using scene = await RecoveryScene.start({ version });
       await scene.load({ name: "ORIGIN", num_replicas: 1 });
       const [dead = ""] = await scene.homes("ORIGIN");

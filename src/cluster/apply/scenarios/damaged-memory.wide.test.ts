@@ -45,7 +45,7 @@ async function damage(scene: RecoveryScene): Promise<LocalServer> {
 
 for (const version of ["2.9", "2.10"]) {
   describe(`a server of ${version} with a damaged snapshot of the meta group`, () => {
-    it("F44, F48: serves a stream that it should not have, then deletes it; Relight does nothing until a person removes the snapshot", async () => {
+    it("a server with a damaged meta snapshot serves a stream that it should not have, then deletes it; Relight does nothing until a person removes the snapshot", async () => {
       await using scene = await RecoveryScene.start({ version });
       const server = await damage(scene);
       await server.launch();
@@ -85,7 +85,7 @@ for (const version of ["2.9", "2.10"]) {
 }
 
 describe("a server of 2.15 with a damaged snapshot of the meta group", () => {
-  it("F44: does not start; Relight waits, and all data is there after the snapshot was removed", async () => {
+  it("a server with a damaged meta snapshot does not start; Relight waits, and all data is there after the snapshot was removed", async () => {
     await using scene = await RecoveryScene.start({ version: "2.15" });
     const server = await damage(scene);
     await assert.rejects(server.launch(), (error) => {

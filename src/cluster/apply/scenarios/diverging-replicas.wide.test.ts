@@ -48,7 +48,7 @@ async function replace(scene: RecoveryScene, server: string): Promise<void> {
 
 for (const version of ["2.9", "2.10", "2.15"]) {
   describe(`differing replicas in a cluster of ${version}`, () => {
-    it("F41: one lost messages: Relight changes nothing by itself, and replacing the replica as advised makes all equal", async () => {
+    it("a replica lost messages: Relight changes nothing by itself, and replacing the replica as advised makes all equal", async () => {
       await using scene = await RecoveryScene.start({ version });
       // More than one block of 8 MB, because the server checks the last one against its checksum when it starts.
       await scene.load({ name: "THREE", num_replicas: 3 }, 30_000);
@@ -81,7 +81,7 @@ for (const version of ["2.9", "2.10", "2.15"]) {
       assert.equal((await scene.recover()).status, "whole");
     });
 
-    it("F41: one never catches up because its server is full: Relight does not wait, and a person moves the replica", async () => {
+    it("a replica never catches up because its server is full: Relight does not wait, and a person moves the replica", async () => {
       // The server has too little room for all messages.
       const node = (name: string) => (name === "n3" ? { maxFileStore: 150_000 } : {});
       await using scene = await RecoveryScene.start({ version, node });

@@ -35,7 +35,7 @@ async function killAll({ cluster }: RecoveryScene): Promise<void> {
 
 for (const version of ["2.10", "2.15"]) {
   describe(`streams that a cluster of ${version} forgets`, () => {
-    it("F42: a single server joins a new cluster and deletes its streams: Relight mentions the backups, and restores the named ones", async () => {
+    it("a single server joins a new cluster and deletes its streams: Relight mentions the backups, and restores the named ones", async () => {
       const directory = await mkdtemp(join(tmpdir(), "relight-alone-"));
       await using cleanup = new AsyncDisposableStack();
       cleanup.defer(() => rm(directory, { recursive: true, force: true, maxRetries: 5 }));
@@ -76,7 +76,7 @@ for (const version of ["2.10", "2.15"]) {
       await scene.assertSame("SECOND");
     });
 
-    it("F43: all nodes are killed at once: nothing is forgotten, and missing streams are restored if they are named", async () => {
+    it("all nodes are killed at once: nothing is forgotten, and missing streams are restored if they are named", async () => {
       await using scene = await RecoveryScene.start({ version });
       for (const name of ["FIRST", "SECOND", "THIRD"]) await scene.load({ name, num_replicas: 3 });
       await scene.backUp();

@@ -21,7 +21,7 @@ async function loseTwo(scene: RecoveryScene): Promise<{ readonly dead: readonly 
 
 for (const version of scenarioVersions(["2.15"], ["2.15"])) {
   describe(`a meta group of ${version} without a quorum`, () => {
-    it("F37, F38: the survivor is backed up, the quorum is lowered, the dead servers are removed, and new ones get replicas", async () => {
+    it("the majority is lost for good: the survivor is backed up, the quorum is lowered, the dead servers are removed, and new ones get replicas", async () => {
       await using scene = await RecoveryScene.start({ version });
       const { dead } = await loseTwo(scene);
       const careful = await scene.recover({}, { maxWaitMs: 1_000 });
@@ -45,7 +45,7 @@ for (const version of scenarioVersions(["2.15"], ["2.15"])) {
 
 for (const version of scenarioVersions(["2.9", "2.10"], [])) {
   describe(`a meta group of ${version} without a quorum`, () => {
-    it("F37: Relight says how many new servers are needed, and recovers when they exist", async () => {
+    it("the majority is lost for good: Relight says how many new servers are needed, and recovers when they exist", async () => {
       await using scene = await RecoveryScene.start({ version });
       const { dead } = await loseTwo(scene);
       const stuck = await scene.recover({ gone: dead });
@@ -75,7 +75,7 @@ for (const version of scenarioVersions(["2.9", "2.10"], [])) {
 // 2.12 to 2.14 support neither solution. They need servers with all the old names, or a new cluster.
 for (const version of scenarioVersions(["2.14"], [])) {
   describe(`a meta group of ${version} that lost its quorum for good`, () => {
-    it("F38, CP-13: the remaining data is saved, and restored to a new cluster or to the old one with empty servers of the old names", async () => {
+    it("CP-13: the majority is lost for good: the remaining data is saved, and restored to a new cluster or to the old one with empty servers of the old names", async () => {
       await using scene = await RecoveryScene.start({ version });
       const { dead } = await loseTwo(scene);
       const nc = await scene.connect();

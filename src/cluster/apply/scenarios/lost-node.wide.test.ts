@@ -9,7 +9,7 @@ import { RecoveryScene } from "../../../../test/support/cluster-harness/recovery
 
 for (const version of ["2.9", "2.10", "2.15"]) {
   describe(`a lost node in a cluster of ${version}`, () => {
-    it("F31, F33: with a spare: R3 streams get three replicas again, and the R1 is restored from its backup", async () => {
+    it("a node is lost with its disk, and there is a spare: R3 streams get three replicas again, and the R1 is restored from its backup", async () => {
       await using scene = await RecoveryScene.start({ version });
       const dead = await scene.loadThreeAndOne();
       await scene.cluster.add();
@@ -26,7 +26,7 @@ for (const version of ["2.9", "2.10", "2.15"]) {
       assert.ok(!(await scene.homes("THREE")).includes(dead));
     });
 
-    it("F31: without a spare: Relight says that a server is missing, and replicates when it was added", async () => {
+    it("a node is lost with its disk, and there is no spare: Relight says that a server is missing, and replicates when it was added", async () => {
       await using scene = await RecoveryScene.start({ version });
       await scene.load({ name: "THREE", num_replicas: 3 });
       await scene.remember();
@@ -42,7 +42,7 @@ for (const version of ["2.9", "2.10", "2.15"]) {
       assert.deepEqual([...(await scene.homes("THREE"))].sort(), ["n1", "n3", "n4"]);
     });
 
-    it("F33: an R1 without a backup blocks the removal until it is released, and stays unchanged before", async () => {
+    it("an R1 without a backup blocks the removal until it is released, and stays unchanged before", async () => {
       await using scene = await RecoveryScene.start({ version });
       const dead = await scene.loadThreeAndOne();
       await scene.cluster.add();
@@ -70,7 +70,7 @@ for (const version of ["2.9", "2.10", "2.15"]) {
     // replicas.
     if (version === "2.9") return;
 
-    it("F26: an account with just enough room: up to 2.14.6, the dead server's data counts until every server was restarted", async () => {
+    it("an account with just enough room: up to 2.14.6, the dead server's data counts until every server was restarted", async () => {
       // The streams need 303 kB in three replicas and 101 kB in one.
       const jetstream = { max_file: 450_000 };
       const users = [{ user: "app", password: "app" }];

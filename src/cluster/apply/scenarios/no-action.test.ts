@@ -11,7 +11,7 @@ const changes = ({ steps }: ClusterPlan): readonly string[] =>
 
 for (const version of scenarioVersions(["2.10", "2.15"], ["2.15"])) {
   describe(`a cluster of ${version} whose servers only look dead`, () => {
-    it("F40: in a partition, neither side changes anything, and all is whole afterwards", async () => {
+    it("in a partition, neither side changes anything, and all is whole afterwards", async () => {
       await using scene = await RecoveryScene.start({ version, proxied: true });
       await scene.loadThreeAndOne();
       await scene.remember();
@@ -28,7 +28,7 @@ for (const version of scenarioVersions(["2.10", "2.15"], ["2.15"])) {
       await scene.assertSame("ONE");
     });
 
-    it("F36: a server that answers is never removed, whatever the operator says", async () => {
+    it("a server that answers is never removed, whatever the operator says", async () => {
       await using scene = await RecoveryScene.start({ version });
       await scene.load({ name: "THREE", num_replicas: 3 });
       await scene.remember();
@@ -40,7 +40,7 @@ for (const version of scenarioVersions(["2.10", "2.15"], ["2.15"])) {
 
     if (!isWide) return;
 
-    it("F32: a suspended node is waited for, and is a member as before when it continues", async () => {
+    it("a suspended node is waited for, and is a member as before when it continues", async () => {
       await using scene = await RecoveryScene.start({ version });
       const still = await scene.loadThreeAndOne();
       await scene.remember();

@@ -10,7 +10,7 @@ for (const version of ["2.10", "2.15"]) {
       tags: names.includes(name) ? ["disk:fast"] : ["disk:slow"],
     });
 
-    it("F33, F47: a spare with the wrong tag does not count: Relight names the needed tag, and recovers when such a server exists", async () => {
+    it("a spare with the wrong tag does not count: Relight names the needed tag, and recovers when such a server exists", async () => {
       await using scene = await RecoveryScene.start({ version, node: fast(["n1", "n2", "n3", "n5"]) });
       const dead = await scene.loadThreeAndOne({ placement: { tags: ["disk:fast"] } });
       await scene.cluster.add("n4");
@@ -31,7 +31,7 @@ for (const version of ["2.10", "2.15"]) {
       assert.ok((await scene.homes("THREE")).includes("n5"), stepsDone(outcome).join(", "));
     });
 
-    it("F31: a zone is lost with unique_tag: the replicas wait for a server in a new zone", async () => {
+    it("a zone is lost with unique_tag: the replicas wait for a server in a new zone", async () => {
       const zones: Readonly<Record<string, string>> = { n1: "a", n2: "b", n3: "c", n4: "a", n5: "c" };
       const node = (name: string) => ({ tags: [`az:${zones[name]}`], jetstream: 'unique_tag: "az:"' });
       await using scene = await RecoveryScene.start({ version, node });

@@ -7,7 +7,7 @@ import { isWide, scenarioVersions } from "../../../../test/support/cluster-harne
 
 for (const version of scenarioVersions(["2.9", "2.10", "2.15"], ["2.15"])) {
   describe(`a node that returns to a cluster of ${version}`, () => {
-    it("F39, F49: with its old name and an empty disk: R3 replicas fill up by themselves, and the empty R1 is restored", async () => {
+    it("a node returns with its old name and an empty disk: R3 replicas fill up by themselves, and the empty R1 is restored", async () => {
       await using scene = await RecoveryScene.start({ version });
       const wiped = await scene.loadThreeAndOne();
       await scene.backUp();
@@ -24,7 +24,7 @@ for (const version of scenarioVersions(["2.9", "2.10", "2.15"], ["2.15"])) {
 
     if (!isWide) return;
 
-    it("F32: with its disk: Relight waited for it and changed nothing", async () => {
+    it("a slow node returns with its disk: Relight waited for it and changed nothing", async () => {
       await using scene = await RecoveryScene.start({ version });
       const down = await scene.loadThreeAndOne();
       await scene.backUp();
@@ -41,7 +41,7 @@ for (const version of scenarioVersions(["2.9", "2.10", "2.15"], ["2.15"])) {
       await scene.assertSame("ONE");
     });
 
-    it("F35: with its name and disk after its removal: the recovered data stays", async () => {
+    it("a node returns with its name and disk after its removal: the recovered data stays", async () => {
       await using scene = await RecoveryScene.start({ version });
       const dead = await scene.loadThreeAndOne();
       await scene.cluster.add();
@@ -67,7 +67,7 @@ for (const version of scenarioVersions(["2.9", "2.10", "2.15"], ["2.15"])) {
       await scene.assertRestored("ONE");
     });
 
-    it("F49, F13: with all other nodes and empty stores, which looks like F42 to F44: a person has to check before the restore, and the R3 first gets one replica", async () => {
+    it("all nodes return with empty stores, which looks as if the cluster forgot its streams: a person has to check before the restore, and the R3 first gets one replica", async () => {
       await using scene = await RecoveryScene.start({ version });
       await scene.loadThreeAndOne();
       await scene.backUp();

@@ -14,7 +14,7 @@ async function stopAndRemove(scene: RecoveryScene, old: string): Promise<void> {
 
 for (const version of ["2.10", "2.15"]) {
   describe(`a cluster of ${version} in which all three nodes are replaced`, () => {
-    it("F34, F35, F36: each living node is emptied, stopped by a person, and removed, and no old peer remains", async () => {
+    it("each living node is emptied, stopped by a person, and removed, and no old peer remains", async () => {
       await using scene = await RecoveryScene.start({ version });
       await scene.loadThreeAndOne();
       await scene.backUp();
@@ -35,7 +35,7 @@ for (const version of ["2.10", "2.15"]) {
       assert.deepEqual([...(await scene.homes("THREE"))].sort(), ["n4", "n5", "n6"]);
     });
 
-    it("F31, F34: each node dies and a spare replaces it, and the R1 is restored from its backup when necessary", async () => {
+    it("each node dies and a spare replaces it, and the R1 is restored from its backup when necessary", async () => {
       await using scene = await RecoveryScene.start({ version });
       await scene.loadThreeAndOne();
       await scene.backUp();

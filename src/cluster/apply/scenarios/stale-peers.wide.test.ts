@@ -32,8 +32,8 @@ for (const version of ["2.10", "2.15"]) {
   const replaces = version !== "2.15";
   describe(`a cluster of ${version} whose living meta leader was removed by hand`, () => {
     const story = replaces
-      ? "F34: streams that count it still get another replica, one after the other, once it is stopped"
-      : "F34: the next leader replaces it in all streams, unasked";
+      ? "streams that still list the removed server get another replica, one after the other, once it is stopped"
+      : "the next leader replaces the removed server in all streams, unasked";
     it(story, async () => {
       await using scene = await RecoveryScene.start({ version });
       for (const name of ["FIRST", "SECOND"]) await scene.load({ name, num_replicas: 3 });

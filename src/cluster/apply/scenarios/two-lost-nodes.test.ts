@@ -7,7 +7,7 @@ import { scenarioVersions } from "../../../../test/support/cluster-harness/scena
 
 for (const version of scenarioVersions(["2.9", "2.10", "2.15"], ["2.10"])) {
   describe(`a cluster of ${version} that lost two of five nodes`, () => {
-    it("F31: an R3 stream on both nodes continues from its last replica, and gets three again", async () => {
+    it("an R3 stream on both lost nodes continues from its last replica, and gets three again", async () => {
       await using scene = await RecoveryScene.start({ version, size: 5 });
       await scene.load({ name: "THREE", num_replicas: 3 });
       await scene.load({ name: "FIVE", num_replicas: 5 });

@@ -15,7 +15,7 @@ const quick = ["--interval", "1s", "--auto", "--json"];
 
 for (const version of ["2.10", "2.15"]) {
   describe(`an automatic watch on a cluster of ${version}`, { concurrency: 2 }, () => {
-    it("WA-07, F32: does not replace a suspended node, neither after 20 s nor when the cluster reports it as offline", async () => {
+    it("WA-07: does not replace a suspended node, neither after 20 s nor when the cluster reports it as offline", async () => {
       await using on = await RecoveryCluster.start({ version, size: 4 });
       const [still = ""] = await on.fillReplicated("ORDERS", 3);
       await on.fillOneOn(still, "ONE");
@@ -54,7 +54,7 @@ for (const version of ["2.10", "2.15"]) {
       for (const [index, stream] of before.entries()) assertSameStream(stream, after[index] ?? assert.fail());
     });
 
-    it("WA-07, F31: replaces a killed node when the cluster reports it as offline, and survives an outage of all servers", async () => {
+    it("WA-07: replaces a killed node when the cluster reports it as offline, and survives an outage of all servers", async () => {
       await using on = await RecoveryCluster.start({ version, size: 4 });
       const [victim = ""] = await on.fillReplicated("ORDERS", 3);
       await on.fillOneOn(victim, "ONE");
