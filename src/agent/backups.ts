@@ -1,9 +1,7 @@
 import type { RepositoryBackup } from "../backup/repository/backup-to-repository.ts";
-import { countText } from "../count-text.ts";
-import { groupDigits } from "../group-digits.ts";
 import { reportOf } from "../maintenance/overview/facts.ts";
 import { nextNewStreams, streamsWithoutBackup } from "../maintenance/overview/new-streams.ts";
-import { shortTextList } from "../name-list.ts";
+import { countText, groupDigits, shortTextList } from "../text.ts";
 import type { AccountLine } from "./account-line.ts";
 import { backUpRound } from "./backup-round.ts";
 import { request } from "./notifications/request.ts";

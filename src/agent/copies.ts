@@ -1,16 +1,17 @@
-import { countText } from "../count-text.ts";
+import { dayMs } from "../duration.ts";
 import { asRelightError, RelightError } from "../errors.ts";
 import { copySnapshots } from "../maintenance/copy/copy-snapshots.ts";
 import { copyReport, reportOf } from "../maintenance/overview/facts.ts";
 import { ageOf } from "../repository/clock-tolerance.ts";
 import type { Repository } from "../repository/repository.ts";
 import { retryIfForgotten } from "../repository/retry-if-forgotten.ts";
+import { countText } from "../text.ts";
 import type { CopySettings, RepositorySettings } from "./configuration/settings.ts";
 import type { ShiftContext } from "./shift-context.ts";
 import { thinOut } from "./upkeep.ts";
 
 /** Copies may run every few minutes, but retention is needed only once a day. */
-const retainEveryMs = 24 * 3_600_000;
+const retainEveryMs = dayMs;
 
 type CopyContext = Pick<ShiftContext, "repository" | "view" | "tool" | "report" | "openRepository">;
 

@@ -1,4 +1,5 @@
 import { crc32 } from "node:zlib";
+import { hourMs } from "../duration.ts";
 import { copyReport, type RepositoryFacts, type StreamDrills } from "../maintenance/overview/facts.ts";
 import type { RepositoryOverview, StreamOverview } from "../maintenance/overview/overview.ts";
 import { isInFuture } from "../repository/clock-tolerance.ts";
@@ -66,7 +67,6 @@ export function dueWork(
 
 /** Streams share this many moments in each period. Otherwise each would need its own server start and report. */
 const drillGroups = 28;
-const hourMs = 3_600_000;
 
 function isDrillDue(when: Schedule, stream: StreamOverview, drills: StreamDrills | undefined, now: Date): boolean {
   const last = drills && new Date(drills.lastAt);

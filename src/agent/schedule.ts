@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { Cron } from "croner";
+import { hourMs } from "../duration.ts";
 import { isInFuture } from "../repository/clock-tolerance.ts";
 
 /** When something is done again and again. */
@@ -46,8 +47,6 @@ function lastMoment(schedule: Extract<Schedule, { cron: string }>, now: Date): D
 
 /** From 0 to 1, always the same for a name. */
 const shareOf = (name: string): number => createHash("sha256").update(name).digest().readUInt32BE() / 2 ** 32;
-
-const hourMs = 3_600_000;
 
 /** The longest time between two moments of a schedule, in ms. */
 export function longestGap(schedule: Schedule, now: Date): number {

@@ -1,18 +1,18 @@
-import { countText } from "../count-text.ts";
+import { dayMs } from "../duration.ts";
 import { asRelightError } from "../errors.ts";
 import { type AgentReports, type RepositoryFacts, reportOf } from "../maintenance/overview/facts.ts";
-import { shortNameList } from "../name-list.ts";
 import { type ForgetPolicy, forgetSnapshots } from "../repository/forget.ts";
 import { defaultGraceMs, pruneRepository } from "../repository/prune.ts";
 import { listReports } from "../repository/reports.ts";
 import type { Repository } from "../repository/repository.ts";
 import { verifyAndReport } from "../repository/verify-and-report.ts";
+import { countText, shortNameList } from "../text.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 
 /** Older reports are deleted, except the newest one of each kind. */
-const reportsMs = 400 * 24 * 3_600_000;
+const reportsMs = 400 * dayMs;
 /** Some kinds may be written every few minutes, and only the newest report of them is ever read. */
-const supersededMs = 24 * 3_600_000;
+const supersededMs = dayMs;
 
 export interface UpkeepContext {
   readonly repository: Repository;

@@ -1,9 +1,8 @@
 import { createInterface } from "node:readline/promises";
 import type { PlanStep } from "../cluster/plan/cluster-plan.ts";
 import type { GivenUpStream } from "../cluster/state/owed-restores.ts";
-import { groupDigits } from "../group-digits.ts";
 import type { UpdateOptions } from "../restore/update/update-streams.ts";
-import { timeText } from "../time-text.ts";
+import { groupDigits, timeText } from "../text.ts";
 import { printMessage } from "./output/print-text.ts";
 import { readableTimes, targetOf } from "./output/step-names.ts";
 

@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 import { ExitCode } from "../errors.ts";
+import { countText, formatBytes } from "../text.ts";
 import { openBackupSources } from "./options/backup-sources.ts";
 import { operatorWords, type RecoveryFlags } from "./options/recovery-options.ts";
-import { formatBytes, plural } from "./output/format-values.ts";
 import { printNotice } from "./output/print-notice.ts";
 import { printMessage, printText } from "./output/print-text.ts";
 import { useColor } from "./output/use-color.ts";
@@ -46,5 +46,5 @@ export async function showClusterPlan(command: Command, flags: RecoveryFlags): P
 
 /** Says on stderr that backups are read, which can take long. */
 export function reportReading(backups: number, bytes: number): void {
-  printMessage(`Reading ${plural(backups, "unproven backup")} (${formatBytes(bytes)}).\n`);
+  printMessage(`Reading ${countText(backups, "unproven backup")} (${formatBytes(bytes)}).\n`);
 }

@@ -1,6 +1,6 @@
 import { createInbox } from "@nats-io/nats-core";
 import { RelightError } from "../errors.ts";
-import { groupDigits } from "../group-digits.ts";
+import { groupDigits } from "../text.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { ApiErrorBody, StreamConfig, StreamInfo } from "./api-types.ts";
 import { cureOf } from "./cures.ts";

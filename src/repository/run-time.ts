@@ -1,4 +1,4 @@
-import { countText } from "../count-text.ts";
+import { countText } from "../text.ts";
 import type { Catalogue, SnapshotName, SnapshotOrder } from "./catalogue.ts";
 import { isInFuture } from "./clock-tolerance.ts";
 import { placeBetween } from "./misdated-snapshots.ts";

@@ -1,5 +1,5 @@
 import { asRelightError, type ErrorCode, isRelightError } from "../errors.ts";
-import { groupDigits } from "../group-digits.ts";
+import { groupDigits } from "../text.ts";
 import type { PiecePlace } from "./pack-writer.ts";
 import { readableSnapshots } from "./read-snapshots.ts";
 import { listReports, readReport } from "./reports.ts";

@@ -1,5 +1,5 @@
 import { Cron } from "croner";
-import { parseGoDuration } from "../../jetstream/connection/go-duration.ts";
+import { requireDuration } from "../../duration.ts";
 import { parseListenAddress } from "../listen.ts";
 import { scalar } from "./kinds.ts";
 import { nearestName } from "./nearest-name.ts";
@@ -17,7 +17,7 @@ const durations = "(\\d+(\\.\\d+)?(ms|[smhdwMy]))+";
 
 /** In milliseconds. */
 export const duration = scalar("a duration such as 5m", { type: "string", pattern: `^${durations}$` }, (typed) => {
-  const ms = parseGoDuration(typed, "this value");
+  const ms = requireDuration(typed, "this value");
   return ms > 0 ? ms : undefined;
 });
 
@@ -26,7 +26,7 @@ export const interval = scalar(
   "a duration such as 24h, or never",
   { type: "string", pattern: `^(never|${durations})$` },
   (typed) => {
-    const ms = typed === "never" ? Number.POSITIVE_INFINITY : parseGoDuration(typed, "this value");
+    const ms = typed === "never" ? Number.POSITIVE_INFINITY : requireDuration(typed, "this value");
     return ms > 0 ? ms : undefined;
   },
 );

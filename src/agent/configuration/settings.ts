@@ -1,4 +1,5 @@
 import { readFile } from "node:fs/promises";
+import { dayMs } from "../../duration.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
 import { savedText } from "../../formats/json/read-edited-json.ts";
 import {
@@ -96,7 +97,6 @@ const usualLossMs = 15 * 60_000;
 const leastLossMs = 10_000;
 /** So many backups fit into the time that may be lost: one may fail, and the next one may be late. */
 const backupsInTarget = 3;
-const dayMs = 24 * 3_600_000;
 /** The default policy keeps at least one backup of each day. */
 const usualPolicy: ForgetPolicy = { withinMs: 2 * dayMs, hourly: 168, daily: 3650 };
 

@@ -1,3 +1,4 @@
+import { hourMs } from "../../duration.ts";
 import type { AlarmChanges, AlarmKind, AlarmNews, RaisedAlarm } from "../../maintenance/overview/alarm.ts";
 import { visibleText } from "../../visible-text.ts";
 
@@ -22,7 +23,7 @@ const escaped = (text: string): string =>
 export const lesser: readonly AlarmKind[] = ["slow-restore", "no-drill", "no-verification", "no-copy", "no-retention"];
 
 /** An alert that is not repeated ends by itself, so this is longer than the agent's pause between two repetitions. */
-const alertMs = 3_600_000;
+const alertMs = hourMs;
 
 /** For `/api/v2/alerts` of Prometheus' Alertmanager: all alarms that last, and those that ended. */
 export function alertmanagerAlerts({ lasting, ended }: AlarmChanges, now: Date): readonly object[] {

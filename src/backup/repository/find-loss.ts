@@ -1,8 +1,8 @@
-import { groupDigits } from "../../group-digits.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { Unexpected } from "../../repository/snapshot.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
 import { streamMatcher } from "../../repository/targets.ts";
+import { groupDigits } from "../../text.ts";
 import { type CurrentStream, changeOf } from "./find-loss-change.ts";
 import { evicted, type RunClock } from "./find-loss-evicted.ts";
 import { notReplaced, type Shortfall } from "./find-loss-replaced.ts";

@@ -1,8 +1,8 @@
-import { countText } from "../../count-text.ts";
 import type { ArchiveReport } from "../../formats/archive/archive-inspector.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
+import { countText } from "../../text.ts";
 
 export interface BackupEvidence {
   readonly before: StreamInfo;

@@ -1,6 +1,6 @@
-import { groupDigits } from "../../group-digits.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
+import { groupDigits } from "../../text.ts";
 
 /**
  * A change to a stream during its backup. The server's documentation says that there is none, but configuration,

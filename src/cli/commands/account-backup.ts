@@ -1,13 +1,14 @@
 import { type Command, Option } from "commander";
 import type { StreamBackupEvent } from "../../backup/stream/backup-events.ts";
+import { formatSeconds } from "../../duration.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { backupResultJson, configurationBackupJson } from "../../results/backup-result-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import { countText, formatBytes } from "../../text.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { parsePositive, parseSize } from "../options/size.ts";
 import { backupReporter } from "../output/backup-report.ts";
-import { formatBytes, formatSeconds, plural } from "../output/format-values.ts";
 import { printMessage, printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { prepareCheck } from "../prepare-check.ts";
@@ -76,7 +77,7 @@ export function registerAccountBackup(parent: Command): void {
       if (flags.json) printJson(summaryJson("account backup", exitCode, { directory, streams, vanished }));
       else if (total === 0) printMessage("The account has no streams.\n");
       else {
-        const done = plural(total - failed, "stream");
+        const done = countText(total - failed, "stream");
         printText(`${done} backed up into ${directory}${failed > 0 ? `, ${failed} FAILED` : ""}\n`);
       }
       return exitCode;
@@ -138,7 +139,7 @@ async function backupDirectories(
       const { manifest, halfMade } = result.result;
       const { stream, content, archive, times, moved, notes } = manifest;
       printText(
-        `${halfMade ? "HALF  " : "ok    "}  ${stream}: ${plural(content.messages, "message")}, ${formatBytes(archive.bytes)}, ` +
+        `${halfMade ? "HALF  " : "ok    "}  ${stream}: ${countText(content.messages, "message")}, ${formatBytes(archive.bytes)}, ` +
           `${formatSeconds(times.seconds)}\n`,
       );
       for (const text of [...moved, ...notes]) printText(`          ${text}\n`);

@@ -5,12 +5,12 @@ import type { UpdateResult, UpdateSource } from "../../restore/update/update-str
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { configurationResultJson, restoreResultJson, unreadableBackupJson } from "../../results/restore-result-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import { countText } from "../../text.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags, restoreWishes } from "../options/restore-options.ts";
 import { reportConfiguration } from "../output/configuration-report.ts";
-import { plural } from "../output/format-values.ts";
 import { printMessage, printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { printRestoreResult, restoreReporter } from "../output/restore-report.ts";
@@ -100,7 +100,7 @@ async function restoreDirectories(context: SessionContext, path: string, flags: 
     printJson(summaryJson("account restore", code, { streams: documents }));
   } else {
     const failed = errors.length > 0 ? `, ${errors.length} FAILED` : "";
-    printText(`${plural(total - errors.length, "stream")} of ${total} done${failed}\n`);
+    printText(`${countText(total - errors.length, "stream")} of ${total} done${failed}\n`);
   }
   return code;
 }

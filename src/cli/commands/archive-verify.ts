@@ -5,8 +5,8 @@ import { ExitCode, isRelightError, type RelightError } from "../../errors.ts";
 import { archiveVerdictJson } from "../../results/archive-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { shellCommand } from "../../shell-command.ts";
+import { countText } from "../../text.ts";
 import { readingProgress } from "../output/edit-report.ts";
-import { plural } from "../output/format-values.ts";
 import { printMessage, printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { salvageLines } from "../output/salvage-lines.ts";
@@ -97,7 +97,7 @@ function renderVerdict(source: StoredStream, { sound, findings, report, readable
     const empty = lastSequence > 0 ? `, continues after sequence ${lastSequence}` : "";
     const range = live.messages > 0 ? sequencesText(live) : empty;
     lines.push(
-      `${sound ? "✓" : "✗"} ${name}: ${plural(live.messages, "message")}${range}, ${plural(consumers.length, "consumer")}, ${format}`,
+      `${sound ? "✓" : "✗"} ${name}: ${countText(live.messages, "message")}${range}, ${countText(consumers.length, "consumer")}, ${format}`,
     );
     if (sound && hashed) lines.push("  equal to its manifest, including the SHA-256");
   } else lines.push(`✗ ${name}: damaged`);
@@ -106,7 +106,7 @@ function renderVerdict(source: StoredStream, { sound, findings, report, readable
     const { live, consumers } = readable.report;
     const range = live.messages > 0 ? sequencesText(live) : "";
     lines.push(
-      `  still readable: ${plural(live.messages, "message")}${range}, ${plural(consumers.length, "consumer")}`,
+      `  still readable: ${countText(live.messages, "message")}${range}, ${countText(consumers.length, "consumer")}`,
       ...salvageLines(readable.salvage).map((line) => `  • ${line}`),
     );
     if (live.messages > 0) {

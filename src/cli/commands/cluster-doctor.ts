@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import { ExitCode } from "../../errors.ts";
-import { groupDigits } from "../../group-digits.ts";
+import { groupDigits } from "../../text.ts";
 import { addAccountOptions } from "../options/account-options.ts";
 import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/backup-sources.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";

@@ -1,9 +1,10 @@
 import type { Command } from "commander";
+import { formatSeconds } from "../../duration.ts";
 import { ExitCode } from "../../errors.ts";
 import { drillHistoryJson, restoreDrillJson } from "../../results/restore-drill-json.ts";
+import { groupDigits } from "../../text.ts";
 import { snapshotName, streamInRepository } from "../options/repository-names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { formatCount, formatSeconds } from "../output/format-values.ts";
 import { printText } from "../output/print-text.ts";
 import { renderTable } from "../output/table.ts";
 import { useColor } from "../output/use-color.ts";
@@ -73,7 +74,7 @@ export function registerDrillList(parent: Command): void {
         const rows = histories.map(({ account, stream, proven, failed }) => [
           `${account}/${stream}`,
           proven ? minute(proven.time) : "never",
-          proven ? formatCount(proven.stream.messages) : "",
+          proven ? groupDigits(proven.stream.messages) : "",
           proven ? formatSeconds(proven.stream.restoreSeconds) : "",
           proven?.serverVersion ?? "",
           failed ? `FAILED ${minute(failed.time)}` : "",

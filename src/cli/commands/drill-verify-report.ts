@@ -1,8 +1,9 @@
 import type { Command } from "commander";
+import { formatSeconds } from "../../duration.ts";
 import { ExitCode } from "../../errors.ts";
 import { restoreDrillJson } from "../../results/restore-drill-json.ts";
+import { countText, groupDigits } from "../../text.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { formatCount, formatSeconds, plural } from "../output/format-values.ts";
 import { printText } from "../output/print-text.ts";
 import { renderTable } from "../output/table.ts";
 import { printJson, runCommand } from "../run-command.ts";
@@ -38,9 +39,9 @@ export function registerDrillVerifyReport(parent: Command): void {
       printText(
         "The signature is right. The report has to say:\n\n" +
           `${time}: ${passed ? "everything came back" : "not everything came back"}, ` +
-          `${plural(results.length, "stream")} with ${plural(messages, "message")} in ${took}\n\n`,
+          `${countText(results.length, "stream")} with ${countText(messages, "message")} in ${took}\n\n`,
       );
-      const rows = results.map((one) => [one.stream, formatCount(one.messages), one.text]);
+      const rows = results.map((one) => [one.stream, groupDigits(one.messages), one.text]);
       printText(renderTable(["Stream", "Messages", "Compared with the backup"], rows));
       return ExitCode.ok;
     });

@@ -1,11 +1,13 @@
 import type { Command } from "commander";
 import type { StreamInRun } from "../../backup/repository/backup-to-repository.ts";
+import { formatSeconds } from "../../duration.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import { isLoss, type Snapshot } from "../../repository/snapshot.ts";
 import { exitCodeOfRun } from "../../results/exit-code-of.ts";
 import { runResultJson, unreleasedLossJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { shellCommand } from "../../shell-command.ts";
+import { countText, formatBytes } from "../../text.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { addAccountOptions } from "../options/account-options.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
@@ -14,7 +16,6 @@ import { streamToBackUp } from "../options/repository-names.ts";
 import { addRepositoryOptions, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { streamNames } from "../options/stream-name.ts";
 import { printBackupPlan } from "../output/backup-plan.ts";
-import { formatBytes, formatSeconds, plural } from "../output/format-values.ts";
 import { printMessage, printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { printUnreleasedLosses } from "../output/unreleased-losses.ts";
@@ -101,7 +102,7 @@ export function registerRepositoryBackup(parent: Command): void {
             else if (result.status === "failed") printText(`FAILED  ${nameOf(result)}: ${result.error.message}\n`);
             else if (result.how !== "unchanged") {
               const word = result.unexpected.some(({ code }) => code === "incomplete") ? "PARTIAL" : "ok     ";
-              printText(`${word} ${nameOf(result)}: ${plural(result.entry.messages, "message")}\n`);
+              printText(`${word} ${nameOf(result)}: ${countText(result.entry.messages, "message")}\n`);
             }
           },
         },
@@ -135,7 +136,7 @@ export function registerRepositoryBackup(parent: Command): void {
       );
       const stored = results.filter((one) => one.status === "stored");
       const unchanged = stored.filter(({ how }) => how === "unchanged").length;
-      const covered = plural(stored.length, "stream") + (unchanged > 0 ? `, ${unchanged} unchanged` : "");
+      const covered = countText(stored.length, "stream") + (unchanged > 0 ? `, ${unchanged} unchanged` : "");
       const seconds = formatSeconds((Date.now() - began) / 1000);
       printText(`Snapshot ${id}: ${covered}, ${formatBytes(addedBytes)} added in ${seconds}\n`);
       return exitCode;

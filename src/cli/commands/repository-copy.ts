@@ -2,10 +2,10 @@ import type { Command } from "commander";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { copiedSnapshotJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import { countText, formatBytes } from "../../text.ts";
 import { snapshotName } from "../options/repository-names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { addTargetOptions, openTarget, type TargetFlags } from "../options/target-options.ts";
-import { formatBytes, plural } from "../output/format-values.ts";
 import { printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { printJson, runCommand } from "../run-command.ts";
@@ -55,7 +55,7 @@ export function registerCopy(parent: Command): void {
           if (json) printJson({ type: "result", ...copiedSnapshotJson(result) });
           else if (result.status === "failed") printText(`FAILED  ${result.id}: ${result.error.message}\n`);
           else {
-            const what = `${plural(result.streams, "stream")}, ${formatBytes(result.bytes)}`;
+            const what = `${countText(result.streams, "stream")}, ${formatBytes(result.bytes)}`;
             printText(`${dryRun ? "would copy" : "copied"}  ${result.id}: ${what}\n`);
           }
         },
@@ -67,7 +67,7 @@ export function registerCopy(parent: Command): void {
         printJson(summaryJson("copy", exitCode, { dry_run: dryRun, snapshots: documents, there }));
         return exitCode;
       }
-      const copied = plural(results.length - errors.length, "snapshot");
+      const copied = countText(results.length - errors.length, "snapshot");
       printText(`${copied} ${dryRun ? "to copy" : "copied"} to ${target.store.address}, ${there} there already\n`);
       return exitCode;
     });

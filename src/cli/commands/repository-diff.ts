@@ -5,10 +5,10 @@ import type { EntryDifference } from "../../maintenance/inspect/compare-buckets.
 import type { StreamDifference } from "../../maintenance/inspect/compare-streams.ts";
 import { bucketEntryJson } from "../../results/message-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import { countText } from "../../text.ts";
 import { visibleJson } from "../../visible-text.ts";
 import { snapshotName, streamInRepository } from "../options/repository-names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { plural } from "../output/format-values.ts";
 import { entryLine, messageLine } from "../output/message-lines.ts";
 import { printText } from "../output/print-text.ts";
 import { printWarnings, type StreamWarning } from "../output/stream-warnings.ts";
@@ -73,8 +73,8 @@ export function registerRepositoryDiff(parent: Command): void {
 function differenceLines({ stream, change, added, removed, config, consumers }: StreamDifference): string {
   const facts = [
     ...(change === "replaced" ? ["another stream of this name, or set back"] : []),
-    ...(added.count > 0 ? [`${plural(added.count, "message")} added`] : []),
-    ...(removed.count > 0 ? [`${plural(removed.count, "message")} removed`] : []),
+    ...(added.count > 0 ? [`${countText(added.count, "message")} added`] : []),
+    ...(removed.count > 0 ? [`${countText(removed.count, "message")} removed`] : []),
   ];
   const lines = [...config, ...consumers].map((line) => `     ${line}\n`);
   return `${signs[change]}  ${stream}${facts.length > 0 ? `: ${facts.join(", ")}` : ""}\n${lines.join("")}`;

@@ -4,12 +4,12 @@ import type { FoundMessage } from "../../maintenance/inspect/find-everywhere.ts"
 import { timeIn } from "../../repository/moment.ts";
 import { messageJson } from "../../results/message-json.ts";
 import { shellCommand } from "../../shell-command.ts";
+import { countText } from "../../text.ts";
 import { visibleJson } from "../../visible-text.ts";
 import { addSelectOptions, refuseEmptyRange, selectionOf } from "../options/edit-options.ts";
 import { parseMoment, snapshotName, streamInRepository } from "../options/repository-names.ts";
 import { addRepositoryOptions, examples, openRepository } from "../options/repository-options.ts";
 import { parsePositive } from "../options/size.ts";
-import { plural } from "../output/format-values.ts";
 import { messageDetails } from "../output/message-lines.ts";
 import { printMessage } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
@@ -87,7 +87,7 @@ export function registerRepositoryFind(parent: Command): void {
 function details({ message, snapshots: { count, first, last } }: FoundMessage): string {
   // This prefix of the id is enough to identify a snapshot.
   const [from, to] = [first, last].map((id) => id.replace(/\..*/, ""));
-  return `${messageDetails(message)}            in ${plural(count, "snapshot")}: ${from}${count > 1 ? ` to ${to}` : ""}\n`;
+  return `${messageDetails(message)}            in ${countText(count, "snapshot")}: ${from}${count > 1 ? ` to ${to}` : ""}\n`;
 }
 
 /** In restic the snapshot is a flag too, but other commands here take it as their first argument. */

@@ -3,10 +3,10 @@ import { ExitCode } from "../../errors.ts";
 import { releaseJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { shellCommand } from "../../shell-command.ts";
+import { countText } from "../../text.ts";
 import { shownName } from "../../visible-text.ts";
 import { snapshotName } from "../options/repository-names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { plural } from "../output/format-values.ts";
 import { printText } from "../output/print-text.ts";
 import { printJson, runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
@@ -72,7 +72,7 @@ export function registerRelease(parent: Command): void {
       }
       printText(`${dryRun ? "Would release" : "Released"} the kept backups of ${entry.account}/${entry.stream}:\n`);
       for (const { takenAt, messages, reason } of kept) {
-        printText(`  ${plural(messages, "message")} as of ${takenAt}: ${reason}\n`);
+        printText(`  ${countText(messages, "message")} as of ${takenAt}: ${reason}\n`);
       }
       printText(
         dryRun

@@ -2,8 +2,8 @@ import type { Command } from "commander";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { importedSetJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import { countText, formatBytes } from "../../text.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { formatBytes, plural } from "../output/format-values.ts";
 import { printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { printJson, runCommand } from "../run-command.ts";
@@ -58,7 +58,7 @@ export function registerImport(parent: Command): void {
             there: "is there already",
           };
           if (status !== "failed")
-            printText(`${path}: snapshot ${snapshot}, ${plural(streams.length, "stream")}, ${what[status]}\n`);
+            printText(`${path}: snapshot ${snapshot}, ${countText(streams.length, "stream")}, ${what[status]}\n`);
         },
       });
       const errors = results.flatMap(({ failures }) => failures.map(({ error }) => error));

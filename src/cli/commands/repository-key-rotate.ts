@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import { countText } from "../../text.ts";
 import {
   addRepositoryOptions,
   examples,
@@ -10,7 +11,6 @@ import {
   sameHolder,
 } from "../options/repository-options.ts";
 import { collect } from "../options/size.ts";
-import { plural } from "../output/format-values.ts";
 import { printText } from "../output/print-text.ts";
 import { printJson, runCommand } from "../run-command.ts";
 
@@ -55,7 +55,7 @@ export function registerKeyRotate(parent: Command): void {
       await refuseLosingKeys(repository);
       const others = await keyRing.others();
       if (others.length > 0 && !flags.removeOthers && !dryRun) {
-        const message = `${plural(others.length, "other key")} would not open future backups: ${others.join(", ")}`;
+        const message = `${countText(others.length, "other key")} would not open future backups: ${others.join(", ")}`;
         throw new RelightError("USAGE", message, {
           hint: "Pass --remove-others, then give their owners new keys with relight key add.",
         });

@@ -1,7 +1,6 @@
 import { dirname, join, resolve } from "node:path";
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
-import { nameList } from "../../name-list.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { ExportStreamsOptions } from "../../restore/export-streams.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
@@ -9,6 +8,7 @@ import { restoreResultJson } from "../../results/restore-result-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import { fileNameOf } from "../../system/files/file-name-of.ts";
+import { countText, nameList } from "../../text.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { salvageHelp } from "../options/edit-options.ts";
 import { addOneStreamOptions, type OneStreamFlags, oneStreamWishes } from "../options/one-stream-options.ts";
@@ -16,7 +16,6 @@ import { parseMoment, snapshotName, streamInRepository } from "../options/reposi
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags, restoreWishes } from "../options/restore-options.ts";
-import { plural } from "../output/format-values.ts";
 import { printMessage, printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { printRestoreResult, restoreReporter } from "../output/restore-report.ts";
@@ -158,7 +157,7 @@ export function registerExportDirectory(parent: Command): void {
       if (flags.json) printJson(summaryJson("export-dir", exitCode, summary));
       else if (dryRun) printText(`Would write into ${directory}: ${names.join(", ")}\n`);
       else {
-        printText(`${plural(names.length, "stream")} written into ${directory}\n`);
+        printText(`${countText(names.length, "stream")} written into ${directory}\n`);
         printLost(lost);
       }
       return exitCode;
@@ -178,7 +177,7 @@ function printGone(entries: readonly StreamEntry[]): void {
 
 function printLost(lost: readonly LostMessages[]): void {
   for (const { stream, first, last, messages, error } of lost) {
-    printText(`LOST    ${stream}: ${plural(messages, "message")} from ${first} to ${last}: ${error.message}\n`);
+    printText(`LOST    ${stream}: ${countText(messages, "message")} from ${first} to ${last}: ${error.message}\n`);
   }
 }
 

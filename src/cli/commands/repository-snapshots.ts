@@ -9,11 +9,11 @@ import { unreleasedLosses } from "../../repository/unreleased-losses.ts";
 import { unreleasedLossJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { shellCommand } from "../../shell-command.ts";
+import { countText, formatBytes, groupDigits } from "../../text.ts";
 import { durationOption } from "../options/duration.ts";
 import { parseMoment, snapshotName } from "../options/repository-names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { parsePositive } from "../options/size.ts";
-import { formatBytes, formatCount, plural } from "../output/format-values.ts";
 import { printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { printEntries } from "../output/stream-entries.ts";
@@ -55,7 +55,7 @@ export function registerSnapshots(parent: Command): void {
             ...new Set(unexpected.map(({ stream }) => stream)),
             ...differing.map((key) => `${key} differs`),
           ];
-          return [id, formatCount(streams), formatBytes(added_bytes), notes.join(", ")];
+          return [id, groupDigits(streams), formatBytes(added_bytes), notes.join(", ")];
         });
         printText(renderTable(["Snapshot", "Streams", "Added", "Unexpected"], rows));
         printUnreleasedLosses(losses, flags.repository);
@@ -210,14 +210,14 @@ export function registerPrune(parent: Command): void {
         );
         return ExitCode.ok;
       }
-      const size = ({ packs, bytes }: typeof kept): string => `${plural(packs, "pack")}, ${formatBytes(bytes)}`;
+      const size = ({ packs, bytes }: typeof kept): string => `${countText(packs, "pack")}, ${formatBytes(bytes)}`;
       printText(
         `Needed: ${size(kept)}\nDeleted: ${size(deleted)}\nNot needed, and deleted by a later prune: ${size(noted)}\n`,
       );
       if (locked.packs > 0) {
         printText(`The store refused to delete ${size(locked)}. They are locked, or you lack the permission.\n`);
       }
-      if (renewedLocks > 0) printText(`Locked anew: ${plural(renewedLocks, "object")}\n`);
+      if (renewedLocks > 0) printText(`Locked anew: ${countText(renewedLocks, "object")}\n`);
       return ExitCode.ok;
     });
   });

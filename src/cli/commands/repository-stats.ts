@@ -2,9 +2,9 @@ import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
 import type { RepositoryStats } from "../../maintenance/inspect/repository-stats.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import { countText, formatBytes, groupDigits } from "../../text.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { parsePositive } from "../options/size.ts";
-import { formatBytes, formatCount, plural } from "../output/format-values.ts";
 import { printText } from "../output/print-text.ts";
 import { renderSections } from "../output/stream-details.ts";
 import { renderTable } from "../output/table.ts";
@@ -59,11 +59,11 @@ function renderStats(address: string, stats: RepositoryStats, limit: number): st
       [
         [
           "Snapshots",
-          snapshots.length > 1 ? `${formatCount(snapshots.length)}, ${first} to ${last}` : (first ?? "none"),
+          snapshots.length > 1 ? `${groupDigits(snapshots.length)}, ${first} to ${last}` : (first ?? "none"),
         ],
-        ["Streams", formatCount(streams.length)],
+        ["Streams", groupDigits(streams.length)],
         ["Messages", `${formatBytes(bytes)}, each counted once`],
-        ["Stored", `${formatBytes(storedBytes)} in ${plural(packs, "pack")}`],
+        ["Stored", `${formatBytes(storedBytes)} in ${countText(packs, "pack")}`],
         ["As Full Copies", `${formatBytes(fullBytes)}${ratio}`],
         ["A Prune Frees", formatBytes(spareBytes)],
       ],
@@ -78,7 +78,7 @@ function renderStats(address: string, stats: RepositoryStats, limit: number): st
     ],
   ]);
   const rows = streams.slice(0, limit).map((one) => {
-    return [one.stream, formatCount(one.messages), formatBytes(one.bytes), formatBytes(one.storedBytes)];
+    return [one.stream, groupDigits(one.messages), formatBytes(one.bytes), formatBytes(one.storedBytes)];
   });
   return `${overview}\n${renderTable(["Largest Streams", "Messages", "Bytes", "Stored"], rows)}`;
 }

@@ -1,17 +1,16 @@
 import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
 import type { LiveStream } from "../../maintenance/verify/compare-live.ts";
-import { shortNameList } from "../../name-list.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { VerifiedRepository } from "../../repository/verify-repository.ts";
 import { liveStreamJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { shellCommand } from "../../shell-command.ts";
+import { countText, groupDigits, shortNameList } from "../../text.ts";
 import { addAccountOptions } from "../options/account-options.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { streamNames } from "../options/stream-name.ts";
-import { formatCount, plural } from "../output/format-values.ts";
 import { printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { printJson, runCommand } from "../run-command.ts";
@@ -89,9 +88,11 @@ function printVerified({ damages, snapshots, packs, messages }: VerifiedReposito
     const where = snapshots.length === 1 ? `in snapshot ${last}` : `in ${snapshots.length} snapshots, up to ${last}`;
     printText(`         needed by ${shortNameList(streams)}\n         ${where}\n`);
   }
-  const counts = `${plural(snapshots, "snapshot")}, ${plural(packs, "pack")}, ${plural(messages, "message")} read`;
+  const counts = `${countText(snapshots, "snapshot")}, ${countText(packs, "pack")}, ${countText(messages, "message")} read`;
   printText(
-    damages.length > 0 ? `${plural(damages.length, "object")} damaged (${counts})\n` : `Nothing is wrong (${counts})\n`,
+    damages.length > 0
+      ? `${countText(damages.length, "object")} damaged (${counts})\n`
+      : `Nothing is wrong (${counts})\n`,
   );
   if (damages.some(({ object }) => object.startsWith("packs/"))) {
     printText("The next backup stores the damaged messages again, if the streams still have them.\n");
@@ -126,7 +127,7 @@ async function compare(
   if (!flags.json) {
     const same = streams.filter((one) => one.verdict === "ok" && liveLines(one) === "").length;
     printText(
-      `${plural(streams.length, "stream")} compared with the last backup, ${formatCount(same)} without a change\n`,
+      `${countText(streams.length, "stream")} compared with the last backup, ${groupDigits(same)} without a change\n`,
     );
     if (streams.some(({ verdict }) => verdict === "damaged")) printText(`${repair}\n`);
   }
@@ -144,8 +145,10 @@ const words: Readonly<Record<LiveStream["verdict"], string>> = {
 /** Returns no lines if nothing changed since the backup. */
 function liveLines({ stream, verdict, problems, newer, removed, config, consumers }: LiveStream): string {
   const changes = [
-    ...(newer > 0 ? [`${plural(newer, "message")} ${verdict === "ok" ? "since the backup" : "without a backup"}`] : []),
-    ...(removed.count > 0 ? [`${plural(removed.count, "message")} only in the backup`] : []),
+    ...(newer > 0
+      ? [`${countText(newer, "message")} ${verdict === "ok" ? "since the backup" : "without a backup"}`]
+      : []),
+    ...(removed.count > 0 ? [`${countText(removed.count, "message")} only in the backup`] : []),
   ];
   const facts = [...problems, ...changes];
   const lines = [...config, ...consumers].map((line) => `            ${line}\n`);

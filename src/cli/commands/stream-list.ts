@@ -1,9 +1,8 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
-import { shortNameList } from "../../name-list.ts";
+import { formatBytes, groupDigits, shortNameList } from "../../text.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import type { Column } from "../output/fit-columns.ts";
-import { formatBytes, formatCount } from "../output/format-values.ts";
 import { printMessage } from "../output/print-text.ts";
 import { renderTable } from "../output/table.ts";
 import { writeStdout } from "../output/write-stdout.ts";
@@ -54,10 +53,10 @@ export function registerStreamList(parent: Command): void {
           config.name,
           config.storage ?? "file",
           String(config.num_replicas ?? 1),
-          formatCount(state.consumer_count),
-          formatCount(state.messages),
+          groupDigits(state.consumer_count),
+          groupDigits(state.messages),
           formatBytes(state.bytes),
-          formatCount(state.last_seq),
+          groupDigits(state.last_seq),
         ]);
         for (const name of missing) rows.push([name, "", "", "", "", "", "", "does not answer"]);
         await writeStdout(renderTable(missing.length > 0 ? [...columns, "State"] : columns, rows));

@@ -1,11 +1,11 @@
 import { type Command, InvalidArgumentError } from "commander";
+import { parseDuration } from "../../duration.ts";
 import { RelightError } from "../../errors.ts";
 import type { MessageSelection } from "../../formats/edit/message-filter.ts";
 import type { EditSpec } from "../../formats/edit/run-edit.ts";
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import type { SubjectRule } from "../../formats/subjects/subject-map.ts";
 import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
-import { parseGoDuration } from "../../jetstream/connection/go-duration.ts";
 import { parsePositive } from "./size.ts";
 
 /** The flags of conversions and restores that cut a stream. */
@@ -140,12 +140,8 @@ function regex(text: string, previous: readonly RegExp[] | undefined): RegExp[] 
 function parseMoment(text: string): bigint {
   const time = parseRfc3339(text);
   if (time !== undefined) return time;
-  try {
-    const milliseconds = parseGoDuration(text, "time");
-    if (milliseconds >= 0) return BigInt(Date.now() - Math.round(milliseconds)) * 1_000_000n;
-  } catch (error) {
-    if (!(error instanceof RelightError)) throw error;
-  }
+  const ms = parseDuration(text) ?? -1;
+  if (ms >= 0) return BigInt(Date.now() - Math.round(ms)) * 1_000_000n;
   throw new InvalidArgumentError(
     'It must be a time such as 2026-11-24T10:00:00Z, or a duration before now such as "2h".',
   );

@@ -3,7 +3,7 @@ import { type Gap, type GapReason, gapReasons, type ReasonCounts } from "../../a
 import type { StoredStream } from "../../archive/read-backup.ts";
 import { isoTime } from "../../formats/directory/archive-facts.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
-import { formatBytes, formatCount, plural } from "./format-values.ts";
+import { countText, formatBytes, groupDigits } from "../../text.ts";
 import { configRows, type Row, renderSections } from "./stream-details.ts";
 
 const shownSubjects = 20;
@@ -26,18 +26,18 @@ export function renderOverview(
     ["Manifest", stored.manifest ? `written by ${stored.manifest.tool} at ${stored.manifest.verified.at}` : "none"],
   ];
   const content: Row[] = [
-    ["Messages", formatCount(live.messages)],
+    ["Messages", groupDigits(live.messages)],
     ...(live.messages > 0
       ? ([
-          ["First Sequence", `${formatCount(live.firstSequence)} @ ${isoTime(live.firstTime)}`],
-          ["Last Message", `${formatCount(live.lastSequence)} @ ${isoTime(live.lastTime)}`],
+          ["First Sequence", `${groupDigits(live.firstSequence)} @ ${isoTime(live.firstTime)}`],
+          ["Last Message", `${groupDigits(live.lastSequence)} @ ${isoTime(live.lastTime)}`],
         ] as Row[])
       : []),
-    ["Last Sequence", formatCount(report.lastSequence)],
+    ["Last Sequence", groupDigits(report.lastSequence)],
     ...(live.bytes === undefined ? [] : ([["Bytes", formatBytes(live.bytes)]] as Row[])),
-    ...(report.ttlMessages > 0 ? ([["With Their Own TTL", formatCount(report.ttlMessages)]] as Row[]) : []),
-    ["Subjects", formatCount(subjects.size)],
-    ["Gaps", gaps.count === 0 ? "none" : `${formatCount(gaps.count)}, ${plural(gaps.sequences, "sequence")}`],
+    ...(report.ttlMessages > 0 ? ([["With Their Own TTL", groupDigits(report.ttlMessages)]] as Row[]) : []),
+    ["Subjects", groupDigits(subjects.size)],
+    ["Gaps", gaps.count === 0 ? "none" : `${groupDigits(gaps.count)}, ${countText(gaps.sequences, "sequence")}`],
   ];
   const sections: [string, readonly Row[]][] = [
     ["Archive", archive],
@@ -52,7 +52,7 @@ export function renderOverview(
   if (subjects.size > 0) {
     sections.push([
       shown.length < subjects.size ? `Subjects, the ${shown.length} with most messages` : "Subjects",
-      shown.map(({ subject, messages }): Row => [subject, plural(messages, "message")]),
+      shown.map(({ subject, messages }): Row => [subject, countText(messages, "message")]),
     ]);
   }
   if (report.consumers.length > 0) {
@@ -62,8 +62,8 @@ export function renderOverview(
         ({ name, state }): Row => [
           name,
           state
-            ? `delivered up to ${formatCount(state.delivered.stream)}, acknowledged up to ${formatCount(state.ackFloor.stream)}, ` +
-              `${formatCount(state.pending.length)} unacknowledged`
+            ? `delivered up to ${groupDigits(state.delivered.stream)}, acknowledged up to ${groupDigits(state.ackFloor.stream)}, ` +
+              `${groupDigits(state.pending.length)} unacknowledged`
             : "not started: begins by its deliver policy",
         ],
       ),
@@ -91,13 +91,13 @@ function gapRow({ first, last, reasons }: Gap): Row {
   const [only] = found;
   const text =
     found.length === 1 && only
-      ? `${plural(last - first + 1, "sequence")}, ${reasonTexts[only]}`
-      : found.map((reason) => `${formatCount(reasons[reason] ?? 0)} ${reasonTexts[reason]}`).join("; ");
+      ? `${countText(last - first + 1, "sequence")}, ${reasonTexts[only]}`
+      : found.map((reason) => `${groupDigits(reasons[reason] ?? 0)} ${reasonTexts[reason]}`).join("; ");
   return [first === last ? `${first}` : `${first}-${last}`, text];
 }
 
 function reasonRows(reasons: ReasonCounts): Row[] {
   return gapReasons
     .filter((reason) => reasons[reason] !== undefined)
-    .map((reason): Row => [formatCount(reasons[reason] ?? 0), reasonTexts[reason]]);
+    .map((reason): Row => [groupDigits(reasons[reason] ?? 0), reasonTexts[reason]]);
 }

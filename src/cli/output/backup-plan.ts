@@ -3,8 +3,8 @@ import type { ExitCode } from "../../errors.ts";
 import { exitCodeOfRun } from "../../results/exit-code-of.ts";
 import { runResultJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import { countText, groupDigits } from "../../text.ts";
 import { printJson } from "../run-command.ts";
-import { formatCount, plural } from "./format-values.ts";
 import { printText } from "./print-text.ts";
 import { printUnreleasedLosses } from "./unreleased-losses.ts";
 
@@ -34,9 +34,9 @@ export function printBackupPlan(
   }
   for (const one of results) {
     if (one.status === "failed") printText(`FAILED  ${nameOf(one)}: ${one.error.message}\n`);
-    else if (one.how === "whole") printText(`all     ${nameOf(one)}: ${plural(one.newMessages, "message")}\n`);
+    else if (one.how === "whole") printText(`all     ${nameOf(one)}: ${countText(one.newMessages, "message")}\n`);
     else if (one.how === "continued") {
-      const messages = one.newMessages === 0 ? "no messages" : `about ${plural(one.newMessages, "message")}`;
+      const messages = one.newMessages === 0 ? "no messages" : `about ${countText(one.newMessages, "message")}`;
       printText(`new     ${nameOf(one)}: ${messages}\n`);
     }
   }
@@ -46,7 +46,7 @@ export function printBackupPlan(
   const planned = results.filter(({ status }) => status === "planned");
   const unchanged = planned.filter((one) => one.status === "planned" && one.how === "unchanged").length;
   printText(
-    `Would back up ${plural(planned.length, "stream")}, ${formatCount(unchanged)} unchanged. Nothing was stored.\n`,
+    `Would back up ${countText(planned.length, "stream")}, ${groupDigits(unchanged)} unchanged. Nothing was stored.\n`,
   );
   return exitCode;
 }

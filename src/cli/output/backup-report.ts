@@ -1,7 +1,8 @@
 import type { StreamBackupEvent } from "../../backup/stream/backup-events.ts";
 import type { StreamBackupResult } from "../../backup/stream/backup-stream.ts";
+import { formatSeconds } from "../../duration.ts";
 import { ExitCode } from "../../errors.ts";
-import { formatBytes, formatSeconds, plural } from "./format-values.ts";
+import { countText, formatBytes } from "../../text.ts";
 import { jsonEvents } from "./json-events.ts";
 import { printMessage } from "./print-text.ts";
 import type { ProgressLine } from "./progress-line.ts";
@@ -13,7 +14,7 @@ export function backupReporter(progress: ProgressLine, json: boolean): (event: S
     switch (event.kind) {
       case "started":
         printMessage(
-          `Starting backup of Stream "${event.stream}" with ${plural(event.messages, "message")}, ${formatBytes(event.bytes)}\n`,
+          `Starting backup of Stream "${event.stream}" with ${countText(event.messages, "message")}, ${formatBytes(event.bytes)}\n`,
         );
         return;
       case "progress":
@@ -41,9 +42,9 @@ export function renderBackup({ manifest, directory, movements, notes }: StreamBa
   const lines = [
     `Received ${formatBytes(archive.bytes)} compressed data for stream "${manifest.stream}" in ${formatSeconds(times.seconds)}, ` +
       `${formatBytes(content.decodedBytes)} uncompressed`,
-    `Proven: ${plural(content.messages, "message")}` +
+    `Proven: ${countText(content.messages, "message")}` +
       (content.messages > 0 ? `, sequences ${content.firstSequence} to ${content.lastSequence}` : "") +
-      `, ${plural(content.consumers.length, "consumer")}`,
+      `, ${countText(content.consumers.length, "consumer")}`,
     ...manifest.verified.checks.map((check) => `  ✓ ${check}`),
     ...(movements.length > 0 ? ["During the backup:", ...movements.map((movement) => `  ${movement.text}`)] : []),
     ...(notes.length > 0 ? ["Notes:", ...notes.map((note) => `  ${note}`)] : []),

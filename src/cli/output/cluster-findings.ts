@@ -1,7 +1,7 @@
 import type { Examination } from "../../cluster/doctor/examine.ts";
 import type { Finding, Severity } from "../../cluster/doctor/finding.ts";
 import type { BlindSpot } from "../../cluster/state/what-is-unseen.ts";
-import { plural } from "./format-values.ts";
+import { countText } from "../../text.ts";
 import { notSeenLines } from "./not-seen-lines.ts";
 import { readableTimes } from "./step-names.ts";
 import { paint } from "./use-color.ts";
@@ -22,10 +22,12 @@ export function renderFindings(examination: Examination, notSeen: readonly Blind
       ? ""
       : severity === "info"
         ? `${count} for information`
-        : plural(count, severity === "critical" ? "critical finding" : "warning");
+        : countText(count, severity === "critical" ? "critical finding" : "warning");
   });
   const found = counts.filter((part) => part !== "").join(", ") || "nothing found";
-  lines.push(`${found}; ${plural(passed.length, "check")} passed: ${passed.map(({ id }) => id).join(" ") || "none"}.`);
+  lines.push(
+    `${found}; ${countText(passed.length, "check")} passed: ${passed.map(({ id }) => id).join(" ") || "none"}.`,
+  );
   for (const why of new Set(skipped.map((check) => check.why))) {
     const checks = skipped.filter((check) => check.why === why);
     lines.push(`Not checked: ${checks.map(({ id, title }) => `${id} ${title}`).join("; ")}: ${why}.`);

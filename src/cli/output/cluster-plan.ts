@@ -1,8 +1,8 @@
 import type { ClusterPlan, Outlook, PlanStep, StepState } from "../../cluster/plan/cluster-plan.ts";
 import type { BlindSpot } from "../../cluster/state/what-is-unseen.ts";
-import { shortNameList } from "../../name-list.ts";
+import { formatSeconds } from "../../duration.ts";
+import { shortNameList } from "../../text.ts";
 import { decisionLines } from "./decision-flags.ts";
-import { formatSeconds } from "./format-values.ts";
 import { notSeenLines } from "./not-seen-lines.ts";
 import { largeGroup, StepGroups } from "./step-groups.ts";
 import { readableTimes, stepName, targetOf, verbOf } from "./step-names.ts";

@@ -3,9 +3,9 @@ import { removedCure } from "../../cluster/diagnose/removed-and-back.ts";
 import type { Light } from "../../cluster/state/light.ts";
 import type { Picture, Sample } from "../../cluster/state/picture.ts";
 import { isSeen, seenOr } from "../../cluster/state/unseen.ts";
-import { nameList } from "../../name-list.ts";
+import { formatSeconds } from "../../duration.ts";
+import { countText, formatBytes, groupDigits, nameList } from "../../text.ts";
 import type { Column } from "./fit-columns.ts";
-import { formatBytes, formatCount, formatSeconds, plural } from "./format-values.ts";
 import { notSeenLines } from "./not-seen-lines.ts";
 import { shortIds } from "./short-ids.ts";
 import { readableTimes } from "./step-names.ts";
@@ -67,10 +67,10 @@ function headline(status: ClusterStatus, { later }: Picture, view: StatusView): 
   const states = ["gone", "no-quorum", "no-leader", "other", "unknown", "short", "healthy"] as const;
   const counts = states.flatMap((state) => {
     const count = status.streams.filter((stream) => stateOf(stream) === state).length;
-    return count === 0 ? [] : [`${formatCount(count)} ${words[state]}`];
+    return count === 0 ? [] : [`${groupDigits(count)} ${words[state]}`];
   });
   const incomplete = later.accounts.some(({ inventory }) => !isSeen(inventory));
-  const total = `${incomplete ? "at least " : ""}${plural(status.streams.length, "stream")}`;
+  const total = `${incomplete ? "at least " : ""}${countText(status.streams.length, "stream")}`;
   const what = counts.length === 0 ? total : `${total}: ${counts.join(", ")}`;
   return [
     `${markOf(status.light, view)}  ${clusterNames(later)}, ${what}`,
@@ -122,7 +122,7 @@ function streams(status: ClusterStatus, { later }: Picture, view: StatusView): s
   const accounts = later.accounts.length > 1;
   const rows = listed.map((stream): MarkedRow => {
     const { light, account, stream: name, replicas, leader, messages, lastSeq } = stream;
-    const number = (value: number | null): string => (value === null ? "?" : formatCount(value));
+    const number = (value: number | null): string => (value === null ? "?" : groupDigits(value));
     const r = replicas === null ? "?" : `R${replicas}`;
     const cells = [name, r, leader ?? "none", number(messages), number(lastSeq), sentence(stream)];
     return { light, cells: accounts ? [account, ...cells] : cells };
@@ -136,8 +136,8 @@ function streams(status: ClusterStatus, { later }: Picture, view: StatusView): s
 }
 
 function healthyRest(rest: number, listed: number): string {
-  if (listed === 0) return `All ${plural(rest, "stream")} are healthy`;
-  return `${plural(rest, "more stream")} ${rest === 1 ? "is" : "are"} healthy`;
+  if (listed === 0) return `All ${countText(rest, "stream")} are healthy`;
+  return `${countText(rest, "more stream")} ${rest === 1 ? "is" : "are"} healthy`;
 }
 
 function sentence({ state, reason, settled }: StreamStatus): string {

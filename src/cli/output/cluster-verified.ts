@@ -1,10 +1,16 @@
 import type { Picture } from "../../cluster/state/picture.ts";
 import { whatIsUnseen } from "../../cluster/state/what-is-unseen.ts";
 import { cureOf } from "../../cluster/verify/cure.ts";
-import type { SequenceRun, Verdict, VerifiedReplica, VerifiedStream } from "../../cluster/verify/verified-stream.ts";
-import { sequencesIn } from "../../cluster/verify/verified-stream.ts";
+import {
+  type SequenceRun,
+  sequencesIn,
+  type Verdict,
+  type VerifiedReplica,
+  type VerifiedStream,
+} from "../../cluster/verify/verified-stream.ts";
 import type { VerifiedCluster } from "../../cluster/verify/verify-cluster.ts";
-import { formatCount, formatSeconds, plural } from "./format-values.ts";
+import { formatSeconds } from "../../duration.ts";
+import { countText, groupDigits } from "../../text.ts";
 import { notSeenLines } from "./not-seen-lines.ts";
 import { paint } from "./use-color.ts";
 
@@ -35,7 +41,7 @@ export function renderVerified(
   for (const stream of listed) lines.push(...renderStream(stream, view));
   const hidden = streams.length - listed.length;
   if (hidden > 0)
-    lines.push(`and ${plural(hidden, "stream")} more ${hidden === 1 ? "is" : "are"} healthy (--all lists them)`);
+    lines.push(`and ${countText(hidden, "stream")} more ${hidden === 1 ? "is" : "are"} healthy (--all lists them)`);
   if (lines.length > 0) lines.push("");
   for (const stream of streams) {
     const steps = cureOf(stream, picture);
@@ -51,9 +57,9 @@ export function renderVerified(
 function conclusion(verdict: Verdict, deep: boolean, streams: readonly VerifiedStream[]): string {
   const count = (wanted: Verdict): number => streams.filter((stream) => stream.verdict === wanted).length;
   const parts = [
-    count("damaged") > 0 ? `${plural(count("damaged"), "stream")} damaged` : "",
-    count("unproven") > 0 ? `${plural(count("unproven"), "stream")} not proven` : "",
-    count("proven") > 0 ? `${plural(count("proven"), "stream")} ${deep ? "proven" : "with equal counters"}` : "",
+    count("damaged") > 0 ? `${countText(count("damaged"), "stream")} damaged` : "",
+    count("unproven") > 0 ? `${countText(count("unproven"), "stream")} not proven` : "",
+    count("proven") > 0 ? `${countText(count("proven"), "stream")} ${deep ? "proven" : "with equal counters"}` : "",
   ].filter((part) => part !== "");
   if (parts.length === 0) return "There are no streams.";
   const summary = parts.join(", ");
@@ -66,7 +72,7 @@ function renderStream(stream: VerifiedStream, view: VerifiedView): readonly stri
   const read =
     content === null || content.messages === 0
       ? ""
-      : `, ${plural(content.messages, "message")} ${scope(content)} in ${formatSeconds(content.tookMs / 1_000)}`;
+      : `, ${countText(content.messages, "message")} ${scope(content)} in ${formatSeconds(content.tookMs / 1_000)}`;
   const head = `${mark(verdict, view)}  ${stream.account} > ${stream.stream}${read}: ${stream.reason}`;
   // One line is enough when nothing is wrong, or when the reason is the same for all replicas.
   const sameReason = verdict === "unproven" && new Set(replicas.map(({ notRead }) => notRead)).size === 1;
@@ -75,14 +81,14 @@ function renderStream(stream: VerifiedStream, view: VerifiedView): readonly stri
 }
 
 function scope({ sampled, firstSeq, lastSeq }: NonNullable<VerifiedStream["content"]>): string {
-  return sampled ? "read as a sample" : `(${formatCount(firstSeq)} to ${formatCount(lastSeq)}) read`;
+  return sampled ? "read as a sample" : `(${groupDigits(firstSeq)} to ${groupDigits(lastSeq)}) read`;
 }
 
 function renderReplica(replica: VerifiedReplica, { leader }: VerifiedStream, view: VerifiedView): readonly string[] {
   const { server, verdict, counted, read, counters, notRead } = replica;
   const facts = [
-    counted === null ? "reports no counters" : `counts ${plural(counted.messages, "message")}`,
-    read === null ? "" : `delivers ${formatCount(read)}`,
+    counted === null ? "reports no counters" : `counts ${countText(counted.messages, "message")}`,
+    read === null ? "" : `delivers ${groupDigits(read)}`,
     server === leader ? "leader" : "",
   ].filter((fact) => fact !== "");
   const ranges = [
@@ -100,12 +106,14 @@ function renderReplica(replica: VerifiedReplica, { leader }: VerifiedStream, vie
 
 function runsText(runs: readonly SequenceRun[]): string {
   const shown = runs.slice(0, shownRanges).map(([first, last]) => {
-    return first === last ? formatCount(first) : `${formatCount(first)} to ${formatCount(last)}`;
+    return first === last ? groupDigits(first) : `${groupDigits(first)} to ${groupDigits(last)}`;
   });
   const rest =
-    runs.length > shownRanges ? ` and ${plural(runs.length - shownRanges, "more range")} (--json has all)` : "";
+    runs.length > shownRanges ? ` and ${countText(runs.length - shownRanges, "more range")} (--json has all)` : "";
   const count = sequencesIn(runs);
-  return count === 1 ? `sequence ${shown.join()}` : `${plural(count, "message")}, sequences ${shown.join(", ")}${rest}`;
+  return count === 1
+    ? `sequence ${shown.join()}`
+    : `${countText(count, "message")}, sequences ${shown.join(", ")}${rest}`;
 }
 
 function mark(verdict: Verdict, { color }: VerifiedView): string {

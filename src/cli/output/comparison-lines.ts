@@ -1,5 +1,5 @@
 import type { StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";
-import { formatCount, plural } from "./format-values.ts";
+import { countText, groupDigits } from "../../text.ts";
 
 /** What a drill found of one stream. */
 export function comparisonLines(
@@ -10,7 +10,7 @@ export function comparisonLines(
   const same = notes.length === 0 ? "the same" : "the same, except as noted";
   const found =
     differences.length === 0
-      ? [`  ✓ ${name}  ${formatCount(messages)} messages, ${plural(consumers, "consumer")}: ${same}`]
+      ? [`  ✓ ${name}  ${groupDigits(messages)} messages, ${countText(consumers, "consumer")}: ${same}`]
       : [`  ✗ ${name}  ${bold("differs")}`, ...differences.map((text) => `      ${text}`)];
   return [...found, ...notes.map((text) => `      ${text}`)];
 }

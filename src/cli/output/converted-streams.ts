@@ -4,9 +4,9 @@ import { convertedStreamJson } from "../../results/edit-result-json.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { isIncomplete } from "../../results/salvage-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import { countText } from "../../text.ts";
 import { reportError } from "../report-error.ts";
 import { printJson } from "../run-command.ts";
-import { plural } from "./format-values.ts";
 import { printText } from "./print-text.ts";
 
 /** Prints one converted stream of an account's backup. */
@@ -23,8 +23,8 @@ export function printConverted(converted: ConvertedStream, json: boolean): void 
   const { report, plan, directory, notes } = converted.result;
   const dropped = report.sourceMessages - report.messages;
   printText(
-    `✓ ${plan.config.name}: ${plural(report.messages, "message")}${dropped > 0 ? ` of ${report.sourceMessages}` : ""}, ` +
-      `${plural(report.consumers.length, "consumer")}, ${plan.format}${directory === undefined ? "" : `, in ${directory}`}\n` +
+    `✓ ${plan.config.name}: ${countText(report.messages, "message")}${dropped > 0 ? ` of ${report.sourceMessages}` : ""}, ` +
+      `${countText(report.consumers.length, "consumer")}, ${plan.format}${directory === undefined ? "" : `, in ${directory}`}\n` +
       notes.map((note) => `  • ${note}\n`).join(""),
   );
 }
@@ -44,7 +44,7 @@ export function printConvertedSummary(
     printJson(summaryJson("archive convert", code, { ok, streams: results.map(convertedStreamJson), notes }));
     return code;
   }
-  const total = plural(results.length, "stream");
+  const total = countText(results.length, "stream");
   const converted = `${results.length - errors.length} of ${total} ${dryRun ? "would be converted" : "converted"}`;
   printText(
     `${converted}${errors.length > 0 ? `, ${errors.length} FAILED` : ""}\n${dryRun ? "Nothing was written\n" : ""}`,

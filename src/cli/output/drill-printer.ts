@@ -1,8 +1,8 @@
 import type { DrillEvent, DrillReport, DrillStep, LostReplica } from "../../drill/cluster/drill-report.ts";
-import { nameList } from "../../name-list.ts";
+import { formatSeconds } from "../../duration.ts";
+import { countText, formatBytes, groupDigits, nameList } from "../../text.ts";
 import { Chapters } from "./chapters.ts";
 import { comparisonLines } from "./comparison-lines.ts";
-import { formatBytes, formatCount, formatSeconds, plural } from "./format-values.ts";
 
 /** Prints a drill while it runs. */
 export class DrillPrinter {
@@ -25,8 +25,8 @@ export class DrillPrinter {
       case "loaded":
         this.#out.begin("Load it");
         this.#out.line(
-          `  ${event.stream.padEnd(8)}  R${event.replicas}  ${formatCount(event.messages).padStart(5)} messages, ` +
-            `${plural(event.consumers, "consumer")} with ${event.unacknowledged} unacknowledged, on ${[...event.homes].sort().join(", ")}`,
+          `  ${event.stream.padEnd(8)}  R${event.replicas}  ${groupDigits(event.messages).padStart(5)} messages, ` +
+            `${countText(event.consumers, "consumer")} with ${event.unacknowledged} unacknowledged, on ${[...event.homes].sort().join(", ")}`,
         );
         return;
       case "spare":
@@ -35,7 +35,7 @@ export class DrillPrinter {
       case "backed-up":
         this.#out.begin("Back it up");
         this.#out.line(
-          `  ${plural(event.streams, "stream")}, ${formatBytes(event.bytes)}, read back and proven, in ${formatSeconds(event.seconds)}`,
+          `  ${countText(event.streams, "stream")}, ${formatBytes(event.bytes)}, read back and proven, in ${formatSeconds(event.seconds)}`,
         );
         return;
       case "killed":
@@ -49,7 +49,7 @@ export class DrillPrinter {
         return;
       case "missed":
         this.#out.line(
-          `  meanwhile ${nameList(this.#written)} got ${formatCount(this.#messages)} more messages, which are in no backup`,
+          `  meanwhile ${nameList(this.#written)} got ${groupDigits(this.#messages)} more messages, which are in no backup`,
         );
         this.#out.line(
           `  the cluster missed ${event.server} after ${formatSeconds(event.seconds)}; Relight looks a second time 12 s later`,
@@ -83,7 +83,7 @@ export class DrillPrinter {
       const messages = streams.reduce((sum, stream) => sum + stream.messages, 0);
       this.#out.line(
         this.#out.bold(
-          `Nothing was lost: ${formatCount(messages)} messages. Recovery took ${formatSeconds(seconds.recovery)}, the whole drill ${total}.`,
+          `Nothing was lost: ${groupDigits(messages)} messages. Recovery took ${formatSeconds(seconds.recovery)}, the whole drill ${total}.`,
         ),
       );
     } else this.#out.line(this.#out.bold(`THE DRILL FAILED, after ${total}: not everything came back as it was.`));
@@ -112,6 +112,6 @@ function lossLines(lost: readonly LostReplica[]): readonly string[] {
   const others = lost.filter(({ left }) => left > 0);
   return [
     ...only.map((stream) => `${stream} had its only replica there`),
-    ...others.map(({ stream, left }) => `${stream} has ${plural(left, "replica")} left`),
+    ...others.map(({ stream, left }) => `${stream} has ${countText(left, "replica")} left`),
   ];
 }

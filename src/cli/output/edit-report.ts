@@ -6,8 +6,8 @@ import type { SalvageReport } from "../../formats/salvage/salvage-report.ts";
 import { editResultJson } from "../../results/edit-result-json.ts";
 import { isIncomplete, salvageJson } from "../../results/salvage-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import { countText, formatBytes, groupDigits } from "../../text.ts";
 import { printJson } from "../run-command.ts";
-import { formatBytes, formatCount, plural } from "./format-values.ts";
 import { printText } from "./print-text.ts";
 import type { ProgressLine } from "./progress-line.ts";
 
@@ -59,14 +59,14 @@ function renderEdit({ report, plan, directory, keyFile, notes }: EditResult, sou
   const { messages, lastSequence, lastMessage, consumers } = report;
   const range = `, sequences ${report.firstSequence} to ${lastMessage}, ${formatBytes(report.bytes)}`;
   const lines = [
-    `${directory === undefined ? "Would keep" : "Kept"} ${formatCount(messages)} of ` +
-      `${plural(report.sourceMessages, "message")} of stream "${source}"${messages > 0 ? range : ""}` +
+    `${directory === undefined ? "Would keep" : "Kept"} ${groupDigits(messages)} of ` +
+      `${countText(report.sourceMessages, "message")} of stream "${source}"${messages > 0 ? range : ""}` +
       (lastSequence > lastMessage ? `; the stream continues after sequence ${lastSequence}` : ""),
   ];
   for (const [reason, count] of Object.entries(report.dropped)) {
-    lines.push(`  ${formatCount(count)} dropped ${reasons[reason as DropReason]}`);
+    lines.push(`  ${groupDigits(count)} dropped ${reasons[reason as DropReason]}`);
   }
-  lines.push(`${plural(consumers.length, "consumer")}${consumers.length > 0 ? `: ${consumers.join(", ")}` : ""}`);
+  lines.push(`${countText(consumers.length, "consumer")}${consumers.length > 0 ? `: ${consumers.join(", ")}` : ""}`);
   if (notes.length > 0) lines.push("Notes:", ...notes.map((note) => `  ${note}`));
   if (keyFile) lines.push(`The replaced names are in ${keyFile}: keep it secret, and apart from the backup`);
   lines.push(

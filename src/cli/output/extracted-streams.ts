@@ -4,18 +4,18 @@ import type { ExtractedStream } from "../../restore/extract/extract-streams.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { extractedStreamJson } from "../../results/extracted-stream-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import { countText, formatBytes } from "../../text.ts";
 import { reportError } from "../report-error.ts";
 import { printJson } from "../run-command.ts";
-import { formatBytes, plural } from "./format-values.ts";
 import { printText } from "./print-text.ts";
 
 /** One extracted stream as text, or with `--dry-run` what would be extracted. */
 export function renderExtracted(report: ExtractReport, salvaged: boolean): string {
   const { status, stream, account, path, messages, firstSequence, lastSequence, consumers, bytes = 0 } = report;
   const content =
-    plural(messages, "message") +
+    countText(messages, "message") +
     (messages > 0 ? `, sequences ${firstSequence} to ${lastSequence}` : "") +
-    `, ${plural(consumers.length, "consumer")}`;
+    `, ${countText(consumers.length, "consumer")}`;
   const lines =
     status === "planned"
       ? [`Stream "${stream}" would be extracted into account ${account}: ${content}`, `It would be in ${path}`]
@@ -42,7 +42,7 @@ export function printExtracted(extracted: ExtractedStream, json: boolean): void 
   }
   const { stream, messages, consumers, path, changes, notes } = extracted.report;
   printText(
-    `✓ ${stream}: ${plural(messages, "message")}, ${plural(consumers.length, "consumer")}, in ${path}\n` +
+    `✓ ${stream}: ${countText(messages, "message")}, ${countText(consumers.length, "consumer")}, in ${path}\n` +
       [...changes, ...notes].map((line) => `  • ${line}\n`).join(""),
   );
 }
@@ -58,7 +58,7 @@ export function printExtractedSummary(results: readonly ExtractedStream[], dryRu
   const good = results.length - errors.length;
   const failed = errors.length > 0 ? `, ${errors.length} FAILED` : "";
   printText(
-    `${good} of ${plural(results.length, "stream")} ${dryRun ? "would be extracted" : "extracted"}${failed}\n` +
+    `${good} of ${countText(results.length, "stream")} ${dryRun ? "would be extracted" : "extracted"}${failed}\n` +
       (dryRun ? "Nothing was changed.\n" : good > 0 ? "A server that starts on this store loads them.\n" : ""),
   );
   return code;

@@ -1,5 +1,6 @@
+import { formatSeconds } from "../../duration.ts";
+import { formatBytes, groupDigits } from "../../text.ts";
 import { visibleText } from "../../visible-text.ts";
-import { formatBytes, formatCount, formatSeconds } from "./format-values.ts";
 
 export interface ProgressState {
   readonly label: string;
@@ -150,7 +151,7 @@ function rateAndTimeLeft(state: ProgressState, perSecond: number): string[] {
   if (perSecond <= 0) return [];
   const left = Math.max(0, state.total - state.done) / perSecond;
   return [
-    `${state.counted ? formatCount(Math.ceil(perSecond)) : formatBytes(perSecond)}/s`,
+    `${state.counted ? groupDigits(Math.ceil(perSecond)) : formatBytes(perSecond)}/s`,
     ...(state.done < state.total ? [`${formatSeconds(Math.ceil(left), 0)} left`] : []),
   ];
 }

@@ -1,8 +1,8 @@
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { isLasting } from "../../cluster/watch/proposal-signature.ts";
 import type { Proposal } from "../../cluster/watch/watch-request.ts";
-import { shortTextList } from "../../name-list.ts";
 import { shellCommand } from "../../shell-command.ts";
+import { shortTextList } from "../../text.ts";
 import { decisionFlags } from "./decision-flags.ts";
 import { readableTimes, stepName } from "./step-names.ts";
 

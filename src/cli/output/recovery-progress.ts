@@ -1,7 +1,8 @@
 import type { RecoveryEvent } from "../../cluster/apply/recovery-request.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
+import { formatSeconds } from "../../duration.ts";
+import { countText, formatBytes } from "../../text.ts";
 import { visibleText } from "../../visible-text.ts";
-import { formatBytes, formatSeconds, plural } from "./format-values.ts";
 import { readableTimes, stepName } from "./step-names.ts";
 import { terminalText } from "./terminal-text.ts";
 import { terminalWidth } from "./terminal-width.ts";
@@ -34,7 +35,7 @@ export class RecoveryProgress implements Disposable {
         if (event.waitMs > 1_000) this.#line(`looking again in ${Math.ceil(event.waitMs / 1000)} s`);
         return;
       case "reading-backups":
-        this.#line(`reading ${plural(event.count, "unproven backup")} (${formatBytes(event.bytes)})`);
+        this.#line(`reading ${countText(event.count, "unproven backup")} (${formatBytes(event.bytes)})`);
         return;
       case "waiting": {
         const { step, giveUpMs } = event;

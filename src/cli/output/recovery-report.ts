@@ -1,7 +1,7 @@
 import { type RecoveryOutcome, warningMark } from "../../cluster/apply/recovery-request.ts";
 import { recoveryPlaces } from "../../cluster/ledger/recovery-places.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
-import { timeText } from "../../time-text.ts";
+import { timeText } from "../../text.ts";
 import { decisionLines } from "./decision-flags.ts";
 import { readableTimes, targetOf } from "./step-names.ts";
 import { paint } from "./use-color.ts";

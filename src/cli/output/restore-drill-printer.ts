@@ -1,7 +1,8 @@
+import { formatSeconds } from "../../duration.ts";
 import type { RestoreDrillEvent, RestoreDrillReport } from "../../maintenance/overview/restore-drill-report.ts";
+import { countText, formatBytes, groupDigits } from "../../text.ts";
 import { Chapters } from "./chapters.ts";
 import { comparisonLines } from "./comparison-lines.ts";
-import { formatBytes, formatCount, formatSeconds, plural } from "./format-values.ts";
 
 /** Prints a restore drill while it runs. */
 export class RestoreDrillPrinter {
@@ -14,7 +15,7 @@ export class RestoreDrillPrinter {
   take(event: RestoreDrillEvent): void {
     switch (event.kind) {
       case "planned":
-        this.#out.line(`${plural(event.streams, "stream")} with ${plural(event.messages, "message")}`);
+        this.#out.line(`${countText(event.streams, "stream")} with ${countText(event.messages, "message")}`);
         this.#out.line(
           `This takes up to ${formatBytes(event.bytes)} in ${event.directory}, until the end of the drill.`,
         );
@@ -27,7 +28,7 @@ export class RestoreDrillPrinter {
         return;
       case "restored":
         this.#out.line(
-          `  ${event.stream.padEnd(10)}  ${formatCount(event.messages)} messages in ${formatSeconds(event.seconds)}`,
+          `  ${event.stream.padEnd(10)}  ${groupDigits(event.messages)} messages in ${formatSeconds(event.seconds)}`,
         );
         return;
       case "restarted":
@@ -46,8 +47,8 @@ export class RestoreDrillPrinter {
     const failed = streams.filter(({ differences }) => differences.length > 0).length;
     this.#out.line("");
     const headline = passed
-      ? `Everything came back: ${plural(messages, "message")}.`
-      : `THE DRILL FAILED: ${failed} of ${plural(streams.length, "stream")} did not come back as they were.`;
+      ? `Everything came back: ${countText(messages, "message")}.`
+      : `THE DRILL FAILED: ${failed} of ${countText(streams.length, "stream")} did not come back as they were.`;
     this.#out.line(this.#out.bold(headline));
     this.#out.line(
       `The restore took ${formatSeconds(seconds.restore)}, the whole drill ${formatSeconds(seconds.total)}.`,

@@ -1,8 +1,9 @@
+import { formatSeconds } from "../../duration.ts";
 import type { StreamRestoreEvent } from "../../restore/plan/restore-events.ts";
 import type { RestorePlan } from "../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
+import { countText, groupDigits } from "../../text.ts";
 import { reportError } from "../report-error.ts";
-import { formatCount, formatSeconds, plural } from "./format-values.ts";
 import { jsonEvents } from "./json-events.ts";
 import { printMessage, printText } from "./print-text.ts";
 import type { ProgressLine } from "./progress-line.ts";
@@ -43,7 +44,7 @@ export function printRestoreResult(result: StreamRestoreResult, { details }: { r
       const { done, plan } = result;
       const { messages } = done.info.state;
       printText(
-        `Restored stream "${result.stream}" in ${formatSeconds(done.seconds)}: ${plural(messages, "message")}\n`,
+        `Restored stream "${result.stream}" in ${formatSeconds(done.seconds)}: ${countText(messages, "message")}\n`,
       );
       printList("Changed from the backup:", plan.changes);
       printList("Warnings:", plan.warnings);
@@ -80,11 +81,11 @@ export function printRestoreResult(result: StreamRestoreResult, { details }: { r
 
 function renderPlan({ stream, action, expected, changes, warnings }: RestorePlan): string {
   const { messages, atLeast, firstSequence, lastSequence, consumers } = expected;
-  const fewer = atLeast < messages ? ` (at least ${formatCount(atLeast)} stay)` : "";
+  const fewer = atLeast < messages ? ` (at least ${groupDigits(atLeast)} stay)` : "";
   const lines = [
     `Stream "${stream}" would ${action === "replace" ? "be replaced, after a safety backup" : "be created"}: ` +
-      `${plural(messages, "message")}${fewer}${messages > 0 ? `, sequences ${firstSequence} to ${lastSequence}` : ""}, ` +
-      plural(consumers.length, "consumer"),
+      `${countText(messages, "message")}${fewer}${messages > 0 ? `, sequences ${firstSequence} to ${lastSequence}` : ""}, ` +
+      countText(consumers.length, "consumer"),
     ...changes.map((change) => `  change: ${change}`),
     ...warnings.map((warning) => `  warning: ${warning}`),
     "The archive is whole. Nothing was changed.",

@@ -1,6 +1,6 @@
 import type { SalvageDamage, SalvageReport } from "../../formats/salvage/salvage-report.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { formatBytes, formatCount, plural } from "./format-values.ts";
+import { countText, formatBytes, groupDigits } from "../../text.ts";
 
 const shownRanges = 10;
 const shownDamages = 5;
@@ -13,7 +13,7 @@ export function salvageLines(report: SalvageReport): string[] {
   return [
     lossLine(report),
     ...shown.map(damageLine),
-    ...(more > 0 ? [`and ${plural(more, "other place")}`] : []),
+    ...(more > 0 ? [`and ${countText(more, "other place")}`] : []),
     ...notes,
   ];
 }
@@ -28,14 +28,14 @@ function lossLine({ lost, lostIsExact, openEnd }: SalvageReport): string {
   if (lost.count === 0) return openEnd ? `lost: ${end}` : "no message is lost";
   const deleted = lostIsExact ? "" : "; some of them may have been deleted before the backup";
   const sequences = `${lost.count === 1 ? "sequence" : "sequences"} ${rangesText(lost)}`;
-  return `lost: ${plural(lost.count, "message")}, ${sequences}${deleted}${openEnd ? `; and ${end}` : ""}`;
+  return `lost: ${countText(lost.count, "message")}, ${sequences}${deleted}${openEnd ? `; and ${end}` : ""}`;
 }
 
 function rangesText(ranges: SequenceRanges): string {
   const shown: string[] = [];
   for (const [first, last] of ranges) {
     if (shown.length === shownRanges) {
-      return `${shown.join(", ")} and ${formatCount(ranges.runs - shownRanges)} more ranges`;
+      return `${shown.join(", ")} and ${groupDigits(ranges.runs - shownRanges)} more ranges`;
     }
     shown.push(first === last ? `${first}` : `${first}-${last}`);
   }

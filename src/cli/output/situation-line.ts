@@ -3,8 +3,7 @@ import type { StreamState } from "../../cluster/diagnose/diagnose-stream.ts";
 import type { ClusterPlan, PlanStep, StepKind } from "../../cluster/plan/cluster-plan.ts";
 import { findStream, type Ledger, streamKey } from "../../cluster/state/ledger.ts";
 import type { Picture } from "../../cluster/state/picture.ts";
-import { nameList, shortNameList } from "../../name-list.ts";
-import { plural } from "./format-values.ts";
+import { countText, nameList, shortNameList } from "../../text.ts";
 
 export interface SituationView {
   readonly plan: ClusterPlan;
@@ -31,7 +30,7 @@ export function situationLine({ plan, picture, ledger, missing = [], applied = f
 }
 
 const healthyText = ({ servers, streams }: ClusterStatus): string =>
-  `All is well: ${plural(servers.length, "server")}, ${plural(streams.length, "stream")}`;
+  `All is well: ${countText(servers.length, "server")}, ${countText(streams.length, "stream")}`;
 
 const effects: readonly (readonly [StreamState, one: string, many: string])[] = [
   ["gone", "is gone", "are gone"],
@@ -52,7 +51,7 @@ function problemText({ meta, servers, streams, light }: ClusterStatus, { later }
     const count = streams.filter((stream) => stream.state === state).length;
     return count === 0 ? [] : [{ count, text: count === 1 ? one : many }];
   });
-  const counts = counted.map(({ count, text }, index) => `${index === 0 ? plural(count, "stream") : count} ${text}`);
+  const counts = counted.map(({ count, text }, index) => `${index === 0 ? countText(count, "stream") : count} ${text}`);
   if (causes.length + counts.length > 0) {
     return [nameList(causes), counts.join(", ")].filter((part) => part !== "").join(": ");
   }
@@ -62,7 +61,7 @@ function problemText({ meta, servers, streams, light }: ClusterStatus, { later }
   return server ? `${server.server}: ${server.reason}` : stream ? `${stream.stream}: ${stream.reason}` : null;
 }
 
-const streamsOf = (steps: readonly PlanStep[]): string => plural(steps.length, "stream");
+const streamsOf = (steps: readonly PlanStep[]): string => countText(steps.length, "stream");
 
 /** What the steps of a kind do. Kinds that only prepare or complete others are left out. */
 const actions: Partial<Record<StepKind, (steps: readonly PlanStep[]) => string>> = {

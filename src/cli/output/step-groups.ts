@@ -1,5 +1,5 @@
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
-import { shortNameList } from "../../name-list.ts";
+import { shortNameList } from "../../text.ts";
 import { targetOf, verbOf } from "./step-names.ts";
 
 /** A group of more steps than this is shown in part. */

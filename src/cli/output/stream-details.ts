@@ -1,6 +1,7 @@
 import stringWidth from "fast-string-width";
+import { formatDuration } from "../../duration.ts";
 import type { StreamConfig, StreamInfo, StreamState } from "../../jetstream/api-types.ts";
-import { formatBytes, formatCount, formatNanoseconds } from "./format-values.ts";
+import { formatBytes, groupDigits } from "../../text.ts";
 import { cellText } from "./terminal-text.ts";
 import { terminalWidth } from "./terminal-width.ts";
 import { wrapWords } from "./wrap-text.ts";
@@ -68,14 +69,14 @@ export function configRows(config: StreamConfig): Row[] {
     ["Storage", capital(config.storage ?? "file")],
     ["Retention", capital(config.retention ?? "limits")],
     ["Discard Policy", capital(String(config.discard ?? "old"))],
-    ["Maximum Messages", limit(config.max_msgs, formatCount)],
-    ["Maximum Per Subject", limit(config.max_msgs_per_subject, formatCount)],
+    ["Maximum Messages", limit(config.max_msgs, groupDigits)],
+    ["Maximum Per Subject", limit(config.max_msgs_per_subject, groupDigits)],
     ["Maximum Bytes", limit(config.max_bytes, formatBytes)],
-    ["Maximum Age", formatNanoseconds(config.max_age ?? 0)],
+    ["Maximum Age", config.max_age ? formatDuration(config.max_age / 1e6) : "unlimited"],
     ["Maximum Message Size", limit(config.max_msg_size, formatBytes)],
-    ["Maximum Consumers", limit(config.max_consumers as number | undefined, formatCount)],
-    ["Duplicate Window", formatNanoseconds((config.duplicate_window as number | undefined) ?? 0, "none")],
-    config.first_seq ? ["First Sequence", formatCount(config.first_seq)] : undefined,
+    ["Maximum Consumers", limit(config.max_consumers as number | undefined, groupDigits)],
+    ["Duplicate Window", config.duplicate_window ? formatDuration(Number(config.duplicate_window) / 1e6) : "none"],
+    config.first_seq ? ["First Sequence", groupDigits(config.first_seq)] : undefined,
     config.compression && config.compression !== "none" ? ["Compression", String(config.compression)] : undefined,
     config.mirror ? ["Mirror", config.mirror.name] : undefined,
     config.sources?.length ? ["Sources", config.sources.map((source) => source.name).join(", ")] : undefined,
@@ -107,15 +108,15 @@ export function configRows(config: StreamConfig): Row[] {
 
 function stateRows(state: StreamState): Row[] {
   const at = (sequence: number, time: string): string =>
-    formatCount(sequence) + (time.startsWith("0001-") ? "" : ` @ ${time}`);
+    groupDigits(sequence) + (time.startsWith("0001-") ? "" : ` @ ${time}`);
   return [
-    ["Messages", formatCount(state.messages)],
+    ["Messages", groupDigits(state.messages)],
     ["Bytes", formatBytes(state.bytes)],
     ["First Sequence", at(state.first_seq, state.first_ts)],
     ["Last Sequence", at(state.last_seq, state.last_ts)],
-    ["Deleted Messages", formatCount(state.num_deleted ?? 0)],
-    ["Active Consumers", formatCount(state.consumer_count)],
-    ...(state.num_subjects ? [["Number of Subjects", formatCount(state.num_subjects)] as const] : []),
+    ["Deleted Messages", groupDigits(state.num_deleted ?? 0)],
+    ["Active Consumers", groupDigits(state.consumer_count)],
+    ...(state.num_subjects ? [["Number of Subjects", groupDigits(state.num_subjects)] as const] : []),
   ];
 }
 

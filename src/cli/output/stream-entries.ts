@@ -3,8 +3,8 @@ import { unreleasedLosses } from "../../repository/unreleased-losses.ts";
 import { unreleasedLossJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import type { StreamState } from "../../source/choose-state.ts";
+import { groupDigits } from "../../text.ts";
 import { printJson } from "../run-command.ts";
-import { formatCount } from "./format-values.ts";
 import { printMessage, printText } from "./print-text.ts";
 import { renderTable } from "./table.ts";
 
@@ -23,7 +23,7 @@ export function printEntries(command: "show" | "ls", states: readonly StreamStat
   else {
     const rows = streams.map(({ account, stream, messages, taken_at, vanished_at, compared_at }) => {
       const times = [taken_at.slice(0, 19), compared_at?.slice(0, 16) ?? "never"];
-      return [`${account}/${stream}`, formatCount(messages), ...times, vanished_at ? "gone" : ""];
+      return [`${account}/${stream}`, groupDigits(messages), ...times, vanished_at ? "gone" : ""];
     });
     printText(renderTable(["Stream", "Messages", "As of (UTC)", "Compared in full", ""], rows));
     for (const { account, stream, differences } of streams) {

@@ -1,8 +1,7 @@
 import { keyOf } from "../../repository/latest-entries.ts";
 import type { UnreleasedLoss } from "../../repository/unreleased-losses.ts";
 import { shellCommand } from "../../shell-command.ts";
-import { timeText } from "../../time-text.ts";
-import { plural } from "./format-values.ts";
+import { countText, timeText } from "../../text.ts";
 import { printText } from "./print-text.ts";
 
 const mostShown = 10;
@@ -16,7 +15,7 @@ export function printUnreleasedLosses(losses: readonly UnreleasedLoss[], reposit
     const what = one.isGone ? "vanished" : "lost data";
     printText(`LOSS    ${keyOf(one)} ${what} after ${timeText(one.backups[0])}${times}\n`);
   }
-  if (losses.length > mostShown) printText(`        and ${plural(losses.length - mostShown, "more stream")}\n`);
+  if (losses.length > mostShown) printText(`        and ${countText(losses.length - mostShown, "more stream")}\n`);
   const command = shellCommand`relight release ${keyOf(first)} --dry-run -r ${repository || undefined}`;
   printText(`A loss is reported until you release it. See what is kept, and how to restore it:\n  ${command}\n`);
 }

@@ -1,7 +1,8 @@
 import type { WatchEvent } from "../../cluster/watch/watch-request.ts";
 import type { WatchedChange } from "../../cluster/watch/watched-things.ts";
+import { formatSeconds } from "../../duration.ts";
+import { countText } from "../../text.ts";
 import { lightMarks } from "./cluster-status.ts";
-import { formatSeconds, plural } from "./format-values.ts";
 import { type ProposalView, proposalLines } from "./proposal-lines.ts";
 import { readableTimes, targetOf } from "./step-names.ts";
 
@@ -64,7 +65,7 @@ export class WatchLines {
   #start({ status }: Extract<WatchEvent, { kind: "looked" }>): readonly string[] {
     if (this.#started) return [];
     this.#started = true;
-    const what = `${plural(status.servers.length, "server")}, ${plural(status.streams.length, "stream")}`;
+    const what = `${countText(status.servers.length, "server")}, ${countText(status.streams.length, "stream")}`;
     const healthy = status.light === "green" ? "; all is well" : "";
     return [
       `watching ${what}${healthy}${this.#view.auto ? "; replaces a dead server by itself when that is safe" : ""}`,

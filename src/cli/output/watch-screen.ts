@@ -1,7 +1,7 @@
 import { isSeen } from "../../cluster/state/unseen.ts";
 import type { WatchEvent } from "../../cluster/watch/watch-request.ts";
+import { formatSeconds } from "../../duration.ts";
 import { renderClusterStatus } from "./cluster-status.ts";
-import { formatSeconds } from "./format-values.ts";
 import { type ProposalView, proposalLines } from "./proposal-lines.ts";
 import { terminalText } from "./terminal-text.ts";
 import { breakLine } from "./wrap-text.ts";

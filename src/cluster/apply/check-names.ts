@@ -1,5 +1,5 @@
 import { RelightError } from "../../errors.ts";
-import { nameList } from "../../name-list.ts";
+import { nameList } from "../../text.ts";
 import type { OperatorWords } from "../plan/plan-request.ts";
 import { type Ledger, streamKey } from "../state/ledger.ts";
 import { isMeant } from "../state/peer-id.ts";

@@ -1,4 +1,4 @@
-import { shortTextList } from "../../name-list.ts";
+import { shortTextList } from "../../text.ts";
 import { removedCure } from "../diagnose/removed-and-back.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import type { LeftOver } from "./recovery-request.ts";

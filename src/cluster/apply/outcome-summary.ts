@@ -1,4 +1,4 @@
-import { shortNameList } from "../../name-list.ts";
+import { shortNameList } from "../../text.ts";
 import type { RecoveryOutcome, StepRecord } from "./recovery-request.ts";
 
 export type Ending = Pick<RecoveryOutcome, "status" | "steps" | "failed" | "left" | "seconds" | "plan">;

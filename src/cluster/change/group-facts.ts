@@ -1,6 +1,6 @@
 import { RelightError } from "../../errors.ts";
 import { keepsUp } from "../../jetstream/keeps-up.ts";
-import { nameList } from "../../name-list.ts";
+import { nameList } from "../../text.ts";
 import type { StreamStanding } from "../diagnose/stream-standing.ts";
 import { candidates } from "../plan/candidates.ts";
 import type { Blocker, PlanStep } from "../plan/cluster-plan.ts";

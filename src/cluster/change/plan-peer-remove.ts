@@ -1,5 +1,5 @@
-import { nameList } from "../../name-list.ts";
 import { shellCommand } from "../../shell-command.ts";
+import { nameList } from "../../text.ts";
 import { condition, makeStep, verifications } from "../plan/make-step.ts";
 import { consumersOn } from "../plan/plan-consumers.ts";
 import { serversOfKind } from "../plan/view.ts";

@@ -1,5 +1,5 @@
-import { nameList } from "../../name-list.ts";
 import { shellCommand } from "../../shell-command.ts";
+import { nameList } from "../../text.ts";
 import { makeStep, verifications } from "../plan/make-step.ts";
 import { block, keepingUp, memberOf, type PlanVerb, placesOf } from "./group-facts.ts";
 

@@ -1,8 +1,8 @@
 import { randomUUID } from "node:crypto";
 import { RelightError } from "../../errors.ts";
-import { shortNameList } from "../../name-list.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { FileLock } from "../../system/files/file-lock.ts";
+import { shortNameList } from "../../text.ts";
 import { AuditLog } from "../apply/audit-log.ts";
 import { ClusterObserver } from "../apply/cluster-observer.ts";
 import { coversOfCluster } from "../apply/covers-of-cluster.ts";

@@ -1,5 +1,5 @@
-import { nameList } from "../../name-list.ts";
 import { shellCommand } from "../../shell-command.ts";
+import { nameList } from "../../text.ts";
 import type { ServerStanding } from "../diagnose/server-standing.ts";
 import { candidates } from "../plan/candidates.ts";
 import type { Blocker, ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";

@@ -1,4 +1,4 @@
-import { nameList } from "../../name-list.ts";
+import { nameList } from "../../text.ts";
 import type { Light } from "../state/light.ts";
 import type { Sample } from "../state/picture.ts";
 import { slackOf } from "../state/quorum.ts";

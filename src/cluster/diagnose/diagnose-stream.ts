@@ -1,4 +1,4 @@
-import { nameList } from "../../name-list.ts";
+import { nameList } from "../../text.ts";
 import type { Picture, Sample } from "../state/picture.ts";
 import { quorumOf, slackOf } from "../state/quorum.ts";
 import type { StreamPicture } from "../state/stream-picture.ts";

@@ -1,4 +1,4 @@
-import { nameList } from "../../name-list.ts";
+import { nameList } from "../../text.ts";
 import { streamKey } from "../state/ledger.ts";
 import type { MetaPicture, Picture, Sample } from "../state/picture.ts";
 import { quorumOf } from "../state/quorum.ts";

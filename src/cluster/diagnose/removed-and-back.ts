@@ -1,4 +1,4 @@
-import { timeText } from "../../time-text.ts";
+import { timeText } from "../../text.ts";
 import type { Ledger } from "../state/ledger.ts";
 import type { Sample } from "../state/picture.ts";
 import type { ServerPicture } from "../state/server-picture.ts";

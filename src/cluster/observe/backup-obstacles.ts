@@ -1,5 +1,5 @@
 import type { StreamList } from "../../jetstream/jetstream-api.ts";
-import { nameList } from "../../name-list.ts";
+import { nameList } from "../../text.ts";
 import { laggards } from "../state/stream-picture.ts";
 import { pictureStream } from "./picture-stream.ts";
 

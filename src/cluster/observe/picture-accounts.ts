@@ -1,7 +1,7 @@
 import { inParallel } from "../../in-parallel.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { nameList } from "../../name-list.ts";
+import { nameList } from "../../text.ts";
 import { nameless } from "../state/by-account.ts";
 import type { AccountPicture } from "../state/picture.ts";
 import type { StreamPicture } from "../state/stream-picture.ts";

@@ -1,5 +1,4 @@
-import { groupDigits } from "../../group-digits.ts";
-import { nameList } from "../../name-list.ts";
+import { groupDigits, nameList } from "../../text.ts";
 import type { ServerStanding } from "../diagnose/server-standing.ts";
 import type { StreamStanding } from "../diagnose/stream-standing.ts";
 import { isSeen, seenOr } from "../state/unseen.ts";

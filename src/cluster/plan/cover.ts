@@ -1,7 +1,6 @@
-import { groupDigits } from "../../group-digits.ts";
+import { spanText } from "../../duration.ts";
 import { shellCommand } from "../../shell-command.ts";
-import { spanText } from "../../span-text.ts";
-import { timeText } from "../../time-text.ts";
+import { groupDigits, timeText } from "../../text.ts";
 import { type LedgerStream, streamKey } from "../state/ledger.ts";
 import type { GivenUpStream } from "../state/owed-restores.ts";
 import type { StreamCounters } from "../state/picture.ts";

@@ -1,4 +1,4 @@
-import { shortNameList } from "../../name-list.ts";
+import { shortNameList } from "../../text.ts";
 import type { View } from "./view.ts";
 
 /** "APP/FIVE has fewer replicas than it should": streams that work but lack a replica; null: there is none. */

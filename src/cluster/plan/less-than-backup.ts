@@ -1,5 +1,5 @@
 import { isAmong } from "../../jetstream/created-time.ts";
-import { timeText } from "../../time-text.ts";
+import { timeText } from "../../text.ts";
 import type { StreamStanding } from "../diagnose/stream-standing.ts";
 import { streamKey } from "../state/ledger.ts";
 import type { StreamPicture } from "../state/picture.ts";

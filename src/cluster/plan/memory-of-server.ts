@@ -1,4 +1,4 @@
-import { spanText } from "../../span-text.ts";
+import { spanText } from "../../duration.ts";
 import type { ServerStanding } from "../diagnose/server-standing.ts";
 import type { View } from "./view.ts";
 

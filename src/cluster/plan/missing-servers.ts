@@ -1,4 +1,4 @@
-import { groupDigits } from "../../group-digits.ts";
+import { groupDigits } from "../../text.ts";
 import type { StreamStanding } from "../diagnose/stream-standing.ts";
 import { isSeen } from "../state/unseen.ts";
 import { candidates, heldBytes } from "./candidates.ts";

@@ -1,6 +1,5 @@
-import { shortNameList } from "../../name-list.ts";
 import { shellCommand } from "../../shell-command.ts";
-import { timeText } from "../../time-text.ts";
+import { shortNameList, timeText } from "../../text.ts";
 import { isSeen, seenOr, type UnseenReason } from "../state/unseen.ts";
 import { versionHazards } from "../state/version-hazards.ts";
 import type { ClusterPlan, Outlook, PlanStep } from "./cluster-plan.ts";

@@ -1,11 +1,10 @@
-import { nameList } from "../../name-list.ts";
 import { shellCommand } from "../../shell-command.ts";
+import { nameList } from "../../text.ts";
 import type { StreamStanding } from "../diagnose/stream-standing.ts";
 import { type LedgerConsumer, streamKey } from "../state/ledger.ts";
 import { quorumOf } from "../state/quorum.ts";
 import { streamIn } from "../state/stream-in.ts";
-import type { ConsumerPicture } from "../state/stream-picture.ts";
-import { laggards } from "../state/stream-picture.ts";
+import { type ConsumerPicture, laggards } from "../state/stream-picture.ts";
 import { isSeen, seenOr } from "../state/unseen.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { condition, makeStep, verifications } from "./make-step.ts";

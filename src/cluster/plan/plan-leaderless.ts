@@ -1,4 +1,4 @@
-import { nameList } from "../../name-list.ts";
+import { nameList } from "../../text.ts";
 import type { StreamStanding } from "../diagnose/stream-standing.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { coverOf } from "./cover.ts";

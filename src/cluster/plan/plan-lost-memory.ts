@@ -1,4 +1,4 @@
-import { shortNameList } from "../../name-list.ts";
+import { shortNameList } from "../../text.ts";
 import type { StreamStanding } from "../diagnose/stream-standing.ts";
 import { streamIn } from "../state/stream-in.ts";
 import { isSeen, seenOr } from "../state/unseen.ts";

@@ -1,4 +1,4 @@
-import { shortNameList } from "../../name-list.ts";
+import { shortNameList } from "../../text.ts";
 import { removedCure } from "../diagnose/removed-and-back.ts";
 import type { StreamStanding } from "../diagnose/stream-standing.ts";
 import type { PlanStep } from "./cluster-plan.ts";

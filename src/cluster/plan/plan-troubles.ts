@@ -1,6 +1,6 @@
 import { keepsUp } from "../../jetstream/keeps-up.ts";
-import { nameList } from "../../name-list.ts";
 import { shellCommand } from "../../shell-command.ts";
+import { nameList } from "../../text.ts";
 import { removedCure } from "../diagnose/removed-and-back.ts";
 import type { ServerStanding } from "../diagnose/server-standing.ts";
 import type { StreamStanding } from "../diagnose/stream-standing.ts";

@@ -1,4 +1,4 @@
-import { timeText } from "../../time-text.ts";
+import { timeText } from "../../text.ts";
 import { streamKey } from "../state/ledger.ts";
 import type { GivenUpStream } from "../state/owed-restores.ts";
 import { isUnseen } from "../state/unseen.ts";

@@ -1,5 +1,5 @@
 import { RelightError } from "../../errors.ts";
-import { nameList } from "../../name-list.ts";
+import { nameList } from "../../text.ts";
 import { acceptStream, type Ledger, streamKey } from "./ledger.ts";
 import type { Sample } from "./picture.ts";
 import { isSeen } from "./unseen.ts";

@@ -1,5 +1,4 @@
-import { groupDigits } from "../../group-digits.ts";
-import { timeText } from "../../time-text.ts";
+import { groupDigits, timeText } from "../../text.ts";
 import { type Ledger, type LedgerStream, type OwedRestore, streamKey, withEntry, withStream } from "./ledger.ts";
 import type { StreamCounters } from "./picture.ts";
 

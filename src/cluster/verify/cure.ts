@@ -1,5 +1,5 @@
-import { nameList } from "../../name-list.ts";
 import { shellCommand } from "../../shell-command.ts";
+import { nameList } from "../../text.ts";
 import { candidates } from "../plan/candidates.ts";
 import { defaultThresholds, noWords } from "../plan/plan-request.ts";
 import { viewOf } from "../plan/view.ts";

@@ -1,4 +1,4 @@
-import { groupDigits } from "../../group-digits.ts";
+import { groupDigits } from "../../text.ts";
 import { type SequenceRun, sequencesIn, type VerifiedStream } from "./verified-stream.ts";
 
 /** Describes in one sentence a stream whose content was read. */

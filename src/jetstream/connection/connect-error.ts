@@ -1,7 +1,7 @@
+import { formatDuration } from "../../duration.ts";
 import { RelightError, type RelightErrorOptions } from "../../errors.ts";
 import { dialFailure, wantsClientCertificate } from "./ask-server.ts";
 import type { ConnectionSettings } from "./connection-settings.ts";
-import { formatGoDuration } from "./go-duration.ts";
 import type { LoadedCredentials } from "./load-credentials.ts";
 import { isWebSocket, type ServerAddress } from "./server-url.ts";
 
@@ -105,7 +105,7 @@ function diagnoseSystemError(root: RootError, server: ServerAddress, settings: C
   if (root.name === "TimeoutError" || code === "ETIMEDOUT") {
     const plain = !isWebSocket(server) && !settings.tls.handshakeFirst;
     return unreached(
-      `no answer within ${formatGoDuration(settings.timeoutMs)}`,
+      `no answer within ${formatDuration(settings.timeoutMs)}`,
       `Check the address and --timeout${plain ? ", and --tlsfirst if the server begins with TLS" : ""}.`,
     );
   }

@@ -1,8 +1,8 @@
+import { requireDuration } from "../../duration.ts";
 import { RelightError } from "../../errors.ts";
 import { chooseCredentials } from "./choose-credentials.ts";
 import type { ConnectionSettings, TlsSettings } from "./connection-settings.ts";
 import type { Environment, Sourced } from "./file-reference.ts";
-import { parseGoDuration } from "./go-duration.ts";
 import { type ContextFields, loadContext, type NatsContext, selectedContext } from "./nats-context.ts";
 import { parseServers } from "./server-url.ts";
 
@@ -196,7 +196,7 @@ function resolveTls(
 }
 
 function resolveTimeout(timeout: Sourced<string> = { value: defaultTimeout, origin: "default" }): number {
-  const milliseconds = parseGoDuration(timeout.value, timeout.origin);
+  const milliseconds = requireDuration(timeout.value, timeout.origin);
   // Node's timers have 31 bits of milliseconds; longer ones fire at once.
   if (milliseconds < 1 || milliseconds > 2 ** 31 - 1) {
     throw new RelightError("USAGE", `${timeout.origin}: a time-out of "${timeout.value}" is not possible`, {

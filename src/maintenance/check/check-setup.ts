@@ -1,7 +1,6 @@
 import { noStreams } from "../../backup/account/no-streams.ts";
 import type { FailedAccount } from "../../backup/repository/backup-to-repository.ts";
 import { ExitCode, isRelightError, type RelightError } from "../../errors.ts";
-import { groupDigits } from "../../group-digits.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { planCapture } from "../../jetstream/capture/capture-stream.ts";
@@ -10,6 +9,7 @@ import type { Session } from "../../jetstream/session.ts";
 import { hasSnapshots } from "../../jetstream/version-rules.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { probeStore } from "../../repository/store/probe-store.ts";
+import { groupDigits } from "../../text.ts";
 import { checkPermissions } from "./check-permissions.ts";
 import { type ClockReading, compareClocks, readClock } from "./clocks.ts";
 

@@ -1,3 +1,4 @@
+import { dayMs } from "../../duration.ts";
 import { keyOf, latestEntries } from "../../repository/latest-entries.ts";
 import { byPlace, type PiecePlace } from "../../repository/pack-writer.ts";
 import { splitPacks } from "../../repository/prune.ts";
@@ -32,8 +33,6 @@ export interface RepositoryStats {
   /** Packs that no snapshot needs. */
   readonly spareBytes: number;
 }
-
-const dayMs = 24 * 3_600_000;
 
 /** Counts what is in a repository. Needs no key for messages. Throws what reading the catalogue throws. */
 export async function repositoryStats(repository: Repository, signal?: AbortSignal): Promise<RepositoryStats> {

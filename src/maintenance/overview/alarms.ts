@@ -1,9 +1,9 @@
+import { spanText } from "../../duration.ts";
 import { newestTime } from "../../newest-time.ts";
 import { ageOf, isInFuture } from "../../repository/clock-tolerance.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import { type Targets, targetFinder } from "../../repository/targets.ts";
-import { spanText } from "../../span-text.ts";
-import { timeText } from "../../time-text.ts";
+import { timeText } from "../../text.ts";
 import type { Alarm, AlarmChanges, RaisedAlarm } from "./alarm.ts";
 import { contentAlarms } from "./content-alarms.ts";
 import type { RepositoryFacts } from "./facts.ts";

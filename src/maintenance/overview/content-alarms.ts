@@ -1,10 +1,11 @@
+import { dayMs } from "../../duration.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import type { Alarm } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import type { RepositoryOverview } from "./overview.ts";
 
 /** A difference is repaired at once, so its alarm has no reason that could go away. */
-const differedMs = 24 * 3_600_000;
+const differedMs = dayMs;
 
 /** Alarms about backups that did not have what their streams had. Pure. */
 export function contentAlarms(facts: RepositoryFacts, { streams, at: now }: RepositoryOverview): readonly Alarm[] {

@@ -2,7 +2,7 @@ import { keyOf } from "../../repository/latest-entries.ts";
 import { isLoss } from "../../repository/snapshot.ts";
 import { type UnreleasedLoss, unreleasedLosses } from "../../repository/unreleased-losses.ts";
 import { shellCommand } from "../../shell-command.ts";
-import { timeText } from "../../time-text.ts";
+import { timeText } from "../../text.ts";
 import type { Alarm } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import type { RepositoryOverview } from "./overview.ts";

@@ -1,10 +1,8 @@
-import { countText } from "../../count-text.ts";
-import { shortNameList } from "../../name-list.ts";
+import { spanText } from "../../duration.ts";
 import { ageOf } from "../../repository/clock-tolerance.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import { shellCommand } from "../../shell-command.ts";
-import { spanText } from "../../span-text.ts";
-import { timeText } from "../../time-text.ts";
+import { countText, shortNameList, timeText } from "../../text.ts";
 import type { Alarm } from "./alarm.ts";
 import { copyReport, type RepositoryFacts } from "./facts.ts";
 import type { RepositoryOverview } from "./overview.ts";

@@ -4,7 +4,6 @@ import { lackingIn } from "../../backup/repository/disagreement.ts";
 import { messagesThere } from "../../backup/repository/live-messages.ts";
 import { sequenceDifference } from "../../formats/sequence-difference.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { groupDigits } from "../../group-digits.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
 import { linkLimit, unlessTooLarge } from "../../jetstream/link-limit.ts";
@@ -14,6 +13,7 @@ import type { Repository } from "../../repository/repository.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
 import { describeFields } from "../../restore/update/describe-fields.ts";
+import { groupDigits } from "../../text.ts";
 import { compareConsumers } from "../inspect/compare-streams.ts";
 import { compareBySnapshot } from "./compare-by-snapshot.ts";
 

@@ -1,11 +1,11 @@
 import { readBackup } from "../../archive/read-backup.ts";
 import { isRelightError } from "../../errors.ts";
-import { formatBytes } from "../../format-bytes.ts";
 import { requestError } from "../../jetstream/api-error.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { formatBytes } from "../../text.ts";
 import { unpackedBytes } from "../plan/choose-route.ts";
 import { findUnpublishable } from "../plan/find-unpublishable.ts";
 import { setsMaxBytesLast } from "../plan/max-bytes-last.ts";

@@ -1,3 +1,4 @@
+import { hourMs } from "../../duration.ts";
 import type { SnapshotName } from "../../repository/catalogue.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import { byPlace, type PiecePlace } from "../../repository/pack-writer.ts";
@@ -18,7 +19,6 @@ interface StreamHistory {
 }
 
 const mostUnexpected = 10_000;
-const hourMs = 3_600_000;
 /**
  * The older snapshots are, the fewer of them are read: one of each such span. Each is a multiple of the one below it.
  */

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { fullTimeText, spanText, timeText } from "./texts.ts";
+import { fullTimeText, tableSpan, timeText } from "./texts.ts";
 
 // Times without a zone are in that of the machine, as in a browser.
 const time = (text: string): string => new Date(text).toISOString();
 
 describe("texts of the page", () => {
   it("shortens spans, and never makes them look shorter than they are", () => {
-    assert.deepEqual([1, 40_000, 181_000, 5 * 3_600_000, 3 * 86_400_000].map(spanText), [
+    assert.deepEqual([1, 40_000, 181_000, 5 * 3_600_000, 3 * 86_400_000].map(tableSpan), [
       "1 s",
       "40 s",
       "4 min",

@@ -1,10 +1,7 @@
-import { spanWords } from "../server/documents/span-words.ts";
-
-const short: Readonly<Record<string, string>> = { minute: "min", hour: "h", second: "s" };
+import { spanText } from "../../duration.ts";
 
 /** A span for a table, as the headline counts it: "40 s", "4 min", "5 h". */
-export const spanText = (ms: number): string =>
-  spanWords(ms).replace(/(minute|hour|second)s?$/, (_, unit: string) => short[unit] ?? unit);
+export const tableSpan = (ms: number): string => spanText(ms, { roundUp: true });
 
 const months = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 const two = (value: number): string => String(value).padStart(2, "0");

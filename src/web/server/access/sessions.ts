@@ -1,12 +1,13 @@
 import { createHash, randomBytes } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { setTimeout as wait } from "node:timers/promises";
+import { hourMs } from "../../../duration.ts";
 import { RelightError } from "../../../errors.ts";
 import type { AccessSettings } from "./access-settings.ts";
 import { isPassword } from "./passwords.ts";
 
 /** Whoever does nothing for so long has to sign in again. */
-const idleMs = 12 * 3_600_000;
+const idleMs = 12 * hourMs;
 /** After a wrong password everybody waits a little. */
 const wrongMs = 500;
 const mostWaiting = 20;

@@ -1,6 +1,5 @@
 import { randomBytes } from "node:crypto";
 import { dirname, join } from "node:path";
-import { countText } from "../../../count-text.ts";
 import { isRelightError, RelightError } from "../../../errors.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import { exportTemporarily } from "../../../restore/export-streams.ts";
@@ -14,6 +13,7 @@ import { foreseeRestore, restoreStreams, type StreamRestoreResult } from "../../
 import { shellCommand } from "../../../shell-command.ts";
 import type { StreamState } from "../../../source/choose-state.ts";
 import { findStreams } from "../../../source/select-streams.ts";
+import { countText } from "../../../text.ts";
 import type { JobDocument, RestoreOrder, RestorePlanDocument, RestoreWish } from "../api.ts";
 import type { JobOrder, Jobs, RunningJob } from "./jobs.ts";
 import type { Servers } from "./servers.ts";

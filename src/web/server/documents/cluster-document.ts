@@ -7,7 +7,7 @@ import type { Ledger } from "../../../cluster/state/ledger.ts";
 import type { Light } from "../../../cluster/state/light.ts";
 import type { Picture } from "../../../cluster/state/picture.ts";
 import { isSeen } from "../../../cluster/state/unseen.ts";
-import { timeText } from "../../../time-text.ts";
+import { timeText } from "../../../text.ts";
 import type { ClusterDocument, ClusterStep, PageState } from "../api.ts";
 
 export interface ClusterSource {

@@ -1,8 +1,7 @@
-import { groupDigits } from "../../../group-digits.ts";
+import { dayWords, spanText } from "../../../duration.ts";
 import type { Alarm } from "../../../maintenance/overview/alarm.ts";
 import type { OverviewTotal } from "../../../maintenance/overview/overview.ts";
-import { shortNameList } from "../../../name-list.ts";
-import { dayWords, spanWords } from "./span-words.ts";
+import { groupDigits, shortNameList } from "../../../text.ts";
 
 export interface HeadlineFacts {
   readonly now: Date;
@@ -61,3 +60,5 @@ function asSentence(text: string): string {
   );
   return /[.!?]$/.test(begun) ? begun : `${begun}.`;
 }
+
+const spanWords = (ms: number): string => spanText(ms, { roundUp: true, inWords: true });

@@ -1,8 +1,9 @@
+import { hourMs } from "../../../duration.ts";
 import type { RepositoryFacts } from "../../../maintenance/overview/facts.ts";
 import { newestTime } from "../../../newest-time.ts";
 
 /** Without an agent there are no targets. Most backups are then made every day. */
-const usualLossMs = 25 * 3_600_000;
+const usualLossMs = 25 * hourMs;
 
 /** The facts, with targets for a repository that no agent works on. Pure. */
 export function judgedFacts(facts: RepositoryFacts): RepositoryFacts {

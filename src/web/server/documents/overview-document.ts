@@ -1,3 +1,4 @@
+import { dayMs } from "../../../duration.ts";
 import type { RelightError } from "../../../errors.ts";
 import type { AlarmKind, RaisedAlarm } from "../../../maintenance/overview/alarm.ts";
 import { alarmChanges, alarmsOf } from "../../../maintenance/overview/alarms.ts";
@@ -107,7 +108,7 @@ function faultsOf(
   return faults;
 }
 
-const weekMs = 7 * 24 * 3_600_000;
+const weekMs = 7 * dayMs;
 const trendSteps = 16;
 
 /** Even steps of the last week, or since the first backup; RFC 3339. */

@@ -1,12 +1,12 @@
 import { bucketKind } from "../../../archive/read/bucket-content.ts";
-import { countText } from "../../../count-text.ts";
 import type { PastDrillReport } from "../../../drill/restore/sign-report.ts";
+import { spanText } from "../../../duration.ts";
 import { keyOf } from "../../../repository/latest-entries.ts";
 import type { Unexpected } from "../../../repository/snapshot.ts";
 import type { StreamRecord } from "../../../repository/stream-record.ts";
+import { countText } from "../../../text.ts";
 import type { BackupPoint, StreamDocument, StreamEvent, StreamRow } from "../api.ts";
 import type { PastAlarm } from "./past-alarms.ts";
-import { spanWords } from "./span-words.ts";
 
 export interface StreamSource {
   readonly row: StreamRow;
@@ -62,7 +62,10 @@ export function streamDocument({ row, record, points, unexpected, drills, alarms
 }
 
 function alarmEvent({ since, endedAt, until, text }: PastAlarm): StreamEvent {
-  const end = endedAt && !until ? ` (ended after ${spanWords(Date.parse(endedAt) - Date.parse(since))})` : "";
+  const end =
+    endedAt && !until
+      ? ` (ended after ${spanText(Date.parse(endedAt) - Date.parse(since), { roundUp: true, inWords: true })})`
+      : "";
   return { at: since, kind: "alarm", text: text + end };
 }
 

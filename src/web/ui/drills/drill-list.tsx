@@ -1,5 +1,5 @@
-import { formatSeconds } from "../../../format-seconds.ts";
-import { groupDigits } from "../../../group-digits.ts";
+import { formatSeconds } from "../../../duration.ts";
+import { groupDigits } from "../../../text.ts";
 import type { DrillsDocument } from "../../server/api.ts";
 import { Command } from "../parts/command.tsx";
 import { Mark } from "../parts/mark.tsx";

@@ -1,7 +1,6 @@
-import { formatBytes } from "../../../format-bytes.ts";
-import { groupDigits } from "../../../group-digits.ts";
+import { dayWords } from "../../../duration.ts";
+import { formatBytes, groupDigits } from "../../../text.ts";
 import type { StreamRow } from "../../server/api.ts";
-import { dayWords } from "../../server/documents/span-words.ts";
 import { Mark } from "../parts/mark.tsx";
 import { Loss, Target } from "../parts/target.tsx";
 import { Time } from "../parts/time.tsx";

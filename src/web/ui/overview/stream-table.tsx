@@ -1,5 +1,5 @@
 import { useMemo, useRef } from "preact/hooks";
-import { groupDigits } from "../../../group-digits.ts";
+import { groupDigits } from "../../../text.ts";
 import type { PageState, StreamRow } from "../../server/api.ts";
 import { stateNames } from "../parts/mark.tsx";
 import { choose, place } from "../place.ts";

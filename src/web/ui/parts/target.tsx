@@ -1,5 +1,5 @@
 import type { StreamRow } from "../../server/api.ts";
-import { spanText } from "../texts.ts";
+import { tableSpan } from "../texts.ts";
 
 interface Props {
   /** null: not known. */
@@ -14,8 +14,8 @@ export function Target({ ms, atMostMs }: Props) {
   const isMissed = atMostMs !== null && ms > atMostMs;
   return (
     <>
-      {isMissed ? <strong class="wrong">{spanText(ms)}</strong> : ms === 0 ? "nothing" : spanText(ms)}
-      {atMostMs !== null && ms > 0 && <small> of {spanText(atMostMs)}</small>}
+      {isMissed ? <strong class="wrong">{tableSpan(ms)}</strong> : ms === 0 ? "nothing" : tableSpan(ms)}
+      {atMostMs !== null && ms > 0 && <small> of {tableSpan(atMostMs)}</small>}
     </>
   );
 }

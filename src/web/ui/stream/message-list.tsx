@@ -1,5 +1,5 @@
 import { useEffect, useState } from "preact/hooks";
-import { formatBytes } from "../../../format-bytes.ts";
+import { formatBytes } from "../../../text.ts";
 import type { MessageDocument, MessagesDocument, StreamDocument } from "../../server/api.ts";
 import { Time } from "../parts/time.tsx";
 import { TroubleNote } from "../parts/trouble-note.tsx";

@@ -1,7 +1,6 @@
-import { formatBytes } from "../../../format-bytes.ts";
-import { groupDigits } from "../../../group-digits.ts";
+import { dayWords } from "../../../duration.ts";
+import { formatBytes, groupDigits } from "../../../text.ts";
 import type { AlarmRow, StreamDocument, StreamRow } from "../../server/api.ts";
-import { dayWords } from "../../server/documents/span-words.ts";
 import { Findings } from "../parts/findings.tsx";
 import { JobProgress } from "../parts/job-progress.tsx";
 import { Mark } from "../parts/mark.tsx";

@@ -1,5 +1,5 @@
 import { useEffect, useRef, useState } from "preact/hooks";
-import { groupDigits } from "../../../group-digits.ts";
+import { groupDigits } from "../../../text.ts";
 import type { BackupPoint, StreamEvent, StreamRow } from "../../server/api.ts";
 import { fullTimeText } from "../texts.ts";
 import { eventKinds } from "./moments.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { isRelightError } from "../../errors.ts";
-import { formatGoDuration, parseGoDuration } from "./go-duration.ts";
+import { formatDuration, requireDuration } from "./duration.ts";
+import { isRelightError } from "./errors.ts";
 
 describe("a duration in Go's syntax", () => {
   const durations: readonly [string, number][] = [
@@ -23,20 +23,20 @@ describe("a duration in Go's syntax", () => {
     [" 3s ", 3_000],
   ];
   for (const [text, milliseconds] of durations) {
-    it(`reads "${text}" as ${milliseconds} ms`, () => assert.equal(parseGoDuration(text, "--timeout"), milliseconds));
+    it(`reads "${text}" as ${milliseconds} ms`, () => assert.equal(requireDuration(text, "--timeout"), milliseconds));
   }
 
   for (const text of ["", "5", "s", "5 s", "1s2", "five", "1s-1s", "1e3s", "5sec", "--1s", "∞"]) {
     it(`refuses "${text}" and says where it came from`, () => {
       assert.throws(
-        () => parseGoDuration(text, "$NATS_TIMEOUT"),
+        () => requireDuration(text, "$NATS_TIMEOUT"),
         (error) => isRelightError(error, "USAGE") && error.message.startsWith("$NATS_TIMEOUT: "),
       );
     });
   }
 
   it("is written as Go writes it", () => {
-    assert.deepEqual([0, 1, 999, 1_000, 1_500, 60_000, 90_000, 3_600_000, 3_661_001, -500].map(formatGoDuration), [
+    assert.deepEqual([0, 1, 999, 1_000, 1_500, 60_000, 90_000, 3_600_000, 3_661_001, -500].map(formatDuration), [
       "0s",
       "1ms",
       "999ms",

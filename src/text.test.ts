@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { groupDigits } from "./group-digits.ts";
+import { groupDigits } from "./text.ts";
 
 describe("groupDigits", () => {
   it("does as English does", () => {

@@ -1,0 +1,41 @@
+/** Formats an integer as "1,204,331". Intl is avoided because it takes 25 ms to load, a third of a short command. */
+export function groupDigits(integer: number): string {
+  return String(integer).replace(/\B(?=(?:\d{3})+$)/g, ",");
+}
+
+/** "1 stream", "1,200 streams". */
+export const countText = (count: number, one: string): string =>
+  `${groupDigits(count)} ${one}${count === 1 ? "" : "s"}`;
+
+/** Formats a number of bytes with binary units: "1.2 MiB". */
+export function formatBytes(bytes: number): string {
+  const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
+  let value = bytes;
+  let unit = 0;
+  while (value >= 1024 && unit < units.length - 1) {
+    value /= 1024;
+    unit++;
+  }
+  const digits = unit === 0 || value >= 100 ? 0 : value >= 10 ? 1 : 2;
+  return `${value.toFixed(digits)} ${units[unit]}`;
+}
+
+/** Names in a sentence: "n1", "n1 and n2", "n1, n2 and n3". */
+export function nameList(names: readonly string[]): string {
+  return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
+}
+
+/** The first names, and how many more there are. */
+export function shortNameList(names: readonly string[], shown = 5): string {
+  const more = names.length - shown;
+  return nameList(more > 0 ? [...names.slice(0, shown), `${more} more`] : names);
+}
+
+/** The first sentences in one, and how many more there are. */
+export function shortTextList(texts: readonly string[], shown: number): string {
+  const more = texts.length - shown;
+  return texts.slice(0, shown).join("; ") + (more > 0 ? `; and ${more} more` : "");
+}
+
+/** "2026-12-18 03:10:00 UTC", of an RFC 3339 time in UTC. */
+export const timeText = (time: string): string => `${time.slice(0, 19).replace("T", " ")} UTC`;
