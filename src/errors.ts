@@ -1,7 +1,7 @@
 /**
  * The catalogue of errors. Callers branch on `code`, never on text.
  *
- * Every entry has a `meaning`, a `hint` that begins with the cure, and the exit code of the command line. An error that
+ * Every entry has a `meaning`, a `hint` that begins with what to do, and the exit code of the command line. An error that
  * is thrown adds a `message` with the details, a `context` of plain values, and the `cause` if there is one.
  */
 
@@ -279,7 +279,7 @@ export const catalogue = {
   RESTORE_REFUSED: {
     exit: ExitCode.failed,
     meaning: "This restore would fail or lose data, so nothing was changed.",
-    hint: "Apply the cure that is listed with each reason.",
+    hint: "Follow the hint that is listed with each reason.",
   },
   RESTORE_FAILED: {
     exit: ExitCode.failed,

@@ -61,7 +61,7 @@ describe("account restore --update-streams", () => {
     assert.equal((await session.api.streamInfo("A")).config.num_replicas, 1);
   });
 
-  it("names a cure that works when an update cannot change a setting", async () => {
+  it("gives a hint that works when an update cannot change a setting", async () => {
     await using story = await StoryServer.start("2.14");
     const { nc, session } = story;
     const run = (...args: string[]): Promise<RelightRun> =>

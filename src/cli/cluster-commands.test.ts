@@ -76,7 +76,7 @@ describe("relight cluster", () => {
   it("doctor: names the stream with one replica, and the checks that it left out", async () => {
     const { code, stdout } = await doctor(...asSystem, "--once");
     assert.equal(code, 0, stdout);
-    assert.match(stdout, /^INFO D1: .*one copy[^\n]*\n {4}APP > ONE\n {2}Cure: /m);
+    assert.match(stdout, /^INFO D1: .*one copy[^\n]*\n {4}APP > ONE\n {2}Hint: /m);
     assert.match(stdout, /^Not checked: D9 replicas that differ[^\n]*: needs two looks/m);
     const blind = await doctor("--once", "--json");
     assert.equal(blind.code, 0);

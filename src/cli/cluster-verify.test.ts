@@ -95,7 +95,7 @@ describe("relight cluster verify, stream cluster, doctor --deep", () => {
     schemas.check("cluster-change", JSON.parse(json.stdout));
   });
 
-  it("names a damaged replica whose counters are right, its sequences and the cure", async () => {
+  it("names a damaged replica whose counters are right, its sequences and how to repair it", async () => {
     const { cluster: group } = await session.api.streamInfo("ORDERS");
     const node = cluster.servers.find(({ name }) => name !== group?.leader);
     assert.ok(node);

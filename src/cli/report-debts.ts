@@ -25,6 +25,6 @@ function debtText({ debt, files, state, running }: FoundDebt): string {
   const { stream, since, before, command, note } = debt;
   const how = running ? "was killed or failed, or still runs elsewhere" : "was killed or failed";
   const what = `relight: "${stream}" is ${state}: a restore that ${before ? "replaced" : "made"} it ${how} (begun ${since})\n`;
-  const cure = before ? `bring back the earlier stream, ${before.messages} messages` : "restore it again";
-  return `${what}   hint: ${cure}: ${command}\n         if the stream is right as it is, remove ${note ?? files.join(" ")}\n`;
+  const hint = before ? `bring back the earlier stream, ${before.messages} messages` : "restore it again";
+  return `${what}   hint: ${hint}: ${command}\n         if the stream is right as it is, remove ${note ?? files.join(" ")}\n`;
 }

@@ -2,7 +2,7 @@ import { RequestError, TimeoutError } from "@nats-io/nats-core";
 import { RelightError } from "../errors.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { ApiErrorBody } from "./api-types.ts";
-import { cureOf } from "./cures.ts";
+import { hintFor } from "./error-hints.ts";
 import { permissionDenied, refusedSubject } from "./permission-denied.ts";
 
 /** Turns the error of an API answer into a RelightError. */
@@ -15,13 +15,16 @@ export function apiError(subject: string, error: ApiErrorBody): RelightError {
     case ApiErrorCode.streamOffline:
     case ApiErrorCode.streamOfflineReason:
     case ApiErrorCode.noQuorumOrUnavailable:
-      return new RelightError("STREAM_OFFLINE", `${description} (${error.err_code})`, { context, hint: cureOf(error) });
+      return new RelightError("STREAM_OFFLINE", `${description} (${error.err_code})`, {
+        context,
+        hint: hintFor(error),
+      });
     case ApiErrorCode.jetStreamNotEnabled:
     case ApiErrorCode.jetStreamNotEnabledForAccount:
       return new RelightError("JETSTREAM_UNAVAILABLE", description, { context });
     default: {
       const code = error.err_code === undefined ? "" : ` (${error.err_code})`;
-      return new RelightError("API_ERROR", `${description}${code}`, { context, hint: cureOf(error) });
+      return new RelightError("API_ERROR", `${description}${code}`, { context, hint: hintFor(error) });
     }
   }
 }
@@ -51,6 +54,6 @@ export function requestError(subject: string, error: unknown, closed: boolean): 
 /** The error for a stream that exists but does not answer, with the server's reason. */
 export function silentStream(stream: string, reason: string | undefined): RelightError {
   const why = reason === undefined ? "" : `: ${reason}`;
-  const options = { context: { stream }, hint: cureOf({ description: reason ?? "" }) };
+  const options = { context: { stream }, hint: hintFor({ description: reason ?? "" }) };
   return new RelightError("STREAM_OFFLINE", `"${stream}" does not answer${why}`, options);
 }

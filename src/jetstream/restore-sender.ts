@@ -3,7 +3,7 @@ import { RelightError } from "../errors.ts";
 import { groupDigits } from "../text.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { ApiErrorBody, StreamConfig, StreamInfo } from "./api-types.ts";
-import { cureOf } from "./cures.ts";
+import { hintFor } from "./error-hints.ts";
 import { permissionDenied, subscriptionError } from "./permission-denied.ts";
 import { Silence } from "./silence.ts";
 import { onRefusedPublish } from "./wire/on-refused-publish.ts";
@@ -214,7 +214,7 @@ export function restoreError(config: StreamConfig, error: ApiErrorBody): Relight
   const code = error.err_code === undefined ? "" : ` (${error.err_code})`;
   const description = error.description ?? `error ${error.code}`;
   const message = `restore of "${stream}": ${description}${code}${reservedBytes(config, error.err_code)}`;
-  return new RelightError("RESTORE_FAILED", message, { context, hint: cureOf(error) });
+  return new RelightError("RESTORE_FAILED", message, { context, hint: hintFor(error) });
 }
 
 /** Names the space that an empty stream reserves, if that is why there is no room. */

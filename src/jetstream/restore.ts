@@ -1,7 +1,7 @@
 import { isRelightError, RelightError } from "../errors.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { StreamConfig, StreamInfo } from "./api-types.ts";
-import { cureOf } from "./cures.ts";
+import { hintFor } from "./error-hints.ts";
 import { JetStreamApi, type JetStreamApiOptions } from "./jetstream-api.ts";
 import {
   nameTakenCodes,
@@ -148,7 +148,7 @@ function refused(config: StreamConfig, error: unknown): unknown {
         errCode === ApiErrorCode.noPeers
           ? "No running server can hold the stream. Compare relight cluster status with its tags, cluster, storage and " +
             "number of replicas. --replicas restores it with fewer replicas."
-          : cureOf({ err_code: Number(errCode), description: error.message }),
+          : hintFor({ err_code: Number(errCode), description: error.message }),
     },
   );
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { StreamConfig } from "../jetstream/api-types.ts";
-import { cureOf } from "../jetstream/cures.ts";
+import { hintFor } from "../jetstream/error-hints.ts";
 import { parseServerVersion } from "../jetstream/server-version.ts";
 import { unlimitedAccount } from "./plan/account-limits.ts";
 import { factsOfState } from "./plan/foresee-facts.ts";
@@ -57,6 +57,6 @@ describe("the plan of a restore", () => {
 
   it("cannot see the server's own limits, so their errors name the setting", () => {
     const description = "error restoring consumer: consumer max request batch exceeds server limit of 5 (10125)";
-    assert.match(cureOf({ err_code: 10062, description }) ?? "", /max_request_batch/);
+    assert.match(hintFor({ err_code: 10062, description }) ?? "", /max_request_batch/);
   });
 });

@@ -1,15 +1,15 @@
 import type { Picture } from "../cluster/state/picture.ts";
 import { whatIsUnseen } from "../cluster/state/what-is-unseen.ts";
-import { cureOf } from "../cluster/verify/cure.ts";
+import { repairSteps } from "../cluster/verify/repair-steps.ts";
 import type { VerifiedStream } from "../cluster/verify/verified-stream.ts";
 import type { VerifiedCluster } from "../cluster/verify/verify-cluster.ts";
 
-/** What a comparison of the replicas found, with a cure for each stream that needs one. */
+/** What a comparison of the replicas found, with a hint for each stream that needs one. */
 export function verifiedClusterJson({ verdict, deep, streams }: VerifiedCluster, picture: Picture): object {
   return {
     verdict,
     deep,
-    streams: streams.map((stream) => ({ ...streamJson(stream), cure: cureOf(stream, picture) })),
+    streams: streams.map((stream) => ({ ...streamJson(stream), cure: repairSteps(stream, picture) })),
     not_seen: whatIsUnseen(picture.later),
   };
 }

@@ -51,7 +51,7 @@ function assertRefused(result: StreamRestoreResult, code: string, text: RegExp):
     [code],
   );
   assert.match(result.error.message, text);
-  assert.ok(result.error.hint.length > 10, "the cure is said");
+  assert.ok(result.error.hint.length > 10, "the hint is said");
 }
 
 /** Restores with the manifest, or without it, like a backup of the `nats` CLI. */

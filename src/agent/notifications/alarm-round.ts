@@ -114,7 +114,7 @@ export class AlarmRound {
     const { view, settings } = this.#context;
     if (performance.now() - this.#began <= strictestLossMs(settings.targets)) return [];
     const text = `no backups are made, because the repository cannot be used: ${view.trouble?.message ?? "writes fail"}`;
-    const cure = view.trouble?.hint ?? "Check the agent's log.";
-    return [{ id: "no-backup", kind: "no-backup", account: null, stream: null, until: null, text, cure }];
+    const hint = view.trouble?.hint ?? "Check the agent's log.";
+    return [{ id: "no-backup", kind: "no-backup", account: null, stream: null, until: null, text, cure: hint }];
   }
 }

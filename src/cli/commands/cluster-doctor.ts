@@ -28,7 +28,7 @@ export function registerClusterDoctor(parent: Command): void {
     .command("doctor")
     .summary("find what is wrong, and what would break when the next server fails")
     .description(
-      "Looks at the cluster twice, 12 s apart, and reports problems with evidence and cure, the worst first.\n" +
+      "Looks at the cluster twice, 12 s apart, and reports problems with evidence and a hint, the worst first.\n" +
         "It changes nothing in the cluster, and remembers what it saw.\n" +
         "Exit code 0: nothing to fix; 3: critical findings or warnings.",
     )

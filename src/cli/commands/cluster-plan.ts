@@ -12,7 +12,7 @@ export function registerClusterPlan(parent: Command): void {
     .summary("show the steps that recover the cluster, and do none of them")
     .description(
       "Looks at the cluster twice, 12 s apart, and prints the steps of its recovery in order. Each step says why it is needed, its\n" +
-        "risk, what it waits for, and what blocks it with the cure. The plan changes nothing in the cluster; `relight cluster apply`\n" +
+        "risk, what it waits for, and what blocks it, with a hint. The plan changes nothing in the cluster; `relight cluster apply`\n" +
         "does its steps. Exit code 0: Relight can do all of it, or there is nothing to do; 3: something is left for a person.",
     );
   addLedgerOptions(addRecoveryOptions(command))

@@ -37,7 +37,7 @@ export function reportChange(outcome: ChangeOutcome, json: boolean): void {
   else printText(renderChange(outcome, useColor()));
 }
 
-/** The result of a change as text: what was done, or why it was refused and what cures that. */
+/** The result of a change as text: what was done, or why it was refused and what to do about it. */
 function renderChange(outcome: ChangeOutcome, color: boolean): string {
   const { status, summary, step, blockers, forced, record, left, audit } = outcome;
   const [mark, markColor] = marks[status];

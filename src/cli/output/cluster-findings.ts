@@ -42,6 +42,6 @@ function renderFinding({ id, severity, title, evidence, cure }: Finding, color: 
     `${paint(colors[severity], marks[severity], color)} ${id}: ${title}`,
     ...evidence.slice(0, shownLines).map((line) => `    ${readableTimes(line)}`),
     ...(rest > 0 ? [`    and ${rest} more (--json has all)`] : []),
-    `  Cure: ${cure}`,
+    `  Hint: ${cure}`,
   ];
 }

@@ -85,11 +85,11 @@ function renderStep(step: PlanStep, number: number, plan: ClusterPlan, color: bo
   add("Why", why);
   if (risk !== "none") add("Risk", risk);
   for (const [label, text] of argumentRows(step)) add(label, text);
-  const cures = new Set<string>();
+  const hints = new Set<string>();
   for (const { code, text, cure } of blockers.slice(0, shownLines)) {
     if (text !== why) add("Blocked", `${text} [${code}]`);
-    if (!cures.has(cure)) add("Cure", cure);
-    cures.add(cure);
+    if (!hints.has(cure)) add("Hint", cure);
+    hints.add(cure);
   }
   if (blockers.length > shownLines) add("Blocked", `by ${blockers.length - shownLines} more (--json has all)`);
   for (const line of evidence.slice(0, shownLines)) add("Seen", line);
@@ -125,24 +125,24 @@ function* argumentRows(step: PlanStep): Generator<readonly [label: string, text:
   if (preferred !== null) yield [step.kind === "step-down" ? "Leader" : "To", preferred];
 }
 
-/** Everything that only a person can do, in one place. Steps with the same cure share a line. */
+/** Everything that only a person can do, in one place. Steps with the same hint share a line. */
 function leftForPerson({ steps, complete }: ClusterPlan): readonly string[] {
   if (complete) return steps.length === 0 ? [] : ["Left for a person to decide or repair: nothing.", ""];
   const codes = new Set<string>();
-  const left = new Map<string, { readonly cure: string; readonly verb: string; readonly indices: number[] }>();
+  const left = new Map<string, { readonly hint: string; readonly verb: string; readonly indices: number[] }>();
   for (const [index, step] of steps.entries()) {
     if (step.by === "relight" && step.blockers.length === 0) continue;
     for (const { code } of step.blockers) codes.add(code);
     if (step.arguments.fewerWillDo) codes.add(step.kind);
-    const cure = [...new Set(step.blockers.map((blocker) => blocker.cure))].join(" ") || step.why;
-    const same = left.get(`${step.kind} ${cure}`);
+    const hint = [...new Set(step.blockers.map((blocker) => blocker.cure))].join(" ") || step.why;
+    const same = left.get(`${step.kind} ${hint}`);
     if (same) same.indices.push(index);
-    else left.set(`${step.kind} ${cure}`, { cure, verb: verbOf(step), indices: [index] });
+    else left.set(`${step.kind} ${hint}`, { hint, verb: verbOf(step), indices: [index] });
   }
-  const lines = [...left.values()].map(({ cure, verb, indices }) => {
+  const lines = [...left.values()].map(({ hint, verb, indices }) => {
     const numbers = shortNameList(indices.map((index) => String(index + 1)));
     const targets = shortNameList(indices.flatMap((index) => (steps[index] ? [targetOf(steps[index])] : [])));
-    return `  ${indices.length === 1 ? "step" : "steps"} ${numbers}, ${verb} ${targets}: ${readableTimes(cure)}`;
+    return `  ${indices.length === 1 ? "step" : "steps"} ${numbers}, ${verb} ${targets}: ${readableTimes(hint)}`;
   });
   return ["Left for a person to decide or repair:", ...lines, ...decisionLines(codes), ""];
 }

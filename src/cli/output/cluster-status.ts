@@ -1,5 +1,5 @@
 import type { ClusterStatus, StreamStatus } from "../../cluster/diagnose/cluster-status.ts";
-import { removedCure } from "../../cluster/diagnose/removed-and-back.ts";
+import { removedHint } from "../../cluster/diagnose/removed-and-back.ts";
 import type { Light } from "../../cluster/state/light.ts";
 import type { Picture, Sample } from "../../cluster/state/picture.ts";
 import { isSeen, seenOr } from "../../cluster/state/unseen.ts";
@@ -166,7 +166,7 @@ function notes(status: ClusterStatus, { earlier, later }: Picture): string {
       `Streams without quorum keep their messages on the servers that are up. Bring back ${silent.length > 0 ? nameList(silent) : "the others"} before you remove a server or scale a stream down.`,
     );
   }
-  if (status.returned.length > 0) lines.push(`${nameList(status.returned)}: ${removedCure}`);
+  if (status.returned.length > 0) lines.push(`${nameList(status.returned)}: ${removedHint}`);
   const consumers = status.streams.filter(
     ({ light, leaderlessConsumers }) => light === "red" && leaderlessConsumers.length > 0,
   );
@@ -178,7 +178,7 @@ function notes(status: ClusterStatus, { earlier, later }: Picture): string {
   lines.push(...notSeenLines(status.notSeen));
   // A plan needs the system account and a cluster.
   if (status.light !== "green" && isSeen(later.sight.system) && !later.sight.standalone) {
-    lines.push("Next: relight cluster plan, with the same flags. It shows the cure and changes nothing.");
+    lines.push("Next: relight cluster plan, with the same flags. It shows the steps and changes nothing.");
   }
   const looks =
     earlier === null

@@ -1,6 +1,6 @@
 import type { Picture } from "../../cluster/state/picture.ts";
 import { whatIsUnseen } from "../../cluster/state/what-is-unseen.ts";
-import { cureOf } from "../../cluster/verify/cure.ts";
+import { repairSteps } from "../../cluster/verify/repair-steps.ts";
 import {
   type SequenceRun,
   sequencesIn,
@@ -29,7 +29,7 @@ const marks: Readonly<Record<Verdict, string>> = { proven: "ok", damaged: "DAMAG
 const colors = { proven: "green", damaged: "red", unproven: "yellow" } as const;
 const rank: Readonly<Record<Verdict, number>> = { damaged: 0, unproven: 1, proven: 2 };
 
-/** The result of a verification as text: damaged streams first, then their cure. */
+/** The result of a verification as text: damaged streams first, then how to repair them. */
 export function renderVerified(
   { verdict, deep, streams }: VerifiedCluster,
   picture: Picture,
@@ -44,7 +44,7 @@ export function renderVerified(
     lines.push(`and ${countText(hidden, "stream")} more ${hidden === 1 ? "is" : "are"} healthy (--all lists them)`);
   if (lines.length > 0) lines.push("");
   for (const stream of streams) {
-    const steps = cureOf(stream, picture);
+    const steps = repairSteps(stream, picture);
     if (steps.length === 0) continue;
     lines.push(`What to do about ${stream.account} > ${stream.stream}:`);
     lines.push(...steps.map((step, index) => `  ${index + 1}. ${step}`), "");

@@ -1,6 +1,6 @@
 import type { BlindSpot } from "../../cluster/state/what-is-unseen.ts";
 
-/** A line for each thing that could not be seen, with its cure. */
+/** A line for each thing that could not be seen, with its hint. */
 export function notSeenLines(spots: readonly BlindSpot[]): readonly string[] {
   return spots.map(({ what, cure, detail }) => `Not seen: ${what}${detail ? ` (${detail})` : ""}. To see it, ${cure}.`);
 }

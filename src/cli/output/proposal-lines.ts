@@ -25,8 +25,8 @@ export function proposalLines({ plan, unasked }: Proposal, { auto, backups }: Pr
   const shown = [...blockers.values()].slice(0, shownLines);
   for (const [index, { text, cure }] of shown.entries()) {
     lines.push(`blocked: ${readableTimes(text)}`);
-    // A cure that several have in common is printed after the last of them.
-    if (!shown.slice(index + 1).some((other) => other.cure === cure)) lines.push(`  cure: ${readableTimes(cure)}`);
+    // A hint that several have in common is printed after the last of them.
+    if (!shown.slice(index + 1).some((other) => other.cure === cure)) lines.push(`  hint: ${readableTimes(cure)}`);
   }
   const flags = decisionFlags(new Set(steps.flatMap((step) => step.blockers.map(({ code }) => code))));
   if (flags.length > 0) {

@@ -18,7 +18,7 @@ const marks = {
 const shownStreams = 20;
 const makesBackup: ReadonlySet<PlanStep["kind"]> = new Set(["back-up-first", "salvage"]);
 
-/** The result of a recovery as text: what was done, what is left with its cure, and which files tell more. */
+/** The result of a recovery as text: what was done, what is left with its hint, and which files tell more. */
 export function renderRecovery(outcome: RecoveryOutcome, color: boolean): string {
   const { status, summary, steps, left, plan, audit, ledger } = outcome;
   const done = steps.filter(({ state }) => state === "done");
@@ -38,7 +38,7 @@ export function renderRecovery(outcome: RecoveryOutcome, color: boolean): string
   if (left.length > 0) lines.push("", "Left for a person:");
   for (const [index, { text, cure }] of left.entries()) {
     if (text !== left[index - 1]?.text) lines.push(`  - ${readableTimes(text)}`);
-    // A cure that several have in common is printed after the last of them.
+    // A hint that several have in common is printed after the last of them.
     if (cure !== text && cure !== left[index + 1]?.cure) lines.push(`    ${cure}`);
   }
   lines.push(...decisionLines(blockerCodes(outcome)), "");

@@ -17,8 +17,8 @@ describe("wrapped text", () => {
     const mark = styleText("red", "ok  ", { validateStream: false });
     assert.equal(wrapText(`${mark}  one two three four`, 16), `${mark}  one two\n      three four`);
     assert.equal(
-      wrapText("  Cure: Bring them back with their disks", 26),
-      "  Cure: Bring them back\n    with their disks",
+      wrapText("  Hint: Bring them back with their disks", 26),
+      "  Hint: Bring them back\n    with their disks",
     );
   });
 

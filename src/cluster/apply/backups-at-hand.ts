@@ -112,7 +112,7 @@ export class BackupsAtHand {
     return lessThanBackups(viewOf({ ...request, backups })).map(({ key, text, backup }) => ({
       key,
       text: `${text}; that backup cannot be restored as it is`,
-      cure: `If the stream is right as it is now, use ${shellCommand`--accept ${key}`}. See why with: ${shellCommand`relight stream restore ${backup.path} --dry-run`}`,
+      hint: `If the stream is right as it is now, use ${shellCommand`--accept ${key}`}. See why with: ${shellCommand`relight stream restore ${backup.path} --dry-run`}`,
     }));
   }
 

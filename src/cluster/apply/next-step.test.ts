@@ -48,7 +48,7 @@ describe("the next step", () => {
     assert.deepEqual([id(next.step), id(next.wait), next.left], [null, "wait:server:n3", []]);
   });
 
-  it("CA-03, CA-04: is none that the given plan lacks, that a person declined, or that was done before; each is listed with a cure", () => {
+  it("CA-03, CA-04: is none that the given plan lacks, that a person declined, or that was done before; each is listed with a hint", () => {
     const reasons = [
       { ...all, only: new Set(["restore:APP/ONE"]) },
       { ...all, declined: new Set(["peer-remove:n3"]) },
@@ -142,7 +142,7 @@ describe("the next step", () => {
     assert.deepEqual(nextStep(two, all).together, []);
   });
 
-  it("leaves blocked steps to a person, with every cure", () => {
+  it("leaves blocked steps to a person, with every hint", () => {
     const blocked: Situation = {
       ...dead,
       streams: [unanswered("ONE")],

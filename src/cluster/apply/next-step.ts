@@ -1,5 +1,5 @@
 import { shortTextList } from "../../text.ts";
-import { removedCure } from "../diagnose/removed-and-back.ts";
+import { removedHint } from "../diagnose/removed-and-back.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import type { LeftOver } from "./recovery-request.ts";
 import { type Failure, streamOfStep } from "./tally.ts";
@@ -45,12 +45,12 @@ export function nextStep(plan: ClusterPlan, allowances: Allowances): NextStep {
     const failure = allowances.failed?.get(streamOfStep(target) ?? "");
     const hangs = after.map((before) => held.get(before)).find((before) => before !== undefined);
     if (by === "operator" || blockers.length > 0) {
-      const cure = [...new Set(blockers.map((blocker) => blocker.cure))].join(" ");
+      const hint = [...new Set(blockers.map((blocker) => blocker.cure))].join(" ");
       const said = shortTextList(
         blockers.map(({ text }) => text),
         blockersSaid,
       );
-      left.push({ step: id, text: said || one.why, cure: cure || one.why });
+      left.push({ step: id, text: said || one.why, cure: hint || one.why });
     } else if (failure !== undefined) {
       held.set(id, failure.step);
     } else if (hangs !== undefined) {
@@ -61,7 +61,7 @@ export function nextStep(plan: ClusterPlan, allowances: Allowances): NextStep {
       }
     } else if (id.startsWith("wait:returned:")) {
       // Only a person knows whether the server is wanted, and a stream that needs it is down in the meantime.
-      left.push({ step: id, text: one.why, cure: `${removedCure} Or run the command again once it is a member.` });
+      left.push({ step: id, text: one.why, cure: `${removedHint} Or run the command again once it is a member.` });
     } else if (kind === "wait") {
       if (state === "waiting" || state === "ready") waits.push(one);
     } else if (state === "ready" && plan.outlook !== "hold") {

@@ -61,7 +61,7 @@ function stillMissing({ missing }: EndedRun, known: readonly LeftOver[]): readon
   const said = new Set(known.map(({ step }) => step?.slice(step.lastIndexOf(":") + 1)));
   return missing
     .filter(({ key }) => !said.has(key))
-    .map(({ key, text, cure }) => ({ step: `missing:${key}`, text, cure }));
+    .map(({ key, text, hint }) => ({ step: `missing:${key}`, text, cure: hint }));
 }
 
 /** The failed steps that did not stop the run, and the one that did, if any. */

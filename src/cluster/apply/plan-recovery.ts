@@ -6,7 +6,7 @@ import { recoveryPlaces } from "../ledger/recovery-places.ts";
 import { takePicture } from "../observe/take-picture.ts";
 import type { ClusterPlan } from "../plan/cluster-plan.ts";
 import { lessThanBackups } from "../plan/less-than-backup.ts";
-import { cureOf } from "../plan/missing-streams.ts";
+import { missingHint } from "../plan/missing-streams.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
 import { defaultThresholds, type OperatorWords, type PlanRequest } from "../plan/plan-request.ts";
 import { ask } from "../plan/simple-steps.ts";
@@ -97,7 +97,7 @@ export function planWithDoubts(request: PlanRequest): ClusterPlan {
   const steps = lessThanBackups(viewOf(request))
     .filter(({ standing }) => standing !== null)
     .map(({ account, name, key, text }) =>
-      ask(`missing:${key}`, text, cureOf(key), { target: { account, stream: name } }),
+      ask(`missing:${key}`, text, missingHint(key), { target: { account, stream: name } }),
     );
   if (steps.length === 0) return plan;
   return { ...plan, steps, outlook: "blocked", complete: false, summary: "Relight cannot go on without a person." };

@@ -16,7 +16,7 @@ export type PlanVerb<Verb extends StreamChange["verb"]> = (
   blockers: Blocker[],
 ) => PlanStep;
 
-export const block = (code: string, text: string, cure: string): Blocker => ({ code, text, cure });
+export const block = (code: string, text: string, hint: string): Blocker => ({ code, text, cure: hint });
 
 /** Why no other server can take a replica; empty: one can, or the servers could not be asked. */
 export function noCandidate(view: View, stream: StreamStanding, drops = ""): readonly Blocker[] {

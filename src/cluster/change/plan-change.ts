@@ -69,10 +69,10 @@ function generalBlockers(view: View, stream: StreamStanding, change: StreamChang
   }
   if (change.verb === "step-down") return found;
   if (!isSeen(view.request.picture.later.sight.system)) {
-    const cure =
+    const hint =
       "Give a credential of the system account: --system-context, --system-creds, --system-nkey or --system-user.";
     found.push(
-      block("no-sight", "without the servers' own answers nobody knows which server can take the replica", cure),
+      block("no-sight", "without the servers' own answers nobody knows which server can take the replica", hint),
     );
   } else if (view.meta.kind !== "led" && view.hold.length === 0) {
     found.push(
@@ -93,7 +93,7 @@ function generalBlockers(view: View, stream: StreamStanding, change: StreamChang
       ),
     );
   }
-  // A replica that lacks what all others have may be replaced although the replicas differ. That is the cure.
+  // A replica that lacks what all others have may be replaced although the replicas differ. That repairs it.
   const replaced = change.verb === "peer-remove" ? memberOf(view, stream, change.server).server : null;
   if (divergence.length > 0 && (replaced === null || lackingReplica(stream) !== replaced)) {
     found.push(

@@ -9,9 +9,9 @@ export const planMove: PlanVerb<"move"> = (view, stream, change, blockers) => {
   const { key, group, account, name, alive, wanted } = stream;
   const { server, peer } = memberOf(view, stream, change.server);
   if (!alive.includes(server) && isSeen(view.request.picture.later.sight.system)) {
-    const cure = `A silent server cannot hand over its data. To replace the replica: ${shellCommand`relight stream cluster peer-remove ${name} ${server}`}`;
+    const hint = `A silent server cannot hand over its data. To replace the replica: ${shellCommand`relight stream cluster peer-remove ${name} ${server}`}`;
     blockers.push(
-      block("silent", `${server} does not answer`, (group?.length ?? 0) > 1 ? cure : "Bring it back with its disk."),
+      block("silent", `${server} does not answer`, (group?.length ?? 0) > 1 ? hint : "Bring it back with its disk."),
     );
   }
   blockers.push(...noCandidate(view, stream));

@@ -16,9 +16,9 @@ export const planPeerRemove: PlanVerb<"peer-remove"> = (view, stream, change, bl
   const others = keepingUp(view, stream).filter((one) => one !== server);
   const size = group?.length ?? 0;
   if (size <= 1) {
-    const cure = `Move it with its data: ${shellCommand`relight stream cluster move ${name} --from ${server}`}`;
+    const hint = `Move it with its data: ${shellCommand`relight stream cluster move ${name} --from ${server}`}`;
     blockers.push(
-      block("last-copy", `${server} has the only replica: the cluster would create an empty one elsewhere`, cure),
+      block("last-copy", `${server} has the only replica: the cluster would create an empty one elsewhere`, hint),
     );
   } else if (others.length < quorumOf(size)) {
     const text = `${others.length === 0 ? "none" : others.length} of the other replicas ${others.length === 1 ? "has" : "have"} everything that the leader has, but ${quorumOf(size)} are needed for a quorum`;

@@ -28,8 +28,8 @@ export const planStepDown: PlanVerb<"step-down"> = (view, stream, change, blocke
   if (change.preferred !== null) {
     preferred = memberOf(view, stream, change.preferred).server;
     if (!view.rules.preferredLeader) {
-      const cure = "Leave --preferred out, and repeat until the wanted server leads.";
-      blockers.push(block("version", "servers before 2.11 do not let you choose the next leader", cure));
+      const hint = "Leave --preferred out, and repeat until the wanted server leads.";
+      blockers.push(block("version", "servers before 2.11 do not let you choose the next leader", hint));
     } else if (preferred === leader) {
       blockers.push(block("leads-already", `${preferred} already leads`, "There is nothing to do."));
     } else if (!ready.includes(preferred)) {

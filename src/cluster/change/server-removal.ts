@@ -55,8 +55,8 @@ export function judgeServerRemoval(word: string, request: PlanRequest, plan: Clu
 
 function whyNoStep({ name, kind }: ServerStanding, plan: ClusterPlan): readonly Blocker[] {
   if (kind === "alive" || kind === "starting" || kind === "disabled") {
-    const cure = `Only a server that is stopped for good may be removed. To empty it first: ${shellCommand`relight cluster apply --drain ${name}`}`;
-    return [block("answers", `${name} answers`, cure)];
+    const hint = `Only a server that is stopped for good may be removed. To empty it first: ${shellCommand`relight cluster apply --drain ${name}`}`;
+    return [block("answers", `${name} answers`, hint)];
   }
   const found = plan.steps.flatMap(({ blockers }) => blockers);
   if (found.length > 0)
@@ -68,11 +68,11 @@ function whyNotYet(step: PlanStep, plan: ClusterPlan): readonly Blocker[] {
   const first = step.after.flatMap((id) => {
     const before = plan.steps.find((one) => one.id === id);
     if (before === undefined) return [];
-    const cure =
+    const hint =
       before.by === "operator"
         ? (before.blockers[0]?.cure ?? "A person has to do this.")
         : `${shellCommand`relight cluster apply --gone ${step.target.server}`} does that and the other steps in order.`;
-    return [block("comes-first", `${before.kind} comes first: ${before.why}`, cure)];
+    return [block("comes-first", `${before.kind} comes first: ${before.why}`, hint)];
   });
   const until =
     step.state === "waiting"

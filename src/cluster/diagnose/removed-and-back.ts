@@ -19,7 +19,7 @@ export interface RemovedAndBack {
 }
 
 /** What a person should do with a removed server that is back. */
-export const removedCure = "Stop it. It may come back only with a new server_name and an empty store directory.";
+export const removedHint = "Stop it. It may come back only with a new server_name and an empty store directory.";
 
 /**
  * Whether a server was removed and is back under its old name. It may still say that it is healthy: 2.15 keeps it out

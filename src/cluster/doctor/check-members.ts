@@ -15,8 +15,8 @@ export const checkMembers: Check = {
 
 function findings(meta: MetaPicture, sample: Sample, ledger: Ledger | undefined): readonly Finding[] {
   const found: Finding[] = [];
-  const add = (severity: Finding["severity"], title: string, evidence: readonly string[], cure: string): void => {
-    found.push(...finding("D6", severity, { title, evidence, cure }));
+  const add = (severity: Finding["severity"], title: string, evidence: readonly string[], hint: string): void => {
+    found.push(...finding("D6", severity, { title, evidence, cure: hint }));
   };
   if (meta.leader === null) {
     add(

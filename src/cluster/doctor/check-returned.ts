@@ -1,4 +1,4 @@
-import { removedAndBack, removedCure } from "../diagnose/removed-and-back.ts";
+import { removedAndBack, removedHint } from "../diagnose/removed-and-back.ts";
 import { type Check, finding } from "./finding.ts";
 
 /**
@@ -18,7 +18,7 @@ export const checkReturned: Check = {
       ...finding("D14", "critical", {
         title: "These servers were removed for good. They are back under their old names, but they are not members.",
         evidence: told("removed"),
-        cure: removedCure,
+        cure: removedHint,
       }),
       ...finding("D14", "warning", {
         title: "These servers were removed for good, but are members again under their old names.",

@@ -18,8 +18,10 @@ export const checkBacklog: Check = {
       waiting.push(`meta leader: ${seenOr(later.meta.pending, 0)} proposals`);
     }
     if (waiting.length === 0) return [];
-    const cure = "Find the clients that send so many requests, for example because they create consumers in a loop.";
-    return [{ id: "D15", severity: "warning", title: "JetStream API requests pile up.", evidence: waiting, cure }];
+    const hint = "Find the clients that send so many requests, for example because they create consumers in a loop.";
+    return [
+      { id: "D15", severity: "warning", title: "JetStream API requests pile up.", evidence: waiting, cure: hint },
+    ];
   },
 };
 
@@ -59,17 +61,23 @@ export const checkAnswers: Check = {
       .map(({ name }) => `${name}: answers, but does not report its health`);
     const findings: Finding[] = [];
     if (silent.length > 0) {
-      const cure = "Start them again with their disks. Remove a server only when it will never come back.";
-      findings.push({ id: "D17", severity: "critical", title: "These servers do not answer.", evidence: silent, cure });
+      const hint = "Start them again with their disks. Remove a server only when it will never come back.";
+      findings.push({
+        id: "D17",
+        severity: "critical",
+        title: "These servers do not answer.",
+        evidence: silent,
+        cure: hint,
+      });
     }
     if (mute.length > 0) {
-      const cure = "Check whether they are overloaded.";
+      const hint = "Check whether they are overloaded.";
       findings.push({
         id: "D17",
         severity: "warning",
         title: "These servers answer only some requests.",
         evidence: mute,
-        cure,
+        cure: hint,
       });
     }
     return findings;

@@ -66,8 +66,8 @@ export function findLosses(view: View): readonly Loss[] {
     const home = view.memory.get(key)?.servers ?? [];
     const silent = home.filter((server) => mayReturn(view, server));
     const blockers: Blocker[] = [];
-    const block = (code: string, reason: string, cure: string): void => {
-      blockers.push({ code, text: reason, cure });
+    const block = (code: string, reason: string, hint: string): void => {
+      blockers.push({ code, text: reason, cure: hint });
     };
     if (silent.length > 0) {
       block(

@@ -31,8 +31,8 @@ function cutOffBlockers({ key, standing, cutOff }: Loss, { backup }: Cover): rea
   const meanwhile = standing?.remembered?.owed?.meanwhile ?? [];
   if (!cutOff || backup === null || last <= restoredUpTo({ lastSeq: backup.lastSeq, meanwhile })) return [];
   const text = `a restore of ${key} was cut off, and new messages have arrived since: the stream ends at ${last}, the backup at ${backup.lastSeq}`;
-  const cure = `Check that all its messages and consumers are there; or back it up, and pass ${shellCommand`--restore ${key}`}.`;
-  return [{ code: "written-since", text, cure }];
+  const hint = `Check that all its messages and consumers are there; or back it up, and pass ${shellCommand`--restore ${key}`}.`;
+  return [{ code: "written-since", text, cure: hint }];
 }
 
 function lackBlockers(view: View, cover: Cover, { key, standing, cutOff }: Loss): readonly Blocker[] {

@@ -9,7 +9,7 @@ import type { View } from "./view.ts";
 export interface MissingStream {
   readonly key: string;
   readonly text: string;
-  readonly cure: string;
+  readonly hint: string;
 }
 
 /**
@@ -23,18 +23,18 @@ export function missingStreams(view: View): readonly MissingStream[] {
     // A released stream without a backup is given up, so it is not missing.
     const cover = coverOf(view, account, stream);
     const givenUp = cover.released && cover.backup === null && view.memory.get(key)?.owed == null;
-    if (kind !== "consumer-reset" && !givenUp) missing.set(key, { key, text, cure: cureOf(key) });
+    if (kind !== "consumer-reset" && !givenUp) missing.set(key, { key, text, hint: missingHint(key) });
   }
   // A stub that does not answer shows no regression.
   for (const [key, known] of view.memory) {
     if (known.owed == null || missing.has(key) || isPaid(known.owed, view.standings.get(key)?.state ?? null)) continue;
-    missing.set(key, { key, text: owedText(known, known.owed), cure: "Run the command again." });
+    missing.set(key, { key, text: owedText(known, known.owed), hint: "Run the command again." });
   }
   for (const { key, text } of lessThanBackups(view)) {
-    if (!missing.has(key)) missing.set(key, { key, text, cure: cureOf(key) });
+    if (!missing.has(key)) missing.set(key, { key, text, hint: missingHint(key) });
   }
   return [...missing.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
 }
 
-export const cureOf = (key: string): string =>
+export const missingHint = (key: string): string =>
   `To restore it, run the command again with ${shellCommand`--restore ${key}`}. If it is right as it is now, use ${shellCommand`--accept ${key}`}.`;

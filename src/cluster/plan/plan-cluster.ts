@@ -42,7 +42,7 @@ function stepsOf(view: View): readonly PlanStep[] {
         {
           code: "no-sight",
           text: "Relight cannot see the servers' own answers, so it cannot plan anything",
-          cure: sightCures[picture.later.sight.system.unseen] ?? "No server answered. Look again in half a minute.",
+          cure: sightHints[picture.later.sight.system.unseen] ?? "No server answered. Look again in half a minute.",
         },
       ]),
     ];
@@ -50,7 +50,7 @@ function stepsOf(view: View): readonly PlanStep[] {
   if (view.hold.length > 0) {
     // Up to 2.9 a removed server that comes back with its disk serves its old R1 streams beside the new ones.
     const back = serversOfKind(view, "alive", "starting", "disabled").filter(({ removedAt }) => removedAt !== null);
-    const cure =
+    const hint =
       back.length > 0
         ? `Stop ${back.map(({ name }) => name).join(", ")}. A removed server may come back only with a new server_name and an empty ` +
           "store directory."
@@ -58,7 +58,7 @@ function stepsOf(view: View): readonly PlanStep[] {
     return [
       holdStep(
         "partition",
-        view.hold.map((text) => ({ code: "two-leaders", text, cure })),
+        view.hold.map((text) => ({ code: "two-leaders", text, cure: hint })),
       ),
     ];
   }
@@ -71,7 +71,7 @@ function stepsOf(view: View): readonly PlanStep[] {
   return planLed(view);
 }
 
-const sightCures: Partial<Record<UnseenReason, string>> = {
+const sightHints: Partial<Record<UnseenReason, string>> = {
   "no-system-credential": "Give a credential of the system account (--system-creds, --system-user, ...).",
   refused: "This credential belongs to another account. Give one of the system account.",
   forbidden: "Allow this user to publish to $SYS.REQ.SERVER.>",

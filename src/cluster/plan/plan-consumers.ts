@@ -53,7 +53,7 @@ export function planConsumers(view: View): readonly PlanStep[] {
           ask(
             `consumer:${id}`,
             `consumer ${id} has no leader, even after a step-down, although ${nameList(alive)} answer`,
-            `Check that they can reach each other. If they can: ${consumerCure(view, floor)}`,
+            `Check that they can reach each other. If they can: ${consumerHint(view, floor)}`,
             { target },
           ),
         );
@@ -81,7 +81,7 @@ export function planConsumers(view: View): readonly PlanStep[] {
         ask(
           `consumer:${id}`,
           `consumer ${id} has no leader, and its peers ${peers.join(", ")} cannot elect one`,
-          consumerCure(view, floor),
+          consumerHint(view, floor),
           { target },
         ),
       );
@@ -107,7 +107,7 @@ export function planConsumers(view: View): readonly PlanStep[] {
  * How a person gets a consumer without a leader to work again. Up to 2.14 another number of replicas forms a new group,
  * from what one of its servers has. 2.15 does not answer such a request while the consumer has no leader.
  */
-function consumerCure(view: View, floor: number | null): string {
+function consumerHint(view: View, floor: number | null): string {
   const recreate = `create it again with opt_start_seq ${floor === null ? "after the last acknowledged message" : floor + 1}.`;
   return view.rules.evictsDeadPeers
     ? `Delete it and ${recreate}`
@@ -132,8 +132,8 @@ function planLaggards(view: View, stream: StreamStanding, consumer: ConsumerPict
   const until = Date.parse(since) + thresholds.stuckMs;
   const why = `the ${behind.length === 1 ? "replica" : "replicas"} of consumer ${id} on ${nameList(behind)} ${behind.length === 1 ? "has" : "have"} been behind the leader since ${since}`;
   if (until <= Date.parse(now)) {
-    const cure = `Restart ${nameList(behind)}. If that does not help, set the consumer's num_replicas to 1 and back.`;
-    return [ask(`behind:${id}`, why, cure, { target })];
+    const hint = `Restart ${nameList(behind)}. If that does not help, set the consumer's num_replicas to 1 and back.`;
+    return [ask(`behind:${id}`, why, hint, { target })];
   }
   const verify = verifications.replicasCurrent;
   return [

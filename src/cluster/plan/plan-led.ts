@@ -155,12 +155,12 @@ function planMissingReplicas(view: View, missingServers: MissingServers): readon
     if (stream.kind !== "short" || stream.moving || group === null || wanted === null) continue;
     if (stream.divergence.length > 0 || !missingServers.lacks(stream, group, wanted - group.length)) {
       if (stream.divergence.length > 0) continue;
-      const cure = `Scale it down to ${group.length}, the number of replicas that it has now, and up to ${wanted} again.`;
+      const hint = `Scale it down to ${group.length}, the number of replicas that it has now, and up to ${wanted} again.`;
       steps.push(
         ask(
           `short:${key}`,
           `${key} has ${group.length} of ${wanted} replicas, although a server could take another one`,
-          cure,
+          hint,
           {
             target: {
               account: stream.account,

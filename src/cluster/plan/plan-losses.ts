@@ -48,13 +48,13 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
     const copies = view.copies.get(key) ?? [];
     if (cover.backup === null) {
       const owed = view.memory.get(key)?.owed ?? null;
-      const cure =
+      const hint =
         owed === null
           ? "Bring back a disk that has it, give a backup (--backups, -r), or release it by its name (--release). If it is gone on purpose, accept that (--accept)."
           : `Give the backup again that was in ${owed.backup} (--backups). If you do not want it any more, accept what is there (--accept).`;
       // A release gives up only what no backup has, never the backup itself.
       const blocked =
-        cover.released && owed === null ? [] : [ask(`lost:${key}`, loss.why, cure, { target, evidence: [cover.text] })];
+        cover.released && owed === null ? [] : [ask(`lost:${key}`, loss.why, hint, { target, evidence: [cover.text] })];
       steps.push(...blocked);
       continue;
     }

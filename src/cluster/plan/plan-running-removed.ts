@@ -1,5 +1,5 @@
 import { shortNameList } from "../../text.ts";
-import { removedCure } from "../diagnose/removed-and-back.ts";
+import { removedHint } from "../diagnose/removed-and-back.ts";
 import type { StreamStanding } from "../diagnose/stream-standing.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { ask } from "./simple-steps.ts";
@@ -34,6 +34,6 @@ export function planRunningRemoved(
     const shown = shortNameList(keys);
     const why = `${server} is not a member of the meta group any more, but it still runs and has replicas of ${shown}`;
     const target = { server, peer: view.servers.get(server)?.peer ?? null };
-    return ask(`removed:${server}`, why, `It was removed. ${removedCure}`, { target });
+    return ask(`removed:${server}`, why, `It was removed. ${removedHint}`, { target });
   });
 }

@@ -46,9 +46,9 @@ export function planSilent(view: View): readonly PlanStep[] {
     } else if (server.removedAt !== null && !server.member) {
       // It was removed already. If it is back, another step deals with it.
     } else if (server.kind === "alive" || server.kind === "starting" || server.kind === "disabled") {
-      const cure = "Empty it first, or stop it. Removing a running server loses what only this server has.";
+      const hint = "Empty it first, or stop it. Removing a running server loses what only this server has.";
       steps.push(
-        ask(`answers:${server.name}`, `--gone names ${server.name}, but that server answers`, cure, {
+        ask(`answers:${server.name}`, `--gone names ${server.name}, but that server answers`, hint, {
           target: {
             server: server.name,
             peer: server.peer,

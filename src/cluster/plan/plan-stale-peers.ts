@@ -24,9 +24,9 @@ export function planStalePeers(
       const { key, account } = stream;
       if (stream.leader === null || stream.kind !== "degraded") {
         if (stream.kind === "lost") continue;
-        const cure =
+        const hint =
           "Salvage the stream. Once the cluster calls the peer offline, scale the stream down to one replica, and up again.";
-        steps.push(ask(`stale:${key}>${name}`, `${key} waits for ${name}, which was removed from the cluster`, cure));
+        steps.push(ask(`stale:${key}>${name}`, `${key} waits for ${name}, which was removed from the cluster`, hint));
         continue;
       }
       const removal = makeStep({

@@ -1,7 +1,7 @@
 import { keepsUp } from "../../jetstream/keeps-up.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { nameList } from "../../text.ts";
-import { removedCure } from "../diagnose/removed-and-back.ts";
+import { removedHint } from "../diagnose/removed-and-back.ts";
 import type { ServerStanding } from "../diagnose/server-standing.ts";
 import type { StreamStanding } from "../diagnose/stream-standing.ts";
 import { isSeen, seenOr } from "../state/unseen.ts";
@@ -37,12 +37,12 @@ export function planTroubles(view: View): readonly PlanStep[] {
   for (const { name, peer, removedAt, member } of serversOfKind(view, "disabled")) {
     // Servers that never had JetStream belong to many clusters.
     if (!member && removedAt === null) continue;
-    const cure =
+    const hint =
       removedAt === null
         ? "Free or repair its storage, then restart it. Do not remove it from the cluster."
-        : `It was removed. ${removedCure}`;
+        : `It was removed. ${removedHint}`;
     steps.push(
-      ask(`disabled:${name}`, `${name} answers, but its JetStream is off`, cure, { target: { server: name, peer } }),
+      ask(`disabled:${name}`, `${name} answers, but its JetStream is off`, hint, { target: { server: name, peer } }),
     );
   }
   for (const server of serversOfKind(view, "alive")) {
@@ -64,7 +64,7 @@ function returned(view: View, { name, peer }: ServerStanding, removedAt: string)
   const until = new Date(Date.parse(removedAt) + view.rules.keepsRemovedOutMs).toISOString();
   const why = `${name} was removed on ${removedAt} and came back under its old name, but it is not a member`;
   if (until <= view.request.now) {
-    return ask(`returned:${name}`, why, removedCure, { target: { server: name, peer } });
+    return ask(`returned:${name}`, why, removedHint, { target: { server: name, peer } });
   }
   return makeStep({
     kind: "wait",
@@ -89,14 +89,14 @@ function unplaced(view: View, { key, account, name, movedFrom }: StreamStanding)
   if (away.some(({ member, kind }) => member || kind === "starting")) return [];
   if (away.length === 0 && serversOfKind(view, "gone").length > 0) return [];
   const silent = away.map((server) => server.name).join(", ");
-  const cure =
+  const hint =
     away.length > 0
       ? `It may be on ${silent}. Start that server with its disk, or pass --gone if it will not come back.`
       : movedFrom.length > 0
         ? `It was last seen on ${movedFrom.join(", ")}. Read the log there: the data may still be on that disk.`
         : "Give a credential of its account, and look at its configuration. Delete the stream if nobody needs it.";
   const text = `${key} does not answer, and no server ${away.length > 0 ? "that answers " : ""}holds it`;
-  return [ask(`unplaced:${key}`, text, cure, { target: { account, stream: name } })];
+  return [ask(`unplaced:${key}`, text, hint, { target: { account, stream: name } })];
 }
 
 function hasNoStorageLeft(view: View, server: string): boolean {

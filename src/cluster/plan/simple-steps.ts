@@ -32,7 +32,7 @@ export function holdStep(
 export function ask(
   id: string,
   why: string,
-  cure: string,
+  hint: string,
   {
     target = {},
     evidence = [],
@@ -48,7 +48,7 @@ export function ask(
     by: "operator",
     why,
     verify: verifications.person,
-    blockers: [{ code: "person", text: why, cure }],
+    blockers: [{ code: "person", text: why, cure: hint }],
     evidence,
   });
 }

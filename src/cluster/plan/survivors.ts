@@ -26,9 +26,9 @@ export function survivorBlocker(
 ): Blocker | null {
   const cover = coverOf(view, stream.account, stream.name);
   if (cover.released) return null;
-  const cure =
+  const hint =
     "Bring a dead server back with its disk, or give a backup that reaches further, or release the stream by its name.";
-  const block = (code: string, text: string): Blocker => ({ code, text: `${stream.key}: ${text}`, cure });
+  const block = (code: string, text: string): Blocker => ({ code, text: `${stream.key}: ${text}`, cure: hint });
   const left = survivors(stream).filter((replica) => !but.includes(replica));
   const best = left[0]?.state.lastSeq;
   if (best === undefined) return block("survivor-unseen", `${stream.alive.join(", ")} did not report what it holds`);

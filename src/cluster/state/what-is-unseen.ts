@@ -12,7 +12,7 @@ export interface BlindSpot {
   readonly cure: string;
 }
 
-const cures: Readonly<Record<UnseenReason, string>> = {
+const hints: Readonly<Record<UnseenReason, string>> = {
   "no-system-credential": "give a credential of the system account: --system-creds, --system-user or --system-context",
   "no-account-credential": "also give a credential of that account: --account-context or --account-creds",
   "no-answer": "look again in half a minute",
@@ -36,8 +36,8 @@ export function whatIsUnseen({ sight, meta, servers, accounts }: Sample): readon
   // Some facts only the leader of the meta group knows. Looking again does not help while there is none.
   const headless =
     isSeen(meta) && meta.leader === null ? "bring enough servers back for the meta group to elect a leader" : undefined;
-  const add = (what: string, { unseen, detail }: Unseen, cure = cures[unseen]): void => {
-    spots.push({ what, why: unseen, detail: detail ?? null, cure });
+  const add = (what: string, { unseen, detail }: Unseen, hint = hints[unseen]): void => {
+    spots.push({ what, why: unseen, detail: detail ?? null, cure: hint });
   };
   if (isUnseen(sight.system)) {
     const unseen = sight.standalone
@@ -67,15 +67,15 @@ export function whatIsUnseen({ sight, meta, servers, accounts }: Sample): readon
   }
   for (const { name, inventory } of accounts) {
     if (isUnseen(inventory) && inventory.unseen !== "no-account-credential") {
-      const later = inventory.unseen === "refused" ? cures["no-answer"] : cures[inventory.unseen];
+      const later = inventory.unseen === "refused" ? hints["no-answer"] : hints[inventory.unseen];
       // A list is "not-told" only if a server outside this cluster may have given it.
-      const cure =
+      const hint =
         inventory.unseen === "not-told"
           ? "give that server a JetStream domain of its own"
           : inventory.unseen === "forbidden"
             ? later
             : (headless ?? later);
-      add(`the list of streams of account ${name}: lost R1 streams may be missing`, inventory, cure);
+      add(`the list of streams of account ${name}: lost R1 streams may be missing`, inventory, hint);
     }
   }
   const hidden = accounts.flatMap(({ streams }) => streams.flatMap(({ consumers }) => hiddenConsumers(consumers)));

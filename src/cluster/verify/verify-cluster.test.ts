@@ -287,7 +287,7 @@ for (const version of clusterVersions("2.10", "2.15")) {
       }
     });
 
-    it("advises a cure that copies the replica anew and makes it whole", async () => {
+    it("advises a repair that copies the replica anew and makes it whole", async () => {
       assert.ok(damaged);
       const picture = await takePicture({ account: session.api, system, gapMs: 0 });
       const stream = picture.later.accounts.flatMap(({ streams }) => streams).find(({ name }) => name === "ORDERS");

@@ -35,12 +35,12 @@ export class MessageAges {
   /** What a restore would refuse or lose. Only `differences` make a drill fail. */
   findings(): { readonly differences: readonly string[]; readonly notes: readonly string[] } {
     const { all, soon, now } = this.#count;
-    const cure = "--lift-max-age keeps them, in a restore and in a drill";
+    const hint = "--lift-max-age keeps them, in a restore and in a drill";
     const [finding] = checkAges(soon, all, this.#config, "at once");
     if (typeof finding === "object") {
-      return { differences: [`a restore refuses it, because ${finding.text}; ${cure}`], notes: [] };
+      return { differences: [`a restore refuses it, because ${finding.text}; ${hint}`], notes: [] };
     }
-    const text = `a restore loses ${now} of its ${countText(all, "message")}, which are older than max_age; ${cure}`;
+    const text = `a restore loses ${now} of its ${countText(all, "message")}, which are older than max_age; ${hint}`;
     const told = now === 0 ? [] : [text];
     return now < usualShare * all ? { differences: [], notes: told } : { differences: told, notes: [] };
   }

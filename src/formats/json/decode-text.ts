@@ -2,7 +2,7 @@
 export interface TextFault {
   readonly line: number;
   readonly reason: string;
-  readonly cure: string;
+  readonly hint: string;
 }
 
 /**
@@ -27,7 +27,7 @@ function decode(bytes: Uint8Array, encoding: string): string | TextFault {
     return {
       line,
       reason: "it is not UTF-8, but probably in an older code page (Windows-1252, ISO 8859-1)",
-      cure: "Open it in an editor, check that the text is right, and save it as UTF-8.",
+      hint: "Open it in an editor, check that the text is right, and save it as UTF-8.",
     };
   }
 }

@@ -32,6 +32,6 @@ export function savedText(bytes: Uint8Array, { name, code }: EditedJsonOptions):
   if (typeof text === "string") return text;
   throw new RelightError(code, `${name}, line ${text.line}: ${text.reason}`, {
     context: { path: name },
-    hint: text.cure,
+    hint: text.hint,
   });
 }

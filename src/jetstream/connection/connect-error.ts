@@ -93,14 +93,14 @@ function diagnoseSystemError(root: RootError, server: ServerAddress, settings: C
     );
   }
   if (/CERT|SELF_SIGNED|UNABLE_TO_VERIFY|UNABLE_TO_GET_ISSUER/.test(code)) {
-    const cure = isWebSocket(server)
+    const hint = isWebSocket(server)
       ? "Start Relight with NODE_EXTRA_CA_CERTS=<file of the certificate authority>."
       : "Give the certificate authority with --tlsca.";
-    return unreached(`the server's certificate is not trusted: ${message}`, cure);
+    return unreached(`the server's certificate is not trusted: ${message}`, hint);
   }
   if (code === "ERR_SSL_WRONG_VERSION_NUMBER" || code === "ERR_SSL_PACKET_LENGTH_TOO_LONG") {
-    const cure = isWebSocket(server) ? "Use ws:// if plain text is meant" : "Leave --tlsfirst off";
-    return unreached("the server does not begin with TLS", `${cure}, or check the port.`);
+    const hint = isWebSocket(server) ? "Use ws:// if plain text is meant" : "Leave --tlsfirst off";
+    return unreached("the server does not begin with TLS", `${hint}, or check the port.`);
   }
   if (root.name === "TimeoutError" || code === "ETIMEDOUT") {
     const plain = !isWebSocket(server) && !settings.tls.handshakeFirst;

@@ -19,13 +19,19 @@ export function contentAlarms(facts: RepositoryFacts, { streams, at: now }: Repo
     const about = { account, stream, text: `${key}: ${text}` };
     if (code === "differed") {
       const id = `differed ${key} ${at}`;
-      const cure = "The latest backup is right. See which older snapshots are not: relight snapshots";
-      alarms.set(id, { ...about, id, kind: code, cure, until: new Date(Date.parse(at) + differedMs).toISOString() });
+      const hint = "The latest backup is right. See which older snapshots are not: relight snapshots";
+      alarms.set(id, {
+        ...about,
+        id,
+        kind: code,
+        cure: hint,
+        until: new Date(Date.parse(at) + differedMs).toISOString(),
+      });
     }
     if (code === "incomplete" && at >= safeUntil) {
       const id = `incomplete ${key}`;
-      const cure = "Run the agent closer to the stream's leader, or give it a faster link.";
-      alarms.set(id, { ...about, id, kind: "stream-not-backed-up", cure, until: null });
+      const hint = "Run the agent closer to the stream's leader, or give it a faster link.";
+      alarms.set(id, { ...about, id, kind: "stream-not-backed-up", cure: hint, until: null });
     }
   }
   return [...alarms.values()].filter(({ until }) => until === null || until > now);

@@ -47,8 +47,8 @@ function retentionAlarms({ newest: { targets, retention } }: RepositoryFacts, no
   const last = retention?.at ?? targets?.at ?? "";
   if (ageOf(last, now) <= (targets?.content.retainedWithinMs ?? Number.POSITIVE_INFINITY)) return [];
   const text = `the repository keeps growing: old backups have not been deleted since ${timeText(last)}`;
-  const cure = "Check the agent's log. If it should delete nothing, set `retention: {every: never}`.";
-  return [{ id: "no-retention", kind: "no-retention", ...general, text, cure }];
+  const hint = "Check the agent's log. If it should delete nothing, set `retention: {every: never}`.";
+  return [{ id: "no-retention", kind: "no-retention", ...general, text, cure: hint }];
 }
 
 function copyAlarms({ newest }: RepositoryFacts, now: number): readonly Alarm[] {

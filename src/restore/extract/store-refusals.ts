@@ -6,8 +6,8 @@ import type { StoreUsers } from "./find-store-users.ts";
 export function storeRefusals(store: StorePicture, self: Self): Refusal[] {
   const { directory, kind, raft, users, owner } = store;
   const refusals: Refusal[] = [];
-  const refuse = (code: string, text: string, cure: string): void => {
-    refusals.push({ code, text, cure });
+  const refuse = (code: string, text: string, hint: string): void => {
+    refusals.push({ code, text, cure: hint });
   };
   if (kind === "missing") {
     refuse(

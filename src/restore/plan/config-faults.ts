@@ -27,68 +27,68 @@ const rules: readonly ConfigRule[] = [
   {
     broken: ({ max_age }) => between(max_age, 0, hundredMs),
     text: "max_age is less than 100 ms",
-    cure: "Set a longer max_age, or pass --lift-max-age.",
+    hint: "Set a longer max_age, or pass --lift-max-age.",
   },
   {
     broken: ({ duplicate_window }) => between(duplicate_window, 0, hundredMs),
     text: "duplicate_window is less than 100 ms",
-    cure: "Set duplicate_window to at least 100 ms.",
+    hint: "Set duplicate_window to at least 100 ms.",
   },
   {
     broken: ({ max_age, duplicate_window }) => between(max_age, 0, number(duplicate_window)),
     text: "duplicate_window is longer than max_age",
-    cure: "Set duplicate_window to max_age at most.",
+    hint: "Set duplicate_window to max_age at most.",
   },
   {
     broken: ({ allow_rollup_hdrs, deny_purge }) => set(allow_rollup_hdrs) && set(deny_purge),
     text: "allow_rollup_hdrs and deny_purge exclude each other",
-    cure: "Leave out one of the two.",
+    hint: "Leave out one of the two.",
   },
   {
     broken: ({ discard_new_per_subject, discard, max_msgs_per_subject }) =>
       set(discard_new_per_subject) && (discard !== "new" || number(max_msgs_per_subject) <= 0),
     text: "discard_new_per_subject needs discard: new and max_msgs_per_subject",
-    cure: "Set both, or leave it out.",
+    hint: "Set both, or leave it out.",
   },
   {
     broken: ({ description }) => utf8(description ?? "") > 4096,
     text: "the description is longer than 4096 bytes",
-    cure: "Shorten it.",
+    hint: "Shorten it.",
   },
   {
     since: [10, 26],
     broken: ({ metadata }) =>
       Object.entries(metadata ?? {}).reduce((sum, [key, value]) => sum + utf8(key) + utf8(value), 0) > 128 * 1024,
     text: "metadata takes more than 128 KiB",
-    cure: "Shorten it.",
+    hint: "Shorten it.",
   },
   {
     broken: ({ num_replicas }) => number(num_replicas) > 5,
     text: "it asks for more than 5 replicas",
-    cure: "Pass --replicas with 5 at most.",
+    hint: "Pass --replicas with 5 at most.",
   },
   {
     broken: ({ subjects }) => (subjects ?? []).some((subject) => !SubjectPattern.isValid(subject)),
     text: "one of its subjects is not valid",
-    cure: "Correct it.",
+    hint: "Correct it.",
   },
   {
     broken: ({ subjects = [] }) =>
       subjects.some((one, index) => subjects.slice(index + 1).some((other) => subjectsOverlap(one, other))),
     text: "its subjects overlap with one another",
-    cure: "Leave out those that others cover.",
+    hint: "Leave out those that others cover.",
   },
   {
     since: [10, 26],
     broken: (config) => listens(config, (subject) => subject === ">"),
     text: 'a stream with the subject ">" needs no_ack',
-    cure: "Set no_ack, or narrower subjects.",
+    hint: "Set no_ack, or narrower subjects.",
   },
   {
     since: [10, 26],
     broken: ({ subjects, num_replicas }) => (subjects ?? []).includes(">") && number(num_replicas) > 1,
     text: 'a stream with the subject ">" can only have one replica',
-    cure: "Pass --replicas 1, or set narrower subjects.",
+    hint: "Pass --replicas 1, or set narrower subjects.",
   },
   {
     since: [10, 26],
@@ -98,77 +98,77 @@ const rules: readonly ConfigRule[] = [
         (subject) => /^\$(?:JS|JSC|SYS)\./.test(subject) && overlapsOneOf(subject, ["$JS.>", "$JSC.>", "$SYS.>"]),
       ),
     text: "a stream whose subjects overlap with the server's API needs no_ack",
-    cure: "Set no_ack, or other subjects.",
+    hint: "Set no_ack, or other subjects.",
   },
   {
     since: [11, 11],
     broken: (config) =>
       listens(config, (subject) => subject !== ">" && overlapsOneOf(subject, ["$JS.>", "$JSC.>", "$NRG.>", "$SYS.>"])),
     text: "a stream whose subjects overlap with the server's API needs no_ack",
-    cure: "Set no_ack, or subjects whose first token is not a wildcard.",
+    hint: "Set no_ack, or subjects whose first token is not a wildcard.",
   },
   {
     broken: (config) => mirrors(config) && ((config.subjects?.length ?? 0) > 0 || (config.sources?.length ?? 0) > 0),
     text: "a mirror cannot have subjects or sources",
-    cure: "Leave out the subjects and sources, or the mirror.",
+    hint: "Leave out the subjects and sources, or the mirror.",
   },
   {
     since: [10, 26],
     broken: (config) => mirrors(config) && number(config.first_seq) > 0,
     text: "a mirror cannot have first_seq",
-    cure: "Leave it out.",
+    hint: "Leave it out.",
   },
   {
     since: [11, 11],
     broken: (config) => mirrors(config) && number(config.subject_delete_marker_ttl) > 0,
     text: "a mirror cannot have subject_delete_marker_ttl",
-    cure: "Leave it out.",
+    hint: "Leave it out.",
   },
   {
     since: [12, 8],
     broken: (config) =>
       mirrors(config) && (set(config.allow_msg_counter) || set(config.allow_atomic) || set(config.allow_msg_schedules)),
     text: "a mirror cannot have counters, atomic batches or schedules",
-    cure: "Leave out allow_msg_counter, allow_atomic and allow_msg_schedules.",
+    hint: "Leave out allow_msg_counter, allow_atomic and allow_msg_schedules.",
   },
   {
     since: [14, 6],
     broken: (config) => mirrors(config) && set(config.allow_batched),
     text: "a mirror cannot have allow_batched",
-    cure: "Leave out allow_batched.",
+    hint: "Leave out allow_batched.",
   },
   {
     since: [12, 8],
     broken: ({ sources, allow_msg_schedules }) => (sources?.length ?? 0) > 0 && set(allow_msg_schedules),
     text: "a stream with sources cannot have message schedules",
-    cure: "Leave out allow_msg_schedules, or the sources.",
+    hint: "Leave out allow_msg_schedules, or the sources.",
   },
   {
     since: [11, 11],
     broken: ({ subject_delete_marker_ttl }) => between(subject_delete_marker_ttl, 0, second),
     text: "subject_delete_marker_ttl is less than a second",
-    cure: "Set at least a second.",
+    hint: "Set at least a second.",
   },
   {
     since: [12, 8],
     broken: ({ allow_msg_counter, allow_msg_ttl, discard, retention = "limits" }) =>
       set(allow_msg_counter) && (set(allow_msg_ttl) || discard === "new" || retention !== "limits"),
     text: "a stream with counters needs discard: old, retention: limits and no message TTLs",
-    cure: "Change those settings, or leave out allow_msg_counter.",
+    hint: "Change those settings, or leave out allow_msg_counter.",
   },
   {
     since: [12, 10],
     except: ["2.14.0", "2.14.1"],
     broken: ({ allow_msg_counter, allow_msg_schedules }) => set(allow_msg_counter) && set(allow_msg_schedules),
     text: "a stream with counters cannot have message schedules",
-    cure: "Leave out one of the two.",
+    hint: "Leave out one of the two.",
   },
   {
     since: [12, 10],
     except: ["2.14.0", "2.14.1"],
     broken: ({ allow_msg_schedules, discard }) => set(allow_msg_schedules) && discard === "new",
     text: "a stream with message schedules needs discard: old",
-    cure: "Set discard to old, or leave out allow_msg_schedules.",
+    hint: "Set discard to old, or leave out allow_msg_schedules.",
     instead: ({ max_msgs, max_bytes, max_msgs_per_subject }, server) => {
       if ([max_msgs, max_bytes, max_msgs_per_subject].some((most) => number(most) > 0)) return undefined;
       const why = `${server} requires it for message schedules, and without limits it changes nothing`;
@@ -180,31 +180,31 @@ const rules: readonly ConfigRule[] = [
     broken: ({ persist_mode, storage, num_replicas, allow_atomic }) =>
       persist_mode === "async" && (storage === "memory" || number(num_replicas) > 1 || set(allow_atomic)),
     text: "persist_mode async needs one replica, file storage and no atomic batches",
-    cure: "Pass --replicas 1 or --storage file, or leave out persist_mode or allow_atomic.",
+    hint: "Pass --replicas 1 or --storage file, or leave out persist_mode or allow_atomic.",
   },
   {
     broken: ({ max_age, duplicate_window }) => number(max_age) < 0 || number(duplicate_window) < 0,
     text: "max_age or duplicate_window is negative",
-    cure: "Set it to 0: for max_age that means no limit.",
+    hint: "Set it to 0: for max_age that means no limit.",
   },
   {
     until: 10,
     broken: ({ subjects }) => (subjects ?? []).some((subject) => api.covers(subject)),
     text: "its subjects are a part of the server's API",
-    cure: "Set other subjects, or restore to nats-server 2.10 or newer.",
+    hint: "Set other subjects, or restore to nats-server 2.10 or newer.",
   },
   {
     since: [11, 11],
     broken: ({ placement }) => Boolean((placement as { readonly preferred?: string } | null | undefined)?.preferred),
     text: "its placement names a preferred server",
-    cure: "Leave out placement.preferred.",
+    hint: "Leave out placement.preferred.",
   },
   ...Object.entries(configWords).map(
     ([field, known]): ConfigRule => ({
       until: 16,
       broken: (config) => Boolean(config[field]) && !known.includes(String(config[field])),
       text: `it does not know this value of ${field}`,
-      cure: `Set it to ${known.join(" or ")}.`,
+      hint: `Set it to ${known.join(" or ")}.`,
     }),
   ),
   ...copyingRules,

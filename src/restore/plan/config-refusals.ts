@@ -8,16 +8,16 @@ import type { Refusal, RestoreTarget } from "./restore-plan.ts";
 import { futureConfig } from "./target-streams.ts";
 
 /** Hints that depend on the command. */
-export interface ConfigCures {
+export interface ConfigHints {
   readonly config: string;
   readonly subjects: string;
 }
 
 /** Why a server cannot add a stream with this configuration to its existing streams. Pure. */
-export function configRefusals(config: StreamConfig, target: RestoreTarget, cures: ConfigCures): Refusal[] {
+export function configRefusals(config: StreamConfig, target: RestoreTarget, hints: ConfigHints): Refusal[] {
   const refusals: Refusal[] = [];
-  const refuse = (code: string, text: string, cure: string): void => {
-    refusals.push({ code, text, cure });
+  const refuse = (code: string, text: string, hint: string): void => {
+    refusals.push({ code, text, cure: hint });
   };
   if ((config.num_replicas ?? 1) > 1 && !target.clustered) {
     refuse(
@@ -26,9 +26,9 @@ export function configRefusals(config: StreamConfig, target: RestoreTarget, cure
       "Pass --replicas 1.",
     );
   }
-  for (const { text, cure } of configFaults(config, target.version, (name) => futureConfig(target, name))) {
+  for (const { text, hint } of configFaults(config, target.version, (name) => futureConfig(target, name))) {
     const server = `nats-server ${target.version.text}`;
-    refuse("config", `${server} refuses the configuration: ${text}`, `${cures.config} ${cure}`);
+    refuse("config", `${server} refuses the configuration: ${text}`, `${hints.config} ${hint}`);
   }
   for (const other of overlapCandidates(target.streams, config.subjects ?? [])) {
     if (other.config.name === config.name) continue;
@@ -38,7 +38,7 @@ export function configRefusals(config: StreamConfig, target: RestoreTarget, cure
       refuse(
         "subjects",
         `subject "${subject}" overlaps with "${clash}" of stream "${other.config.name}"`,
-        cures.subjects,
+        hints.subjects,
       );
     }
   }

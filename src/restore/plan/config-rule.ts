@@ -4,7 +4,7 @@ import { isAtLeast, type ServerVersion } from "../../jetstream/server-version.ts
 /** Why a server refuses a stream's configuration (`text` continues a sentence), and how to correct it. */
 export interface ConfigFault {
   readonly text: string;
-  readonly cure: string;
+  readonly hint: string;
 }
 
 /** Finds another stream of the account. */

@@ -61,7 +61,7 @@ export const copyingRules: readonly ConfigRule[] = [
       return most > 0 && localOrigins(config).some(({ name }) => Number(find(name)?.max_msg_size ?? 0) > most);
     },
     text: "max_msg_size is smaller than that of a stream that it copies from",
-    cure: "Raise max_msg_size, or set it to -1.",
+    hint: "Raise max_msg_size, or set it to -1.",
   },
   {
     until: 10,
@@ -71,19 +71,19 @@ export const copyingRules: readonly ConfigRule[] = [
         return Boolean(filter) && subjects.length > 0 && !overlapsAny(String(filter), subjects);
       }),
     text: "a filter_subject matches no subject of the stream that it copies from",
-    cure: "Correct the filter, or leave out that source.",
+    hint: "Correct the filter, or leave out that source.",
   },
   {
     since: [10, 26],
     broken: (config) => localOrigins(config).some(({ name }) => !/^[^ \t\r\n\f.*>]+$/.test(name)),
     text: "the name of a stream that it copies from is not valid",
-    cure: "Correct the name, or leave out that source.",
+    hint: "Correct the name, or leave out that source.",
   },
   {
     since: [10, 0],
     broken: ({ sources }) => distinct(sources ?? []).length < (sources?.length ?? 0),
     text: "it has the same source twice",
-    cure: "Leave out one of the two.",
+    hint: "Leave out one of the two.",
     instead: ({ sources }, server) => ({
       fields: { sources: distinct(sources ?? []) },
       change: `a source that is listed twice is listed once, as ${server} requires`,
@@ -93,14 +93,14 @@ export const copyingRules: readonly ConfigRule[] = [
     since: [10, 26],
     broken: (config) => localOrigins(config).some((one) => Boolean(one.filter_subject) && transformsOf(one).length > 0),
     text: "a mirror or source cannot have both filter_subject and subject_transforms",
-    cure: "Make the filter the src of a transform.",
+    hint: "Make the filter the src of a transform.",
   },
   {
     since: [10, 0],
     until: 11,
     broken: (config) => localOrigins(config).some((origin) => transformsOf(origin).some(({ src }) => !src)),
     text: "one of its subject_transforms has no src",
-    cure: 'Set src to ">".',
+    hint: 'Set src to ">".',
     instead: ({ mirror, sources }, server) => ({
       fields: mirror ? { mirror: withFullSource(mirror) } : { sources: (sources ?? []).map(withFullSource) },
       change: `an empty src in subject_transforms is ">": it means the same, and ${server} requires it`,
@@ -113,12 +113,12 @@ export const copyingRules: readonly ConfigRule[] = [
       return dest !== "" && dest !== ">" && overlapsAny(dest, config.subjects);
     },
     text: "it republishes to its own subjects",
-    cure: "Change the dest of republish, or the subjects.",
+    hint: "Change the dest of republish, or the subjects.",
   },
   {
     broken: (config) => !isMapping(republishOf(config) ?? {}),
     text: "the dest of republish does not fit its src",
-    cure: 'End both or neither with ">". In dest, write $1 for the first "*" of src, $2 for the second.',
+    hint: 'End both or neither with ">". In dest, write $1 for the first "*" of src, $2 for the second.',
   },
   {
     until: 10,
@@ -127,7 +127,7 @@ export const copyingRules: readonly ConfigRule[] = [
       return republish !== undefined && !overlapsAny(republish.src || ">", subjectsOf(config));
     },
     text: "the src of republish is none of its own subjects",
-    cure: "Leave out republish, or restore to nats-server 2.10 or newer.",
+    hint: "Leave out republish, or restore to nats-server 2.10 or newer.",
   },
   {
     until: 10,
@@ -137,18 +137,18 @@ export const copyingRules: readonly ConfigRule[] = [
       return used < (src ?? "").split(".").filter((token) => token === "*").length;
     },
     text: "the dest of republish does not use every wildcard of its src",
-    cure: "Change republish, or restore to nats-server 2.10 or newer.",
+    hint: "Change republish, or restore to nats-server 2.10 or newer.",
   },
   {
     until: 10,
     broken: (config) => mapsWith(config, /\{\{\s*(left|right)\s*\(/i),
     text: "it maps subjects with left() or right()",
-    cure: "Change that dest, or restore to nats-server 2.10 or newer.",
+    hint: "Change that dest, or restore to nats-server 2.10 or newer.",
   },
   {
     until: 12,
     broken: (config) => mapsWith(config, /\{\{\s*(random\s*\(|partition\s*\([^,)]*\))/i),
     text: "it maps subjects with random(), or with a partition() that names no wildcard",
-    cure: "Change that dest, or restore to nats-server 2.12 or newer.",
+    hint: "Change that dest, or restore to nats-server 2.12 or newer.",
   },
 ];

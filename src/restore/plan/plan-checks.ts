@@ -25,8 +25,8 @@ export function checkAges(expired: number, messages: number, config: StreamConfi
   if (expired === 0 || (config.max_age ?? 0) === 0) return [];
   const text = `max_age would remove ${expired} of ${messages} messages ${when}`;
   if (expired < messages) return [`${text}; --lift-max-age keeps them`];
-  const cure = "Pass --lift-max-age to keep them, and set max_age again when you have what you need.";
-  return [{ code: "max-age", text: `${text}: the stream would be empty`, cure }];
+  const hint = "Pass --lift-max-age to keep them, and set max_age again when you have what you need.";
+  return [{ code: "max-age", text: `${text}: the stream would be empty`, cure: hint }];
 }
 
 export const checkTtl = (messages: number): readonly Finding[] =>

@@ -106,8 +106,8 @@ const checkNewQueue: Check = ({ source, config, target }) => {
   for (const { name, config: own } of consumers) {
     const reason = fit.reasonAgainst(name, own);
     if (reason === undefined) continue;
-    const cure = "Keep the retention of the backup, or restore a copy made with relight archive edit --no-consumers.";
-    return [{ code: "config", text: `consumer "${name}" cannot be restored: ${reason}`, cure }];
+    const hint = "Keep the retention of the backup, or restore a copy made with relight archive edit --no-consumers.";
+    return [{ code: "config", text: `consumer "${name}" cannot be restored: ${reason}`, cure: hint }];
   }
   return [];
 };

@@ -44,8 +44,8 @@ export async function requireWayBack(session: Session, directory: string): Promi
   await requirePermissions(session, back);
   const reason = (await findUnpublishable(stored, plan, target)) ?? (await askServer(session, back, existing));
   if (!reason) return;
-  const cure = reason.code === "server-limits" ? "Raise the limit, or lower the stream's max_bytes." : undefined;
-  throw refusal({ ...back, plan: { ...plan, refusals: [noWayBack(reason.text, cure)] } });
+  const hint = reason.code === "server-limits" ? "Raise the limit, or lower the stream's max_bytes." : undefined;
+  throw refusal({ ...back, plan: { ...plan, refusals: [noWayBack(reason.text, hint)] } });
 }
 
 /**

@@ -36,14 +36,14 @@ export function planConsumerUpdates(
     const sent = consumerToSend(name, given, stream, version);
     notes.push(...sent.notes);
     if (sent.refusal !== undefined) {
-      const cure = "Restore to a newer server, or leave the consumer out of the backup.";
-      refusals.push({ code: "consumer", text: `consumer "${name}": ${sent.refusal}`, cure });
+      const hint = "Restore to a newer server, or leave the consumer out of the backup.";
+      refusals.push({ code: "consumer", text: `consumer "${name}": ${sent.refusal}`, cure: hint });
       continue;
     }
     const config = withExistingStart(info?.config, sent.config);
     if (live.missing.includes(name)) {
-      const cure = "Bring its server back, then run the command again.";
-      refusals.push({ code: "consumer-offline", text: `consumer "${name}" exists but does not answer`, cure });
+      const hint = "Bring its server back, then run the command again.";
+      refusals.push({ code: "consumer-offline", text: `consumer "${name}" exists but does not answer`, cure: hint });
       continue;
     }
     if (!info) {

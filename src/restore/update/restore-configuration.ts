@@ -204,11 +204,11 @@ function plannedConfig(
   // first_seq is safe here, because the stream is empty.
   const begins = first && versionRules(target.version).firstSequence ? { first_seq: first } : {};
   const config = withRoomForConsumers({ ...planned, ...begins }, consumers, target, changes);
-  const cures = {
+  const hints = {
     config: `Create it by hand: ${shellCommand`nats stream add ${backup.name}`}`,
     subjects: "Change the subjects of one of them.",
   };
-  const refusals = [...configRefusals(config, target, cures), ...sourceRefusals(backup, target.version)];
+  const refusals = [...configRefusals(config, target, hints), ...sourceRefusals(backup, target.version)];
   if (refusals.length === 0) return { config, changes };
   const reasons = refusals.map(({ text }) => text).join("; ");
   throw new RelightError("RESTORE_REFUSED", `"${backup.name}" is not created: ${reasons}`, {

@@ -128,9 +128,9 @@ for (const version of ["2.10", "2.15"]) {
       );
       await scene.assertRestored("ORIGIN");
       // As advised, restores each copy from its own backup. It is then as before, and receives each later message once.
-      const cure = outcome.left.find(({ step }) => step === "ask:flow:APP/COPY")?.cure ?? "";
-      const anew = /opt_start_seq/.test(cure);
-      assert.equal(anew, version === "2.15", cure);
+      const hint = outcome.left.find(({ step }) => step === "ask:flow:APP/COPY")?.cure ?? "";
+      const anew = /opt_start_seq/.test(hint);
+      assert.equal(anew, version === "2.15", hint);
       await restoreFrom(scene, "MIRROR");
       await scene.assertRestored("MIRROR");
       await restoreFrom(scene, "COPY", anew ? [{ name: "ORIGIN", opt_start_seq: 301 }] : undefined);

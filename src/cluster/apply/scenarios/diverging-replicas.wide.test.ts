@@ -10,14 +10,14 @@ import { fillStream } from "../../../../test/support/fill.ts";
 import { jsRequest } from "../../../../test/support/js-request.ts";
 import { changeStream } from "../../change/change-stream.ts";
 import { takePicture } from "../../observe/take-picture.ts";
-import { cureOf } from "../../verify/cure.ts";
+import { repairSteps } from "../../verify/repair-steps.ts";
 import type { VerifiedStream } from "../../verify/verified-stream.ts";
 import { verifyCluster } from "../../verify/verify-cluster.ts";
 
 /** `relight cluster verify --deep --stream THREE` reads every replica. */
 async function verify(
   scene: RecoveryScene,
-): Promise<{ readonly found: VerifiedStream; readonly cure: readonly string[] }> {
+): Promise<{ readonly found: VerifiedStream; readonly hint: readonly string[] }> {
   await using connections = await scene.open();
   const picture = await takePicture({ account: connections.session.api, system: connections.system, gapMs: 1_500 });
   const { streams } = await verifyCluster({
@@ -28,7 +28,7 @@ async function verify(
   });
   const [found] = streams;
   assert.ok(found);
-  return { found, cure: cureOf(found, picture) };
+  return { found, hint: repairSteps(found, picture) };
 }
 
 /** `relight stream cluster peer-remove THREE <server>`, without --force. */
@@ -71,10 +71,10 @@ for (const version of ["2.9", "2.10", "2.15"]) {
         assert.equal(outcome.status, "left", outcome.summary);
         assert.equal(outcome.left[0]?.step, "ask:diverged:APP/THREE", JSON.stringify(outcome.left));
       }
-      const { found, cure } = await verify(scene);
+      const { found, hint } = await verify(scene);
       assert.equal(found.verdict, "damaged", found.reason);
       const advice = new RegExp(`n4 can take it: relight stream cluster peer-remove THREE ${victim}$`, "m");
-      assert.match(cure.join("\n"), advice);
+      assert.match(hint.join("\n"), advice);
       await replace(scene, victim);
       await scene.assertSame("THREE");
       assert.equal((await verify(scene)).found.verdict, "proven");

@@ -19,7 +19,7 @@ import type { VerifiedStream } from "./verified-stream.ts";
  * deleted ones and never asks the leader for them. Only an empty replica is copied again (measured on 2.9, 2.10 and
  * 2.15).
  */
-export function cureOf(verified: VerifiedStream, { later }: Picture): readonly string[] {
+export function repairSteps(verified: VerifiedStream, { later }: Picture): readonly string[] {
   const { account, stream, leader, replicas } = verified;
   const bad = replicas.filter(({ verdict }) => verdict === "damaged").map(({ server }) => server);
   if (bad.length === 0) return [];
