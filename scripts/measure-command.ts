@@ -23,11 +23,28 @@ export function onPath(name: string): string | undefined {
     .find((path) => existsSync(path));
 }
 
+/** What a process has used so far. Undefined if it has ended, or if this is not Linux. */
+export function usageOf(pid: number): Pick<Measured, "cpu" | "peak"> | undefined {
+  try {
+    const peak = Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1] ?? 0) * 1024;
+    // These fields follow the program's name in brackets. Times are in hundredths of a second.
+    const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)?.split(" ") ?? [];
+    return { cpu: (Number(fields[11]) + Number(fields[12])) / 100, peak };
+  } catch {
+    return undefined;
+  }
+}
+
 /** Runs a command to its end. The kernel records the peak memory. */
-export async function measure(command: readonly string[]): Promise<Measured> {
+export async function measure(
+  command: readonly string[],
+  { env, onStart }: { readonly env?: NodeJS.ProcessEnv; readonly onStart?: (pid: number) => void } = {},
+): Promise<Measured> {
   const started = performance.now();
   const [program, ...args] = command;
-  const child: ChildProcess = spawn(program as string, args, { stdio: ["ignore", "pipe", "pipe"] });
+  const child: ChildProcess = spawn(program as string, args, { stdio: ["ignore", "pipe", "pipe"], env });
+  const { pid = 0 } = child;
+  onStart?.(pid);
   let peak = 0;
   let cpu = 0;
   let said = "";
@@ -38,15 +55,9 @@ export async function measure(command: readonly string[]): Promise<Measured> {
     said = (said + data).slice(-2000);
   });
   const timer = setInterval(() => {
-    try {
-      const status = readFileSync(`/proc/${child.pid}/status`, "utf8");
-      peak = Math.max(peak, Number(/VmHWM:\s+(\d+)/.exec(status)?.[1] ?? 0) * 1024);
-      // These fields follow the program's name in brackets. Times are in hundredths of a second.
-      const fields = readFileSync(`/proc/${child.pid}/stat`, "utf8").split(") ").at(-1)?.split(" ") ?? [];
-      cpu = (Number(fields[11]) + Number(fields[12])) / 100;
-    } catch {
-      // The process has ended, or this is not Linux.
-    }
+    const usage = usageOf(pid);
+    peak = Math.max(peak, usage?.peak ?? 0);
+    cpu = usage?.cpu ?? cpu;
   }, 20);
   const bound = setTimeout(() => child.kill("SIGKILL"), limitSeconds * 1000);
   const code = await new Promise<number>((resolve) => child.once("exit", (status) => resolve(status ?? -1)));

@@ -1,10 +1,10 @@
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "@nats-io/transport-node";
 import { LocalServer } from "../../src/drill/servers/local-server.ts";
 import { AgentProcess } from "../../test/support/agent-process.ts";
 import { fillAccount, smallStream } from "../../test/support/fill-account.ts";
+import { usageOf } from "../measure-command.ts";
 import type { BenchCase } from "./bench.ts";
 
 /** An hour, unless RELIGHT_MINUTES says otherwise. */
@@ -18,13 +18,15 @@ export const agent: BenchCase = {
     await using server = await LocalServer.start({ version: "2.15" });
     const connection = await connect({ servers: server.url });
     await fillAccount(connection, { to: bench.size });
-    await bench.run("init", ["init", "--no-encryption", "--repository", join(bench.scratch, "repository")]);
+    await bench.relight(["init", "--no-encryption", "--repository", join(bench.scratch, "repository")]);
     const settings = [
       `server: ${server.url}`,
       "repository: repository",
       "backup: {every: 1m}",
       "drill: {every: never}",
     ];
+    // The agent is always this project's build.
+    process.env.RELIGHT_IS_BUILT = "1";
     await using running = new AgentProcess(bench.scratch, join(bench.scratch, "relight.yaml"), [
       ...settings,
       "listen: 0",
@@ -34,8 +36,8 @@ export const agent: BenchCase = {
       for (let index = minute % 20; index < bench.size; index += 20)
         connection.publish(`${smallStream(index)}.0`, "changed");
     }
-    const { seconds, peak } = usageOf(running.pid);
-    bench.print("processor time for each minute", seconds / minutes, "s", 6);
+    const { cpu = 0, peak = 0 } = usageOf(running.pid) ?? {};
+    bench.print("processor time for each minute", cpu / minutes, "s", 6);
     bench.print("  memory", peak / 2 ** 20, "MiB", 256);
     bench.print("  backups", running.lines.filter(({ type }) => type === "backup").length, "objects");
     const others = running.lines.filter(({ type }) => ["trouble", "backup-failed", "alarm"].includes(type));
@@ -43,12 +45,3 @@ export const agent: BenchCase = {
     await connection.close();
   },
 };
-
-/** Of a process on Linux. */
-function usageOf(pid: number): { readonly seconds: number; readonly peak: number } {
-  const fields = readFileSync(`/proc/${pid}/stat`, "utf8")
-    .replace(/^.*\) /, "")
-    .split(" ");
-  const [, kibibytes] = /VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8")) ?? [];
-  return { seconds: (Number(fields[11]) + Number(fields[12])) / 100, peak: Number(kibibytes) * 1024 };
-}

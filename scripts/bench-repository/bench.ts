@@ -1,6 +1,8 @@
-import { readdir, stat } from "node:fs/promises";
+import { mkdirSync } from "node:fs";
+import { readdir, readlink, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { type Measured, measure } from "../measure-command.ts";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Measured, measure, median, usageOf } from "../measure-command.ts";
 
 export interface BenchCase {
   /** What the size counts: "small streams in one account". */
@@ -10,57 +12,147 @@ export interface BenchCase {
   run(bench: Bench): Promise<void>;
 }
 
-export type Unit = "s" | "MiB" | "KB" | "objects";
+export interface BenchOptions {
+  /** The path of bin/relight.js. */
+  readonly program: string;
+  /** The path of the `nats` CLI. */
+  readonly nats: string;
+  readonly size: number;
+  /** How often a comparison is repeated. */
+  readonly rounds: number;
+  /** A directory that is removed afterwards. */
+  readonly scratch: string;
+}
+
+export interface RunOptions {
+  /** The processes whose processor time counts as the server's. */
+  readonly servers?: readonly { readonly pid: number }[];
+  /** The exit code that the command must have. Default: 0. */
+  readonly code?: number;
+}
+
+export interface Run extends Measured {
+  readonly serverCpu: number;
+  /** The most bytes that were seen in TMPDIR. */
+  readonly temporary: number;
+}
+
+export type Unit = "s" | "MiB" | "KB" | "bytes" | "objects" | "requests" | "times";
 
 /** The most that a command may take. */
 export interface Goals {
+  /** A multiple of the wall time of the `nats` CLI. */
+  readonly times?: number | undefined;
   readonly seconds?: number | undefined;
   readonly mebibytes?: number | undefined;
+  readonly temporary?: number | undefined;
 }
+
+export const password = "of the benchmark";
 
 /** Runs commands for a case, and prints each figure beside its goal. */
 export class Bench {
   readonly size: number;
-  /** A directory that is removed afterwards. */
+  readonly rounds: number;
   readonly scratch: string;
-  readonly #relight: readonly string[];
+  readonly #options: BenchOptions;
+  readonly #temporary: string;
 
-  /** `relight`: the command with its first arguments. */
-  constructor(relight: readonly string[], { size, scratch }: { readonly size: number; readonly scratch: string }) {
-    this.#relight = relight;
-    this.size = size;
-    this.scratch = scratch;
-  }
-
-  /** Runs `relight`, and prints what it took. Throws if it fails. */
-  async run(what: string, args: readonly string[], { seconds, mebibytes }: Goals = {}): Promise<Measured> {
-    const measured = await this.measure(args);
-    this.print(what, measured.seconds, "s", seconds);
-    this.print("  processor time", measured.cpu, "s");
-    this.print("  memory", measured.peak / 2 ** 20, "MiB", mebibytes);
-    return measured;
+  constructor(options: BenchOptions) {
+    this.#options = options;
+    this.size = options.size;
+    this.rounds = options.rounds;
+    this.scratch = options.scratch;
+    this.#temporary = join(options.scratch, "tmp");
+    mkdirSync(this.#temporary);
   }
 
   /** Runs `relight`, and prints nothing. Throws if it fails. */
-  async measure(args: readonly string[]): Promise<Measured> {
-    const measured = await measure([...this.#relight, ...args]);
-    if (measured.code !== 0) throw new Error(`relight ${args.join(" ")}: ${measured.said}`);
-    return measured;
+  relight(args: readonly string[], options: RunOptions = {}): Promise<Run> {
+    return this.#measure([process.execPath, this.#options.program, ...args], options);
+  }
+
+  /** Runs the `nats` CLI, and prints nothing. Throws if it fails. */
+  nats(args: readonly string[], options: RunOptions = {}): Promise<Run> {
+    return this.#measure([this.#options.nats, "--timeout", "60s", ...args], options);
+  }
+
+  /** Runs `relight`, and prints what it took. Throws if it fails. */
+  async run(what: string, args: readonly string[], goals: Goals = {}): Promise<void> {
+    this.compare(what, [await this.relight(args)], [], goals);
+  }
+
+  /** Prints the medians of Relight's runs, beside those of the CLI if there are any. */
+  compare(what: string, ours: readonly Run[], theirs: readonly Run[], goals: Goals = {}): void {
+    const middle = (runs: readonly Run[], of: "seconds" | "cpu" | "serverCpu"): number =>
+      median(runs.map((run) => run[of]));
+    const time = (title: string, of: "seconds" | "cpu" | "serverCpu", goal?: number): void => {
+      const peer = theirs.length > 0 ? `   nats ${middle(theirs, of).toFixed(2).padStart(6)} s` : "";
+      console.log(line(title, middle(ours, of), "s", goal) + peer);
+    };
+    time(what, "seconds", goals.seconds);
+    if (theirs.length > 0)
+      this.print("  against nats", middle(ours, "seconds") / middle(theirs, "seconds"), "times", goals.times);
+    time("  processor time", "cpu");
+    if (middle(ours, "serverCpu") > 0) time("  processor time of the server", "serverCpu");
+    this.print("  memory", Math.max(...ours.map(({ peak }) => peak)) / 2 ** 20, "MiB", goals.mebibytes);
+    this.print("  temporary space", Math.max(...ours.map(({ temporary }) => temporary)), "bytes", goals.temporary);
   }
 
   /** `goal`: the most that it may be. */
   print(what: string, value: number, unit: Unit, goal?: number | undefined): void {
-    const measured = `${value.toFixed(unit === "s" ? 1 : 0)} ${unit}`.padStart(15);
-    const beside =
-      goal === undefined ? "" : `   at most ${+goal.toPrecision(3)} ${unit}${value > goal ? ": MISSED" : ""}`;
-    console.log(`${what.padEnd(35)}${measured}${beside}`);
+    console.log(line(what, value, unit, goal));
   }
+
+  async #measure(command: readonly string[], { servers = [], code = 0 }: RunOptions): Promise<Run> {
+    const serverCpu = (): number => servers.reduce((sum, { pid }) => sum + (usageOf(pid)?.cpu ?? 0), 0);
+    // The user's contexts and notes must neither change a run nor be changed by it.
+    const kept = Object.entries(process.env).filter(([name]) => !name.startsWith("NATS_"));
+    const home = { XDG_CONFIG_HOME: this.scratch, XDG_STATE_HOME: this.scratch, TMPDIR: this.#temporary };
+    const env = { ...Object.fromEntries(kept), ...home, RELIGHT_PASSWORD: password };
+    const before = serverCpu();
+    let pid = 0;
+    let temporary = 0;
+    const running = measure(command, {
+      env,
+      onStart: (started) => {
+        pid = started;
+      },
+    });
+    let measured: Measured | undefined;
+    while (measured === undefined) {
+      temporary = Math.max(temporary, await spaceIn(this.#temporary, pid));
+      measured = await Promise.race([running, sleep(100, undefined)]);
+    }
+    if (measured.code !== code) throw new Error(`${command.join(" ")}: exit code ${measured.code}: ${measured.said}`);
+    return { ...measured, serverCpu: serverCpu() - before, temporary };
+  }
+}
+
+function line(what: string, value: number, unit: Unit, goal: number | undefined): string {
+  const digits = unit === "s" || unit === "times" ? 2 : 0;
+  const beside = goal === undefined ? "" : `   at most ${+goal.toPrecision(3)}${value > goal ? ": MISSED" : ""}`;
+  return `${what.padEnd(36)}${value.toFixed(digits).padStart(11)} ${unit}${beside}`;
+}
+
+/** The bytes below a directory, also in files that a process has deleted there and still holds open. */
+async function spaceIn(directory: string, pid: number): Promise<number> {
+  // Files come and go while they are counted.
+  let { bytes } = await sizeOf(directory).catch(() => ({ bytes: 0 }));
+  for (const descriptor of await readdir(`/proc/${pid}/fd`).catch(() => [])) {
+    const path = `/proc/${pid}/fd/${descriptor}`;
+    const target = await readlink(path).catch(() => "");
+    if (target.startsWith(directory) && target.endsWith(" (deleted)")) bytes += await bytesOf(path);
+  }
+  return bytes;
 }
 
 /** The files below a directory, and their bytes. */
 export async function sizeOf(directory: string): Promise<{ readonly files: number; readonly bytes: number }> {
   const entries = await readdir(directory, { recursive: true, withFileTypes: true });
   const files = entries.filter((entry) => entry.isFile());
-  const sizes = await Promise.all(files.map(async (file) => (await stat(join(file.parentPath, file.name))).size));
+  const sizes = await Promise.all(files.map((file) => bytesOf(join(file.parentPath, file.name))));
   return { files: files.length, bytes: sizes.reduce((sum, size) => sum + size, 0) };
 }
+
+const bytesOf = async (path: string): Promise<number> => (await stat(path).catch(() => undefined))?.size ?? 0;

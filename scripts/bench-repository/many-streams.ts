@@ -16,7 +16,7 @@ export const manyStreams: BenchCase = {
     const place = join(bench.scratch, "repository");
     const repository = ["--repository", place];
     const both = [...repository, "--server", server.url];
-    await bench.run("init", ["init", ...repository]);
+    await bench.relight(["init", ...repository]);
     await bench.run("first backup", ["backup", ...both], { mebibytes });
     const first = await sizeOf(place);
     bench.print("  stored", first.bytes / 1000, "KB");

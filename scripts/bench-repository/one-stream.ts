@@ -4,7 +4,7 @@ import { LocalServer } from "../../src/drill/servers/local-server.ts";
 import { fillStream } from "../../test/support/fill.ts";
 import { publishAll } from "../../test/support/publish.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
-import { measure, median, onPath } from "../measure-command.ts";
+import { median } from "../measure-command.ts";
 import { type Bench, type BenchCase, sizeOf } from "./bench.ts";
 
 const days = 30;
@@ -65,17 +65,27 @@ export const largeBucket: BenchCase = {
   run: (bench) => measureDays(bench, bucket),
 };
 
-/** Backs the stream up on many days, and compares that with one backup of the `nats` CLI, if that is installed. */
+/** Backs the stream up on many days, and compares that with one backup of the `nats` CLI. */
 async function measureDays(bench: Bench, load: Load): Promise<void> {
   await using server = await LocalServer.start({ version: "2.15" });
   const connection = await connect({ servers: server.url });
   try {
     await load.fill(connection, bench.size);
-    const peer = await measurePeer(bench, server.url, load.stream);
+    const directory = join(bench.scratch, "nats");
+    const peer = await bench.nats([
+      "--server",
+      server.url,
+      "backup",
+      "stream",
+      load.stream,
+      directory,
+      "--no-progress",
+    ]);
+    const peerBytes = (await sizeOf(directory)).bytes;
     const place = join(bench.scratch, "repository");
     const both = ["--repository", place, "--server", server.url];
-    await bench.run("init", ["init", "--repository", place]);
-    await bench.run("first backup", ["backup", ...both], { seconds: peer && 1.3 * peer.seconds });
+    await bench.relight(["init", "--repository", place]);
+    bench.compare("first backup", [await bench.relight(["backup", ...both])], [peer], { times: 1.3 });
     const first = await sizeOf(place);
     bench.print("  stored", first.bytes / 2 ** 20, "MiB");
     await bench.run("backup without a change", ["backup", ...both]);
@@ -87,40 +97,15 @@ async function measureDays(bench: Bench, load: Load): Promise<void> {
     let { bytes } = unchanged;
     for (let day = 1; day <= days; day++) {
       await load.change(connection, bench.size, day);
-      times.push((await bench.measure(["backup", ...both])).seconds);
+      times.push((await bench.relight(["backup", ...both])).seconds);
       const after = await sizeOf(place);
       added.push(after.bytes - bytes);
       bytes = after.bytes;
     }
-    bench.print("backup after a change of 1 %", median(times), "s", peer && 0.03 * peer.seconds);
+    bench.print("backup after a change of 1 %", median(times), "s", 0.03 * peer.seconds);
     bench.print("  added", (added[0] as number) / 1000, "KB", (0.012 * first.bytes) / 1000);
-    bench.print(`stored after ${days} days`, bytes / 2 ** 20, "MiB", peer && peer.bytes / 2 ** 20);
+    bench.print(`stored after ${days} days`, bytes / 2 ** 20, "MiB", peerBytes / 2 ** 20);
   } finally {
     await connection.close();
   }
-}
-
-async function measurePeer(
-  bench: Bench,
-  url: string,
-  stream: string,
-): Promise<{ readonly seconds: number; readonly bytes: number } | undefined> {
-  const cli = process.env.NATS_CLI ?? onPath("nats");
-  if (cli === undefined) return undefined;
-  const directory = join(bench.scratch, "nats");
-  const { seconds, code, said } = await measure([
-    cli,
-    "--server",
-    url,
-    "stream",
-    "backup",
-    stream,
-    directory,
-    "--no-progress",
-  ]);
-  if (code !== 0) throw new Error(`nats stream backup: ${said}`);
-  const { bytes } = await sizeOf(directory);
-  bench.print("nats stream backup", seconds, "s");
-  bench.print("  stored", bytes / 2 ** 20, "MiB");
-  return { seconds, bytes };
 }

@@ -144,7 +144,14 @@ export class UnrulyS3 implements AsyncDisposable {
   }
 }
 
-const etagOf = (bytes: Uint8Array): string => `"${createHash("md5").update(bytes).digest("hex")}"`;
+/** Hashing a whole pack for each request of a range would distort the benchmarks. */
+const etags = new WeakMap<Uint8Array, string>();
+
+function etagOf(bytes: Uint8Array): string {
+  const etag = etags.get(bytes) ?? `"${createHash("md5").update(bytes).digest("hex")}"`;
+  etags.set(bytes, etag);
+  return etag;
+}
 
 function send(response: ServerResponse, { status, headers, body = "" }: Answer, cut = false): void {
   const bytes = Buffer.from(body);
