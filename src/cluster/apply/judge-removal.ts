@@ -1,5 +1,5 @@
 import { keepsUp } from "../../jetstream/keeps-up.ts";
-import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { candidates } from "../plan/candidates.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import { isGivenUp } from "../plan/find-losses.ts";
@@ -17,9 +17,9 @@ export function judgeRemoval({ target }: PlanStep, before: View, now: View): rea
   if (server === null) return [];
   const lacks: string[] = [];
   if (now.meta.kind !== "led") return [now.meta.why || "no server leads the meta group"];
-  const standing = now.servers.get(server);
-  const back = standing?.kind === "alive" || standing?.kind === "starting" || standing?.kind === "disabled";
-  if (standing?.member) lacks.push(back ? `${server} is back and is a member again` : `${server} is still a member`);
+  const health = now.servers.get(server);
+  const back = health?.kind === "alive" || health?.kind === "starting" || health?.kind === "disabled";
+  if (health?.member) lacks.push(back ? `${server} is back and is a member again` : `${server} is still a member`);
   const given = new Set(
     before.streams
       .filter((stream) => stream.kind === "lost" || stream.kind === "unplaced" || isGivenUp(before, stream))
@@ -40,7 +40,7 @@ export function judgeRemoval({ target }: PlanStep, before: View, now: View): rea
   return lacks;
 }
 
-function streamLacks(stream: StreamStanding, before: View, now: View): readonly string[] {
+function streamLacks(stream: StreamHealth, before: View, now: View): readonly string[] {
   const { key, leader, alive, dead, peers, group, wanted, moving, seen } = stream;
   // The stream has no quorum because of other dead servers. Their removal makes it whole.
   if (leader === null && dead.length > 0) return [];
@@ -63,7 +63,7 @@ function streamLacks(stream: StreamStanding, before: View, now: View): readonly 
 const isAnswering = ({ servers }: View, name: string): boolean =>
   ["alive", "starting"].includes(servers.get(name)?.kind ?? "");
 
-function consumerLacks({ key, seen, leader }: StreamStanding, server: string, struck: boolean): readonly string[] {
+function consumerLacks({ key, seen, leader }: StreamHealth, server: string, struck: boolean): readonly string[] {
   if (seen === null || leader === null) return [];
   return seenOr(seen.consumers, []).flatMap((consumer) => {
     const name = `consumer ${key} > ${consumer.name}`;

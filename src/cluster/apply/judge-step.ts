@@ -1,5 +1,5 @@
 import { keepsUp } from "../../jetstream/keeps-up.ts";
-import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { candidates } from "../plan/candidates.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import type { View } from "../plan/view.ts";
@@ -74,7 +74,7 @@ function isCopying({ target }: PlanStep, { streams }: View): boolean {
 const keyOf = ({ target }: PlanStep): string => `${target.account}/${target.stream}`;
 
 /** Only streams that their account lists. Those that only the ledger remembers do not exist. */
-function find(step: PlanStep, { streams }: View): StreamStanding | undefined {
+function find(step: PlanStep, { streams }: View): StreamHealth | undefined {
   return streams.find(({ key, seen }) => key === keyOf(step) && seen !== null);
 }
 
@@ -86,12 +86,12 @@ function goneLacks(step: PlanStep, now: View): readonly string[] {
   return find(step, now) === undefined ? [] : [`${keyOf(step)} is still there`];
 }
 
-function ofStream(step: PlanStep, now: View, judge: (stream: StreamStanding) => readonly string[]): readonly string[] {
+function ofStream(step: PlanStep, now: View, judge: (stream: StreamHealth) => readonly string[]): readonly string[] {
   const stream = find(step, now);
   return stream === undefined ? [`${keyOf(step)} does not answer`] : judge(stream);
 }
 
-function leaderLacks({ key, leader, alive, dead, peers }: StreamStanding): readonly string[] {
+function leaderLacks({ key, leader, alive, dead, peers }: StreamHealth): readonly string[] {
   if (leader === null) return [`${key} has no leader`];
   const behind = peers.filter(({ name, standing }) => {
     return alive.includes(name ?? "") && !dead.includes(name ?? "") && isSeen(standing) && !keepsUp(standing);
@@ -106,7 +106,7 @@ function consumerLacks({ target }: PlanStep, now: View): readonly string[] {
   return consumer && seenOr(consumer.leader, null) !== null ? [] : [`${target.consumer} has no leader`];
 }
 
-function replicaLacks(step: PlanStep, before: View, now: View, stream: StreamStanding): readonly string[] {
+function replicaLacks(step: PlanStep, before: View, now: View, stream: StreamHealth): readonly string[] {
   const { key, group, moving, seen } = stream;
   const lacks = [...leaderLacks(stream)];
   const wanted = step.arguments.replicas ?? stream.settings?.replicas ?? stream.wanted ?? 1;
@@ -125,7 +125,7 @@ function replicaLacks(step: PlanStep, before: View, now: View, stream: StreamSta
   return [...lacks, ...lessThanBefore(stream, before)];
 }
 
-function droppedLacks({ target, arguments: { lastSeq } }: PlanStep, stream: StreamStanding): readonly string[] {
+function droppedLacks({ target, arguments: { lastSeq } }: PlanStep, stream: StreamHealth): readonly string[] {
   const { key, group, alive, quorum, leader, state } = stream;
   if (target.server !== null && group?.includes(target.server)) return [`${key} still has the peer ${target.server}`];
   // Too few of the other peers may be alive to elect a leader. A later step scales the stream down.
@@ -134,7 +134,7 @@ function droppedLacks({ target, arguments: { lastSeq } }: PlanStep, stream: Stre
   return less ? [`${key} ends at sequence ${state?.lastSeq ?? "?"}, but ended at ${lastSeq} before`] : [];
 }
 
-function survivorLacks(step: PlanStep, before: View, stream: StreamStanding): readonly string[] {
+function survivorLacks(step: PlanStep, before: View, stream: StreamHealth): readonly string[] {
   const { key, leader, alive, state } = stream;
   if (leader === null || !alive.includes(leader)) return [`${key} has no leader that answers`];
   const wanted = step.arguments.lastSeq;

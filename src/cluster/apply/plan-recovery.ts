@@ -95,7 +95,7 @@ export function planWithDoubts(request: PlanRequest): ClusterPlan {
   const plan = planCluster(request);
   if (plan.outlook !== "whole") return plan;
   const steps = lessThanBackups(viewOf(request))
-    .filter(({ standing }) => standing !== null)
+    .filter(({ health }) => health !== null)
     .map(({ account, name, key, text }) =>
       ask(`missing:${key}`, text, missingHint(key), { target: { account, stream: name } }),
     );

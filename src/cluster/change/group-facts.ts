@@ -1,7 +1,7 @@
 import { RelightError } from "../../errors.ts";
 import { keepsUp } from "../../jetstream/keeps-up.ts";
 import { nameList } from "../../text.ts";
-import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { candidates } from "../plan/candidates.ts";
 import type { Blocker, PlanStep } from "../plan/cluster-plan.ts";
 import type { View } from "../plan/view.ts";
@@ -11,7 +11,7 @@ import type { StreamChange } from "./stream-change.ts";
 /** Plans one kind of change, and adds the reasons against it to `blockers`. */
 export type PlanVerb<Verb extends StreamChange["verb"]> = (
   view: View,
-  stream: StreamStanding,
+  stream: StreamHealth,
   change: Extract<StreamChange, { readonly verb: Verb }>,
   blockers: Blocker[],
 ) => PlanStep;
@@ -19,7 +19,7 @@ export type PlanVerb<Verb extends StreamChange["verb"]> = (
 export const block = (code: string, text: string, hint: string): Blocker => ({ code, text, cure: hint });
 
 /** Why no other server can take a replica; empty: one can, or the servers could not be asked. */
-export function noCandidate(view: View, stream: StreamStanding, drops = ""): readonly Blocker[] {
+export function noCandidate(view: View, stream: StreamHealth, drops = ""): readonly Blocker[] {
   if (!isSeen(view.request.picture.later.sight.system)) return [];
   const { names, refusals, need } = candidates(view, stream, stream.group ?? []);
   if (names.length > 0) return [];
@@ -29,19 +29,19 @@ export function noCandidate(view: View, stream: StreamStanding, drops = ""): rea
 }
 
 /** For a person: the servers that could take the replica. */
-export function possibleServers(view: View, stream: StreamStanding): string {
+export function possibleServers(view: View, stream: StreamHealth): string {
   const { names } = candidates(view, stream, stream.group ?? []);
   return names.length === 0 ? "no server" : names.length === 1 ? (names[0] ?? "") : `one of ${nameList(names)}`;
 }
 
 /** For a person: where a stream is. */
-export const placesOf = ({ key, group, leader }: StreamStanding): string =>
+export const placesOf = ({ key, group, leader }: StreamHealth): string =>
   `${key}: on ${nameList(group ?? [])}${leader === null ? "" : `, ${leader} leads`}`;
 
 /** A member of the stream's group by its name or peer id. */
 export function memberOf(
   view: View,
-  { key, group, peers }: StreamStanding,
+  { key, group, peers }: StreamHealth,
   word: string,
 ): { readonly server: string; readonly peer: string } {
   const server = [...view.servers.values()].find(({ name, peer }) => name === word || peer === word);
@@ -57,7 +57,7 @@ export function memberOf(
  * Replicas that answer and have everything that the leader has, including the leader. If servers cannot be asked, the
  * leader's report counts.
  */
-export function keepingUp(view: View, { peers, alive, leader, group }: StreamStanding): readonly string[] {
+export function keepingUp(view: View, { peers, alive, leader, group }: StreamHealth): readonly string[] {
   const asked = isSeen(view.request.picture.later.sight.system);
   const answers = (name: string): boolean => !asked || alive.includes(name);
   if (peers.length === 0) return (group ?? []).filter(answers);

@@ -1,10 +1,10 @@
-import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
 
 /**
  * The only replica that has less than its leader, while all others equal the leader. Replacing it loses nothing. null:
  * several replicas differ, or this one has something that the leader lacks.
  */
-export function lackingReplica({ replicas, leader }: StreamStanding): string | null {
+export function lackingReplica({ replicas, leader }: StreamHealth): string | null {
   const led = replicas.find(({ server }) => server === leader);
   if (led === undefined) return null;
   const [odd, ...more] = replicas.filter((one) => {

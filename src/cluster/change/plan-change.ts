@@ -1,6 +1,6 @@
 import { RelightError } from "../../errors.ts";
 import { shellCommand } from "../../shell-command.ts";
-import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { Blocker } from "../plan/cluster-plan.ts";
 import type { PlanRequest } from "../plan/plan-request.ts";
 import { type View, viewOf } from "../plan/view.ts";
@@ -35,7 +35,7 @@ const verbs: { readonly [Verb in StreamChange["verb"]]: PlanVerb<Verb> } = {
 };
 
 /** Finds the stream in the account of the credential. Other accounts may have one of the same name. */
-function findStream(view: View, name: string): StreamStanding {
+function findStream(view: View, name: string): StreamHealth {
   const { later } = view.request.picture;
   const own = isSeen(later.sight.account) ? later.sight.account : null;
   const named = view.streams.filter((stream) => stream.name === name && stream.seen !== null);
@@ -46,7 +46,7 @@ function findStream(view: View, name: string): StreamStanding {
 }
 
 /** Reasons against any change of this group. */
-function generalBlockers(view: View, stream: StreamStanding, change: StreamChange): readonly Blocker[] {
+function generalBlockers(view: View, stream: StreamHealth, change: StreamChange): readonly Blocker[] {
   const { key, leader, moving, divergence, seen } = stream;
   const found: Blocker[] = [];
   for (const text of view.hold) {

@@ -1,6 +1,6 @@
 import { shellCommand } from "../../shell-command.ts";
 import { nameList } from "../../text.ts";
-import type { ServerStanding } from "../diagnose/server-standing.ts";
+import type { ServerHealth } from "../diagnose/server-health.ts";
 import { candidates } from "../plan/candidates.ts";
 import type { Blocker, ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import type { PlanRequest } from "../plan/plan-request.ts";
@@ -10,7 +10,7 @@ import { block } from "./group-facts.ts";
 
 /** What the plan says about the removal of one server. */
 export interface ServerRemoval {
-  readonly server: ServerStanding | null;
+  readonly server: ServerHealth | null;
   /** null: the plan has no such step. */
   readonly step: PlanStep | null;
   /** Why it should not be removed now. Empty: it can be. */
@@ -53,7 +53,7 @@ export function judgeServerRemoval(word: string, request: PlanRequest, plan: Clu
   return { server, step, blockers, absolute: blockers.some(({ code }) => absoluteCodes.has(code)), fates, lost };
 }
 
-function whyNoStep({ name, kind }: ServerStanding, plan: ClusterPlan): readonly Blocker[] {
+function whyNoStep({ name, kind }: ServerHealth, plan: ClusterPlan): readonly Blocker[] {
   if (kind === "alive" || kind === "starting" || kind === "disabled") {
     const hint = `Only a server that is stopped for good may be removed. To empty it first: ${shellCommand`relight cluster apply --drain ${name}`}`;
     return [block("answers", `${name} answers`, hint)];

@@ -3,7 +3,7 @@ import type { Light } from "../state/light.ts";
 import type { Sample } from "../state/picture.ts";
 import { slackOf } from "../state/quorum.ts";
 import { isSeen, isUnseen } from "../state/unseen.ts";
-import { claimants } from "./meta-standing.ts";
+import { claimants } from "./meta-health.ts";
 
 export interface MetaVerdict {
   readonly light: Light;

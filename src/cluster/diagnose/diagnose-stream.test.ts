@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { sketchPeer, sketchPicture, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
-import type { PeerStanding } from "../../jetstream/keeps-up.ts";
+import type { PeerHealth } from "../../jetstream/keeps-up.ts";
 import type { ReplicaPicture, Sight, StreamPicture } from "../state/picture.ts";
 import { isSeen, type Unseen } from "../state/unseen.ts";
 import { diagnoseStream, diagnoseStreams, type StreamState } from "./diagnose-stream.ts";
@@ -172,7 +172,7 @@ describe("diagnoseStream", () => {
 
   it("calls a follower behind if it lacks more than the messages in flight", () => {
     const stream = sketchStream("S", whole);
-    const stateWith = (standing: PeerStanding): StreamState => {
+    const stateWith = (standing: PeerHealth): StreamState => {
       const peers = whole.peers.map((sketch) => ({ ...sketchPeer(sketch), ...(sketch === "+n2" ? { standing } : {}) }));
       return diagnoseStream({ ...stream, peers }, sketchSample(three, [])).state;
     };

@@ -1,5 +1,5 @@
 import { peerIdOf } from "../state/peer-id.ts";
-import type { HealthPicture, JetStreamPicture, ServerPicture } from "../state/server-picture.ts";
+import type { JetStreamPicture, ObservedHealthz, ServerPicture } from "../state/server-picture.ts";
 import { isSeen, isUnseen, type Known, type Unseen } from "../state/unseen.ts";
 import type { HealthzAnswer, JszAnswer, StatszAnswer } from "./server-answers.ts";
 import type { ServerView, SystemView } from "./system-view.ts";
@@ -24,7 +24,7 @@ function pictureServer({ ping, jsz, health }: ServerView, askedAt: number, answe
     // The server wrote its time between request and answer. A time in between is no skew.
     clockSkewMs: outside(Date.parse(time), askedAt, answeredAt),
     jetstream: pictureJetStream(ping, jsz),
-    health: isUnseen(health) ? health : pictureHealth(health),
+    health: isUnseen(health) ? health : describeHealthz(health),
   };
 }
 
@@ -62,7 +62,7 @@ function amount(value = 0): number {
   return value > 2 ** 62 ? 0 : value;
 }
 
-function pictureHealth({ status, error, errors }: HealthzAnswer): HealthPicture {
+function describeHealthz({ status, error, errors }: HealthzAnswer): ObservedHealthz {
   // Sorted, because servers report them in any order, and a watch would take that for a change.
   const told = errors?.map((one) => one.error).sort() ?? (error ? [error] : []);
   return { ok: status === "ok", errors: told.length === 0 && status !== "ok" ? [status] : told };

@@ -1,6 +1,6 @@
 import { groupDigits, nameList } from "../../text.ts";
-import type { ServerStanding } from "../diagnose/server-standing.ts";
-import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import type { ServerHealth } from "../diagnose/server-health.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isSeen, seenOr } from "../state/unseen.ts";
 import { serversOfKind, type View } from "./view.ts";
 
@@ -28,7 +28,7 @@ export interface Candidates {
  */
 export function candidates(
   view: View,
-  stream: StreamStanding,
+  stream: StreamHealth,
   retained: readonly string[],
   promised: ReadonlyMap<string, number> = new Map(),
 ): Candidates {
@@ -70,12 +70,12 @@ function uniqueNeed(unique: string, retained: readonly string[]): string {
 }
 
 /** The bytes that one replica has on disk; 0: not known. */
-export function heldBytes({ settings, state, replicas, remembered }: StreamStanding): number {
+export function heldBytes({ settings, state, replicas, remembered }: StreamHealth): number {
   if ((settings?.storage ?? remembered?.storage) === "memory") return 0;
   return (state ?? replicas[0]?.state ?? remembered?.counters)?.bytes ?? 0;
 }
 
-function hasRoom({ name, seen }: ServerStanding, bytes: number, promised: ReadonlyMap<string, number>): boolean {
+function hasRoom({ name, seen }: ServerHealth, bytes: number, promised: ReadonlyMap<string, number>): boolean {
   const jetstream = seen !== null && isSeen(seen.jetstream) ? seen.jetstream : null;
   return jetstream !== null && bytes + (promised.get(name) ?? 0) <= jetstream.freeStorage;
 }
@@ -88,7 +88,7 @@ interface Requirements {
   readonly retained: readonly string[];
 }
 
-function refusal(view: View, server: ServerStanding, required: Requirements): string | null {
+function refusal(view: View, server: ServerHealth, required: Requirements): string | null {
   if (!server.member) return "is not a member of the meta group";
   if (view.request.words.drain.includes(server.name)) return "is being drained";
   const { seen } = server;

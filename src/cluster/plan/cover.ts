@@ -60,8 +60,8 @@ export function coverOf(view: View, account: string, name: string, which: "last"
   const owed = remembered?.owed ?? null;
   const times = history === null || created === null ? [] : [...knownTimes(history), ...origins];
   const { backup, own } = bestBackup(view, account, name, { times, baseline, owed });
-  const standing = view.standings.get(key);
-  const movedFrom = standing?.movedFrom ?? [];
+  const health = view.streamsByKey.get(key);
+  const movedFrom = health?.movedFrom ?? [];
   const complete = own && backup !== null && backup.lastSeq >= (owed?.lastSeq ?? baseline?.lastSeq ?? 0);
   // The operator agreed to an owed restore before the last replica was given up.
   const covered = complete && (owed !== null || (movedFrom.length === 0 && baseline !== null));
@@ -69,7 +69,7 @@ export function coverOf(view: View, account: string, name: string, which: "last"
   const age = (time: string | null): number =>
     time === null ? Number.POSITIVE_INFINITY : Date.parse(now) - Date.parse(time);
   // If nobody knows where the stream was, it may have been on any server that is gone.
-  const unplaced = standing?.kind === "unplaced";
+  const unplaced = health?.kind === "unplaced";
   const homes = unplaced ? serversOfKind(view, "gone").map((server) => server.name) : (remembered?.servers ?? []);
   const silent = homes.flatMap((server) => {
     const home = view.servers.get(server);

@@ -1,5 +1,5 @@
 import { shellCommand } from "../../shell-command.ts";
-import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { type LedgerStream, streamKey } from "../state/ledger.ts";
 import { isSeen } from "../state/unseen.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
@@ -13,7 +13,7 @@ export interface Loss {
   readonly account: string;
   readonly name: string;
   readonly key: string;
-  readonly standing: StreamStanding | null;
+  readonly health: StreamHealth | null;
   readonly why: string;
   readonly blockers: readonly Blocker[];
   /** A stream with this name must be deleted first: the dead one, or the empty one that took its place. */
@@ -33,10 +33,9 @@ export interface Loss {
  */
 export function findLosses(view: View): readonly Loss[] {
   const losses = new Map<string, Loss>();
-  const { standings } = view;
   const everyServer = [...view.servers.keys()];
   for (const known of view.memory.values()) {
-    const loss = cutOffLoss(view, known, standings.get(streamKey(known.account, known.name)) ?? null);
+    const loss = cutOffLoss(view, known, view.streamsByKey.get(streamKey(known.account, known.name)) ?? null);
     if (loss !== null) losses.set(loss.key, loss);
   }
   for (const stream of view.streams) {
@@ -48,7 +47,7 @@ export function findLosses(view: View): readonly Loss[] {
         ? `${key} lost its last replica when ${owed.because}`
         : `every replica of ${key} was on ${servers.join(", ")}, which was removed`;
       const why = `${because}, and the stream in its place is empty`;
-      losses.set(key, { account, name, key, standing: stream, why, blockers: [], stub: true });
+      losses.set(key, { account, name, key, health: stream, why, blockers: [], stub: true });
     }
     if (stream.kind !== "lost" && stream.kind !== "unplaced") continue;
     const home = group ?? everyServer;
@@ -57,12 +56,12 @@ export function findLosses(view: View): readonly Loss[] {
     if (group === null && !everyServer.some((server) => view.servers.get(server)?.kind === "gone")) continue;
     const where = group === null ? "a server that is gone, because no living server has it" : group.join(", ");
     const why = `every replica of ${key} was on ${where}`;
-    losses.set(key, { account, name, key, standing: stream, why, blockers: [], stub: true });
+    losses.set(key, { account, name, key, health: stream, why, blockers: [], stub: true });
   }
   for (const { kind, account, stream: name, text, certain } of view.regressions) {
     const key = streamKey(account, name);
     if (kind === "consumer-reset" || !certain || losses.has(key)) continue;
-    const standing = standings.get(key) ?? null;
+    const health = view.streamsByKey.get(key) ?? null;
     const home = view.memory.get(key)?.servers ?? [];
     const silent = home.filter((server) => mayReturn(view, server));
     const blockers: Blocker[] = [];
@@ -76,7 +75,7 @@ export function findLosses(view: View): readonly Loss[] {
         "Start it with its disk first, or pass --gone if it will not come back.",
       );
     }
-    const messages = standing?.state?.messages ?? 0;
+    const messages = health?.state?.messages ?? 0;
     const isOwed = view.memory.get(key)?.owed != null;
     // A deletion by Relight counts like --restore, but not if new messages arrived under the name since.
     const named = mayRestoreUnasked(view, key) && (messages === 0 || view.request.words.restore.includes(key));
@@ -95,19 +94,19 @@ export function findLosses(view: View): readonly Loss[] {
       account,
       name,
       key,
-      standing,
+      health,
       why: text,
       blockers,
       stub: kind !== "vanished",
-      anew: kind === "recreated" && (standing?.state?.lastSeq ?? 0) > 0,
+      anew: kind === "recreated" && (health?.state?.lastSeq ?? 0) > 0,
       another: kind === "recreated",
     });
   }
-  for (const { account, name, key, standing, same, text, backup } of lessThanBackups(view)) {
-    if (losses.has(key) || standing === null || !(same || view.request.words.restore.includes(key))) continue;
+  for (const { account, name, key, health, same, text, backup } of lessThanBackups(view)) {
+    if (losses.has(key) || health === null || !(same || view.request.words.restore.includes(key))) continue;
     const named = view.request.words.restore.includes(key);
-    const blockers = (standing.state?.messages ?? 0) > 0 && !named ? [writtenSince(key)] : [];
-    losses.set(key, { account, name, key, standing, why: text, blockers, stub: true, another: !same, shownBy: backup });
+    const blockers = (health.state?.messages ?? 0) > 0 && !named ? [writtenSince(key)] : [];
+    losses.set(key, { account, name, key, health, why: text, blockers, stub: true, another: !same, shownBy: backup });
   }
   for (const loss of onlyInBackups(view)) if (!losses.has(loss.key)) losses.set(loss.key, loss);
   return [...losses.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
@@ -133,7 +132,7 @@ function onlyInBackups(view: View): readonly Loss[] {
     return unknown.map((key): Loss => {
       const name = key.slice(account.length + 1);
       const why = `you asked to restore ${key}, which neither the cluster nor the ledger knows`;
-      return { account, name, key, standing: null, why, blockers: [], stub: false };
+      return { account, name, key, health: null, why, blockers: [], stub: false };
     });
   });
 }
@@ -142,7 +141,7 @@ function onlyInBackups(view: View): readonly Loss[] {
  * Relight removed every server that had the stream, and no living server holds anything of it. The cluster creates an
  * empty stream in its place, which need not be waited for. Once that has a leader, it is reported as a regression.
  */
-export function isGivenUp(view: View, { key, leader, seen, group }: StreamStanding): boolean {
+export function isGivenUp(view: View, { key, leader, seen, group }: StreamHealth): boolean {
   const known = view.memory.get(key);
   const held = Math.max(known?.counters?.lastSeq ?? 0, known?.owed?.lastSeq ?? 0);
   if (leader !== null || seen === null || !isSeen(seen.replicas) || held === 0) return false;
@@ -168,7 +167,7 @@ function isKeptOut({ servers }: View, name: string): boolean {
 const abandonedRestoreMs = 15_000;
 
 /** The loss of a stream whose restore by Relight was cut off, as the ledger says; null: no restore was. */
-function cutOffLoss(view: View, known: LedgerStream, standing: StreamStanding | null): Loss | null {
+function cutOffLoss(view: View, known: LedgerStream, health: StreamHealth | null): Loss | null {
   const { account, name, restoringAt } = known;
   if (restoringAt == null) return null;
   const key = streamKey(account, name);
@@ -184,7 +183,7 @@ function cutOffLoss(view: View, known: LedgerStream, standing: StreamStanding | 
     until,
   });
   const cutOff = { wait: until > view.request.now ? wait : null };
-  return { account, name, key, standing, why, blockers: [], stub: true, cutOff };
+  return { account, name, key, health, why, blockers: [], stub: true, cutOff };
 }
 
 /** The operator asked to restore the stream, or Relight itself deleted it: nobody has to be asked. */
@@ -211,13 +210,13 @@ function wentWithItsHome(view: View, known: LedgerStream | undefined): boolean {
 }
 
 function mayReturn(view: View, server: string): boolean {
-  const standing = view.servers.get(server);
-  if (standing === undefined || standing.removedAt !== null) return false;
+  const health = view.servers.get(server);
+  if (health === undefined || health.removedAt !== null) return false;
   return (
-    standing.kind === "silent" ||
-    standing.kind === "contradicted" ||
-    standing.kind === "starting" ||
+    health.kind === "silent" ||
+    health.kind === "contradicted" ||
+    health.kind === "starting" ||
     // A server that is not a member never had JetStream.
-    (standing.kind === "disabled" && standing.member)
+    (health.kind === "disabled" && health.member)
   );
 }

@@ -1,6 +1,6 @@
 import { isAmong } from "../../jetstream/created-time.ts";
 import { timeText } from "../../text.ts";
-import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { streamKey } from "../state/ledger.ts";
 import type { StreamPicture } from "../state/picture.ts";
 import { creationTimes, isBackupOf, reusesSequences } from "../state/stream-identity.ts";
@@ -13,7 +13,7 @@ export interface LessThanBackup {
   readonly account: string;
   readonly name: string;
   readonly key: string;
-  readonly standing: StreamStanding | null;
+  readonly health: StreamHealth | null;
   readonly backup: BackupCover;
   /** The backup is of this stream. False: it is of an earlier stream with the same name, or nobody can tell. */
   readonly same: boolean;
@@ -45,7 +45,7 @@ function accountOf(view: View, backup: BackupCover): string | null {
   if (backup.account !== null) return backup.account;
   const owners = [...(view.owners.get(backup.stream) ?? [])];
   if (owners.length <= 1) return owners[0] ?? ownAccount(view);
-  const streams = owners.flatMap((owner) => view.standings.get(streamKey(owner, backup.stream)) ?? []);
+  const streams = owners.flatMap((owner) => view.streamsByKey.get(streamKey(owner, backup.stream)) ?? []);
   const exact = streams.filter(({ seen }) => seen && creationTimes(seen).includes(backup.created ?? ""));
   const likely = streams.filter(({ seen, state }) => seen && isBackupOf(backup, creationTimes(seen), state));
   const [only, second] = exact.length > 0 ? exact : likely;
@@ -75,7 +75,7 @@ function judgeAll(
   // The repository keeps these until a person gives them up. That somebody deleted the stream does not say so.
   const decided = since === deletedOnRequest[key] ? "" : since;
   const earlier = backups
-    .filter(({ takenAt, role }) => takenAt > decided && role === "superseded" && view.standings.has(key))
+    .filter(({ takenAt, role }) => takenAt > decided && role === "superseded" && view.streamsByKey.has(key))
     .sort((a, b) => (a.takenAt < b.takenAt ? 1 : -1));
   return [present, ...earlier.map((one) => [one])].flatMap((some) => judge(view, account, some, newest)).slice(0, 1);
 }
@@ -88,21 +88,21 @@ function judge(
 ): readonly LessThanBackup[] {
   const name = counted[0]?.stream ?? "";
   const key = streamKey(account, name);
-  const standing = view.standings.get(key) ?? null;
+  const health = view.streamsByKey.get(key) ?? null;
   const known = view.memory.get(key);
-  const overwritten = counted.find((one) => standing?.seen && beganAgain(standing.seen, one));
+  const overwritten = counted.find((one) => health?.seen && beganAgain(health.seen, one));
   const backup = overwritten ?? counted[0];
   if (backup === undefined) return [];
   const taken = `the backup of ${timeText(backup.takenAt)} has sequences up to ${backup.lastSeq}`;
-  const found = { account, name, key, standing, backup };
-  if (standing === null) {
+  const found = { account, name, key, health, backup };
+  if (health === null) {
     const complete = view.request.picture.later.accounts.some((one) => one.name === account && isSeen(one.inventory));
     // A stream that the ledger knows is reported as vanished.
     const recent = backup.role === "single" || Date.parse(backup.takenAt) >= newest - sameRunMs;
     if (!complete || !recent || known !== undefined) return [];
     return [{ ...found, same: false, text: `${key} does not exist, but ${taken}` }];
   }
-  const { leader, seen, state } = standing;
+  const { leader, seen, state } = health;
   if (leader === null || seen === null || state === null || backup.messages === 0) return [];
   const isEarlier = backup.role === "superseded";
   const same = !isEarlier && isBackupOf(backup, creationTimes(seen), state);

@@ -1,5 +1,5 @@
 import { shellCommand } from "../../shell-command.ts";
-import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { restoredUpTo } from "../state/owed-restores.ts";
 import type { Blocker } from "./cluster-plan.ts";
 import { type Cover, coverOf } from "./cover.ts";
@@ -22,24 +22,24 @@ export const blockersOf = (view: View, loss: Loss, cover: Cover): readonly Block
 ];
 
 /** A dead stream does not tell its placement, but its backup does. */
-export const placed = ({ standing }: Loss, { backup }: Cover): StreamStanding | null =>
-  standing && { ...standing, settings: standing.settings ?? backup?.settings ?? null };
+export const placed = ({ health }: Loss, { backup }: Cover): StreamHealth | null =>
+  health && { ...health, settings: health.settings ?? backup?.settings ?? null };
 
 /** A restore that was cut off leaves no more than the backup has. If there is more, a person has to decide about it. */
-function cutOffBlockers({ key, standing, cutOff }: Loss, { backup }: Cover): readonly Blocker[] {
-  const last = standing?.state?.lastSeq ?? 0;
-  const meanwhile = standing?.remembered?.owed?.meanwhile ?? [];
+function cutOffBlockers({ key, health, cutOff }: Loss, { backup }: Cover): readonly Blocker[] {
+  const last = health?.state?.lastSeq ?? 0;
+  const meanwhile = health?.remembered?.owed?.meanwhile ?? [];
   if (!cutOff || backup === null || last <= restoredUpTo({ lastSeq: backup.lastSeq, meanwhile })) return [];
   const text = `a restore of ${key} was cut off, and new messages have arrived since: the stream ends at ${last}, the backup at ${backup.lastSeq}`;
   const hint = `Check that all its messages and consumers are there; or back it up, and pass ${shellCommand`--restore ${key}`}.`;
   return [{ code: "written-since", text, cure: hint }];
 }
 
-function lackBlockers(view: View, cover: Cover, { key, standing, cutOff }: Loss): readonly Blocker[] {
+function lackBlockers(view: View, cover: Cover, { key, health, cutOff }: Loss): readonly Blocker[] {
   // If neither the cluster nor the ledger knows the stream, the backup is all there is, even after a restore that was
   // cut off.
   const known = view.memory.get(key);
-  const unknown = known === undefined ? standing === null : known.counters === null && cutOff !== undefined;
+  const unknown = known === undefined ? health === null : known.counters === null && cutOff !== undefined;
   if (cover.covered || cover.unsure || cover.released || unknown) return [];
   return [
     {

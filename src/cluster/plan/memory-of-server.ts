@@ -1,5 +1,5 @@
 import { spanText } from "../../duration.ts";
-import type { ServerStanding } from "../diagnose/server-standing.ts";
+import type { ServerHealth } from "../diagnose/server-health.ts";
 import type { View } from "./view.ts";
 
 /** How well Relight knows what was on a server that does not answer any more. */
@@ -11,7 +11,7 @@ export interface MemoryOfServer {
 }
 
 /** Relight cannot know what was written to a server between its last look and the server's death. */
-export function memoryOfServer(view: View, { name, lastSeen, aliveUntil }: ServerStanding): MemoryOfServer {
+export function memoryOfServer(view: View, { name, lastSeen, aliveUntil }: ServerHealth): MemoryOfServer {
   if (lastSeen === null) {
     return { young: false, text: `Relight never saw ${name} alive: only the accounts' own lists tell what was on it` };
   }

@@ -1,5 +1,5 @@
 import { groupDigits } from "../../text.ts";
-import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isSeen } from "../state/unseen.ts";
 import { candidates, heldBytes } from "./candidates.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
@@ -46,7 +46,7 @@ export class MissingServers {
    * can have them now. If the stream goes on without them (`goesOn`), the operator may have accepted that, but never
    * that a server is filled up.
    */
-  before(stream: StreamStanding, retained: readonly string[], count: number, goesOn: boolean): readonly string[] {
+  before(stream: StreamHealth, retained: readonly string[], count: number, goesOn: boolean): readonly string[] {
     const { key } = stream;
     this.#promise(key, heldBytes(stream), []);
     const { names, cramped, need, refusals } = candidates(this.#view, stream, retained, this.#promised);
@@ -88,7 +88,7 @@ export class MissingServers {
   }
 
   /** Whether too few living servers can take `count` replicas besides the retained ones. */
-  lacks(stream: StreamStanding, retained: readonly string[], count: number): boolean {
+  lacks(stream: StreamHealth, retained: readonly string[], count: number): boolean {
     return candidates(this.#view, stream, retained).names.length < count;
   }
 

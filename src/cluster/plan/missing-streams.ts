@@ -27,7 +27,8 @@ export function missingStreams(view: View): readonly MissingStream[] {
   }
   // A stub that does not answer shows no regression.
   for (const [key, known] of view.memory) {
-    if (known.owed == null || missing.has(key) || isPaid(known.owed, view.standings.get(key)?.state ?? null)) continue;
+    if (known.owed == null || missing.has(key) || isPaid(known.owed, view.streamsByKey.get(key)?.state ?? null))
+      continue;
     missing.set(key, { key, text: owedText(known, known.owed), hint: "Run the command again." });
   }
   for (const { key, text } of lessThanBackups(view)) {

@@ -1,4 +1,4 @@
-import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { coverOf } from "./cover.ts";
 import { makeStep, verifications } from "./make-step.ts";
@@ -6,7 +6,7 @@ import { isLeftToRepository } from "./saved-account.ts";
 import type { View } from "./view.ts";
 
 /** Backs up a stream before a step that it may not survive. Null: it has a fresh backup, or none can be made. */
-export function backUpStep(view: View, stream: StreamStanding, why: string): PlanStep | null {
+export function backUpStep(view: View, stream: StreamHealth, why: string): PlanStep | null {
   if (isLeftToRepository(view, stream.account)) return null;
   const { thresholds, now } = view.request;
   const { backup } = coverOf(view, stream.account, stream.name);

@@ -1,4 +1,4 @@
-import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { condition, makeStep, verifications } from "./make-step.ts";
 import { isLeftToRepository } from "./saved-account.ts";
@@ -22,7 +22,7 @@ export interface QuorumRescue {
  * Up to 2.14 a replica that was emptied leaves the group before that. Together with a new replica it was seen to
  * outvote the one with the data (2.14), and a scale-down may keep it. On 2.15 it has no vote.
  */
-export function planBelowQuorum(view: View, stream: StreamStanding): QuorumRescue {
+export function planBelowQuorum(view: View, stream: StreamHealth): QuorumRescue {
   const { rules, request } = view;
   const { key } = stream;
   const target = { account: stream.account, stream: stream.name };

@@ -166,13 +166,13 @@ function notesOf(view: View, steps: readonly PlanStep[]): readonly string[] {
 }
 
 /** Why Relight does not restore a stream that the operator named. */
-function unneededRestores({ request, standings, backups }: View, steps: readonly PlanStep[]): readonly string[] {
+function unneededRestores({ request, streamsByKey, backups }: View, steps: readonly PlanStep[]): readonly string[] {
   const planned = new Set(steps.map(({ target }) => `${target.account}/${target.stream}`));
   return request.words.restore
     .filter((key) => !planned.has(key))
     .map((key) => {
       const [backup] = backups.get(key.slice(key.indexOf("/") + 1)) ?? [];
-      const lastSeq = standings.get(key)?.state?.lastSeq;
+      const lastSeq = streamsByKey.get(key)?.state?.lastSeq;
       if (backup === undefined) return `You asked to restore ${key}, but no backup at hand has it.`;
       const taken = `the backup of ${timeText(backup.takenAt)}`;
       const goBack = `To go back to it anyway: ${shellCommand`relight stream restore ${backup.path} --if-exists replace`}`;

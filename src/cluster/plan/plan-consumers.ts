@@ -1,6 +1,6 @@
 import { shellCommand } from "../../shell-command.ts";
 import { nameList } from "../../text.ts";
-import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { type LedgerConsumer, streamKey } from "../state/ledger.ts";
 import { quorumOf } from "../state/quorum.ts";
 import { streamIn } from "../state/stream-in.ts";
@@ -12,7 +12,7 @@ import { ask } from "./simple-steps.ts";
 import type { View } from "./view.ts";
 
 /** Consumers that only this server has. Their position is lost with it, even if their stream lives on. */
-export function consumersOn(view: View, stream: StreamStanding, server: string): readonly LedgerConsumer[] {
+export function consumersOn(view: View, stream: StreamHealth, server: string): readonly LedgerConsumer[] {
   const remembered = stream.remembered?.consumers ?? [];
   const seen = stream.seen === null ? [] : seenOr(stream.seen.consumers, []);
   const known = new Map(remembered.map((consumer) => [consumer.name, consumer]));
@@ -89,8 +89,8 @@ export function planConsumers(view: View): readonly PlanStep[] {
   }
   for (const { kind, account, stream, consumer, text, certain } of view.regressions) {
     if (kind !== "consumer-reset" || consumer === null || !certain) continue;
-    const standing = view.standings.get(streamKey(account, stream));
-    const floor = standing?.remembered?.consumers.find(({ name }) => name === consumer)?.ackFloor ?? null;
+    const health = view.streamsByKey.get(streamKey(account, stream));
+    const floor = health?.remembered?.consumers.find(({ name }) => name === consumer)?.ackFloor ?? null;
     steps.push(
       ask(
         `consumer:${account}/${stream} > ${consumer}`,
@@ -118,7 +118,7 @@ function consumerHint(view: View, floor: number | null): string {
  * Replicas on living servers that are behind in both looks. If the leader dies, acknowledged messages are delivered
  * again.
  */
-function planLaggards(view: View, stream: StreamStanding, consumer: ConsumerPicture): readonly PlanStep[] {
+function planLaggards(view: View, stream: StreamHealth, consumer: ConsumerPicture): readonly PlanStep[] {
   const before = consumerBefore(view, stream, consumer.name);
   const lagged = new Set(before === undefined ? [] : laggards(before).map(({ peer }) => peer));
   const behind = laggards(consumer).flatMap(({ name, peer }) =>
@@ -150,12 +150,12 @@ function planLaggards(view: View, stream: StreamStanding, consumer: ConsumerPict
 }
 
 /** Whether the earlier look shows no leader either: after a change a consumer takes some seconds to elect one. */
-function leaderlessBefore(view: View, stream: StreamStanding, name: string): boolean {
+function leaderlessBefore(view: View, stream: StreamHealth, name: string): boolean {
   const consumer = consumerBefore(view, stream, name);
   return consumer !== undefined && isSeen(consumer.leader) && consumer.leader === null;
 }
 
-function consumerBefore(view: View, stream: StreamStanding, name: string): ConsumerPicture | undefined {
+function consumerBefore(view: View, stream: StreamHealth, name: string): ConsumerPicture | undefined {
   const before = streamIn(view.request.picture.earlier, stream.account, stream.name);
   return before === undefined ? undefined : seenOr(before.consumers, []).find((one) => one.name === name);
 }

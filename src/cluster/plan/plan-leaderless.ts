@@ -1,5 +1,5 @@
 import { nameList } from "../../text.ts";
-import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { coverOf } from "./cover.ts";
 import { condition, makeStep, verifications } from "./make-step.ts";
@@ -11,7 +11,7 @@ import type { View } from "./view.ts";
  * Enough peers answer, but none leads: wait for two elections, then step the leader down, and only then form a new
  * group.
  */
-export function planLeaderless(view: View, stream: StreamStanding): readonly PlanStep[] {
+export function planLeaderless(view: View, stream: StreamHealth): readonly PlanStep[] {
   const { thresholds, now } = view.request;
   const { key, remembered } = stream;
   const target = { account: stream.account, stream: stream.name };

@@ -1,5 +1,5 @@
 import { keepsUp } from "../../jetstream/keeps-up.ts";
-import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isSeen } from "../state/unseen.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { lossBlocker } from "./cover.ts";
@@ -102,7 +102,7 @@ class RemovalPreparation {
     }
   }
 
-  #prepare(stream: StreamStanding, dead: number): void {
+  #prepare(stream: StreamHealth, dead: number): void {
     const { rules } = this.#view;
     if (stream.kind === "degraded" || stream.kind === "leaderless") {
       const needs = this.#missingServers.before(stream, stream.alive, dead, true);
@@ -126,7 +126,7 @@ class RemovalPreparation {
   }
 
   /** Mirrors of a lost stream are the best copies of it, until their origin starts again from nothing. */
-  #backUpCopies(lost: StreamStanding): void {
+  #backUpCopies(lost: StreamHealth): void {
     for (const stream of this.#view.copies.get(lost.key) ?? []) {
       const step = backUpStep(this.#view, stream, `it copies from ${lost.key}, which may be empty after the removal`);
       if (step === null) continue;
@@ -135,13 +135,13 @@ class RemovalPreparation {
     }
   }
 
-  #add(stream: StreamStanding, ids: readonly string[]): void {
+  #add(stream: StreamHealth, ids: readonly string[]): void {
     if (ids.length === 0) return;
     this.before.set(stream.key, [...(this.before.get(stream.key) ?? []), ...ids]);
   }
 }
 
-function currentPeers(stream: StreamStanding): number {
+function currentPeers(stream: StreamHealth): number {
   return stream.peers.filter(({ name, standing }) => {
     return stream.alive.includes(name ?? "") && isSeen(standing) && keepsUp(standing);
   }).length;

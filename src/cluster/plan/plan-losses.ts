@@ -1,5 +1,5 @@
 import { originsFirst } from "../../jetstream/origins-first.ts";
-import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { streamKey } from "../state/ledger.ts";
 import { restoredUpTo } from "../state/owed-restores.ts";
 import type { PlanStep } from "./cluster-plan.ts";
@@ -73,9 +73,9 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
     }
     const { fresh } = cover;
     const meanwhile = view.memory.get(key)?.owed?.meanwhile ?? [];
-    const standing = placed(loss, cover);
+    const health = placed(loss, cover);
     // If no server can take the restored stream, its leftovers are not deleted either.
-    if (standing !== null) after.push(...missingServers.before(standing, [], 1, false));
+    if (health !== null) after.push(...missingServers.before(health, [], 1, false));
     if (loss.stub) {
       const stub = makeStep({
         kind: "delete-stub",
@@ -107,7 +107,7 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
     after.push(...order.before(loss));
     const known = view.memory.get(key);
     // What an unfinished restore has left has only one replica.
-    const wanted = known?.scaledFrom ?? standing?.wanted ?? known?.replicas ?? 1;
+    const wanted = known?.scaledFrom ?? health?.wanted ?? known?.replicas ?? 1;
     const restore = makeStep({
       kind: "restore",
       id: key,
@@ -137,7 +137,7 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
     });
     restores.push(restore);
     if (wanted > 1) {
-      const room = standing === null ? [] : missingServers.before(standing, [], wanted, false);
+      const room = health === null ? [] : missingServers.before(health, [], wanted, false);
       restores.push(scaleUpStep({ key, target, wanted, after: [restore.id, ...room], safe: fresh }));
     }
     restores.push(...consumerSteps(loss, cover));
@@ -147,8 +147,8 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
 }
 
 /** Keys of the streams that a lost one copied from, if known. */
-function originsOfLost(view: View, { account, key, standing }: Loss): readonly string[] {
-  const told = standing === null ? [] : originsOf(standing);
+function originsOfLost(view: View, { account, key, health }: Loss): readonly string[] {
+  const told = health === null ? [] : originsOf(health);
   if (told.length > 0) return told;
   return (view.memory.get(key)?.origins ?? []).map((name) => streamKey(account, name));
 }
@@ -182,7 +182,7 @@ function setBack({ key }: Loss, { consumersBehind }: Cover): readonly string[] {
  * After a restore a mirror goes on or stops. A stream with sources copies from the start: on 2.15, 400 messages became
  * 800.
  */
-function flowStep(view: View, { key, account, name, settings }: StreamStanding, origin: string): PlanStep {
+function flowStep(view: View, { key, account, name, settings }: StreamHealth, origin: string): PlanStep {
   const target = { account, stream: name };
   if (settings?.mirror == null) {
     return ask(

@@ -1,5 +1,5 @@
 import { shortNameList } from "../../text.ts";
-import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { streamIn } from "../state/stream-in.ts";
 import { isSeen, seenOr } from "../state/unseen.ts";
 import type { PlanStep } from "./cluster-plan.ts";
@@ -12,8 +12,8 @@ import { serversOfKind, type View } from "./view.ts";
  * streams, by server name. The state of the meta group on such a server is damaged: half a minute after its start it
  * deletes the streams that it does not know (seen on 2.10). Neither time nor a restart helps.
  */
-export function serversWithoutTheirStreams(view: View): ReadonlyMap<string, readonly StreamStanding[]> {
-  const found = new Map<string, readonly StreamStanding[]>();
+export function serversWithoutTheirStreams(view: View): ReadonlyMap<string, readonly StreamHealth[]> {
+  const found = new Map<string, readonly StreamHealth[]>();
   for (const { name } of serversOfKind(view, "alive")) {
     // A server that does not list its streams may hold all of them.
     if (!listsTwice(view, name)) continue;
@@ -34,7 +34,7 @@ function listsTwice({ request: { picture } }: View, server: string): boolean {
  * True if both looks show it, for longer than two elections take: a replica that was just placed there appears within
  * seconds.
  */
-function lacks({ request }: View, stream: StreamStanding, server: string): boolean {
+function lacks({ request }: View, stream: StreamHealth, server: string): boolean {
   const { group, movedFrom, seen, remembered, leader, account, name } = stream;
   const since = leader === null ? remembered?.leaderlessSince : remembered?.behindSince;
   if (!(group ?? movedFrom).includes(server) || since == null) return false;
@@ -49,7 +49,7 @@ function lacks({ request }: View, stream: StreamStanding, server: string): boole
 /** `forgetful`: see {@link serversWithoutTheirStreams}. */
 export function planLostMemory(
   view: View,
-  forgetful: ReadonlyMap<string, readonly StreamStanding[]>,
+  forgetful: ReadonlyMap<string, readonly StreamHealth[]>,
 ): readonly PlanStep[] {
   return [...forgetful].map(([server, streams]) => {
     const keys = streams.map(({ key }) => key);

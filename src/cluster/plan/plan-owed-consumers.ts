@@ -6,12 +6,12 @@ import { ask } from "./simple-steps.ts";
 import type { View } from "./view.ts";
 
 /** Consumers that a restored stream had, and still lacks. The stream is not whole without them. */
-export function planOwedConsumers({ memory, standings }: View): readonly PlanStep[] {
-  return [...memory.values()].flatMap(({ account, name: stream, owedConsumers = [] }) => {
+export function planOwedConsumers(view: View): readonly PlanStep[] {
+  return [...view.memory.values()].flatMap(({ account, name: stream, owedConsumers = [] }) => {
     const key = streamKey(account, stream);
-    const standing = standings.get(key);
-    const there = standing?.seen?.consumers;
-    if (standing?.leader == null || there === undefined || !isSeen(there)) return [];
+    const health = view.streamsByKey.get(key);
+    const there = health?.seen?.consumers;
+    if (health?.leader == null || there === undefined || !isSeen(there)) return [];
     return owedConsumers
       .filter(({ name }) => !there.some((one) => one.name === name))
       .map(({ name, ackFloor }) =>

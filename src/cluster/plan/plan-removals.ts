@@ -1,5 +1,5 @@
-import type { ServerStanding } from "../diagnose/server-standing.ts";
-import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import type { ServerHealth } from "../diagnose/server-health.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { streamKey } from "../state/ledger.ts";
 import type { GivenUpStream } from "../state/owed-restores.ts";
 import { isSeen } from "../state/unseen.ts";
@@ -77,7 +77,7 @@ function whatItHad(name: string, streams: number): string {
 }
 
 interface Draft {
-  readonly server: ServerStanding;
+  readonly server: ServerHealth;
   readonly blockers: readonly Blocker[];
   readonly after: readonly string[];
   readonly evidence: readonly string[];
@@ -86,7 +86,7 @@ interface Draft {
   readonly givesUp: readonly GivenUpStream[];
 }
 
-function draft(view: View, server: ServerStanding, before: Before): Draft {
+function draft(view: View, server: ServerHealth, before: Before): Draft {
   const { meta, request } = view;
   const blockers: Blocker[] = [];
   const after: string[] = [];
@@ -176,7 +176,7 @@ interface JudgedStream {
   readonly givenUp: GivenUpStream | null;
 }
 
-function judgeStream(view: View, stream: StreamStanding): JudgedStream {
+function judgeStream(view: View, stream: StreamHealth): JudgedStream {
   const { key, alive, quorum, dead, account, name } = stream;
   if (stream.kind === "unplaced" || stream.kind === "lost") {
     const cover = coverOf(view, account, name);
@@ -216,7 +216,7 @@ function judgeStream(view: View, stream: StreamStanding): JudgedStream {
   return { blocker: null, evidence: `${evidence}${fill}`, safe, ...givenUpNone };
 }
 
-function conditions(view: View, server: ServerStanding): readonly Condition[] {
+function conditions(view: View, server: ServerHealth): readonly Condition[] {
   const { name } = server;
   const after = view.rules.evictsDeadPeers
     ? "every stream on it has its quorum without it, or a replica with its data that answers"

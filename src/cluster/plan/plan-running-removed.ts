@@ -1,6 +1,6 @@
 import { shortNameList } from "../../text.ts";
 import { removedHint } from "../diagnose/removed-and-back.ts";
-import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { ask } from "./simple-steps.ts";
 import { serversOfKind, type View } from "./view.ts";
@@ -9,9 +9,9 @@ import { serversOfKind, type View } from "./view.ts";
  * Servers that somebody removed while they were running, with the streams that they have replicas of. Up to 2.14 such a
  * server turns JetStream off. On 2.15 it goes on serving, and keeps the streams that it leads until it is stopped.
  */
-export function runningRemoved(view: View): ReadonlyMap<string, readonly StreamStanding[]> {
+export function runningRemoved(view: View): ReadonlyMap<string, readonly StreamHealth[]> {
   const running = serversOfKind(view, "alive", "disabled");
-  const found = new Map<string, readonly StreamStanding[]>();
+  const found = new Map<string, readonly StreamHealth[]>();
   // If no server counts as a member, no leader has listed the members.
   if (!running.some(({ member }) => member)) return found;
   for (const { name, member, removedAt } of running) {
@@ -27,7 +27,7 @@ export function runningRemoved(view: View): ReadonlyMap<string, readonly StreamS
 /** `outside`: see {@link runningRemoved}. */
 export function planRunningRemoved(
   view: View,
-  outside: ReadonlyMap<string, readonly StreamStanding[]>,
+  outside: ReadonlyMap<string, readonly StreamHealth[]>,
 ): readonly PlanStep[] {
   return [...outside].map(([server, streams]) => {
     const keys = streams.map(({ key }) => key);

@@ -2,8 +2,8 @@ import { keepsUp } from "../../jetstream/keeps-up.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { nameList } from "../../text.ts";
 import { removedHint } from "../diagnose/removed-and-back.ts";
-import type { ServerStanding } from "../diagnose/server-standing.ts";
-import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import type { ServerHealth } from "../diagnose/server-health.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isSeen, seenOr } from "../state/unseen.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { isGivenUp } from "./find-losses.ts";
@@ -60,7 +60,7 @@ export function planTroubles(view: View): readonly PlanStep[] {
  * A removed server that came back under its old name. It may say that it is healthy, and even serve streams, without
  * being a member.
  */
-function returned(view: View, { name, peer }: ServerStanding, removedAt: string): PlanStep {
+function returned(view: View, { name, peer }: ServerHealth, removedAt: string): PlanStep {
   const until = new Date(Date.parse(removedAt) + view.rules.keepsRemovedOutMs).toISOString();
   const why = `${name} was removed on ${removedAt} and came back under its old name, but it is not a member`;
   if (until <= view.request.now) {
@@ -82,7 +82,7 @@ function returned(view: View, { name, peer }: ServerStanding, removedAt: string)
  * A stream that does not answer and that no living server has. No step is needed if others wait for a server or remove
  * one.
  */
-function unplaced(view: View, { key, account, name, movedFrom }: StreamStanding): readonly PlanStep[] {
+function unplaced(view: View, { key, account, name, movedFrom }: StreamHealth): readonly PlanStep[] {
   const away = serversOfKind(view, "silent", "contradicted", "starting", "disabled").filter(
     ({ kind, member, removedAt }) => removedAt === null && (member || kind !== "disabled"),
   );
@@ -104,7 +104,7 @@ function hasNoStorageLeft(view: View, server: string): boolean {
   return jetstream !== undefined && isSeen(jetstream) && jetstream.maxStorage > 0 && jetstream.freeStorage === 0;
 }
 
-function troublesOf(view: View, stream: StreamStanding): readonly PlanStep[] {
+function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
   const { thresholds, now } = view.request;
   const { key, remembered } = stream;
   const target = { account: stream.account, stream: stream.name };

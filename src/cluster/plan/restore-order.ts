@@ -37,6 +37,6 @@ export class RestoreOrder {
 export function restoresUnasked(view: View, missingServers: MissingServers, loss: Loss): boolean {
   const cover = coverOfLoss(view, loss);
   if (cover.backup === null || blockersOf(view, loss, cover).length > 0) return false;
-  const standing = placed(loss, cover);
-  return standing === null || !missingServers.lacks(standing, [], 1);
+  const health = placed(loss, cover);
+  return health === null || !missingServers.lacks(health, [], 1);
 }

@@ -25,7 +25,7 @@ export function savedAccount(view: View, account: string): SavedAccount | null {
     .at(-1);
   if (takenAt === undefined) return null;
   const unknown = [...new Set(listed.map(({ stream }) => stream))]
-    .filter((name) => !view.standings.has(streamKey(account, name)))
+    .filter((name) => !view.streamsByKey.has(streamKey(account, name)))
     .map((name) => ({ name, cover: coverOf(view, account, name) }));
   return {
     givesUp: unknown.map(({ name, cover }) => givenUp(account, name, cover)),

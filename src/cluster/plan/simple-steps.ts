@@ -1,10 +1,10 @@
-import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { makeStep, verifications } from "./make-step.ts";
 import type { View } from "./view.ts";
 
 /** Reads what can still be read of a stream without a leader, before a step that may lose it. */
-export function salvageStep(view: View, stream: StreamStanding): PlanStep {
+export function salvageStep(view: View, stream: StreamHealth): PlanStep {
   return makeStep({
     kind: "salvage",
     id: stream.key,

@@ -1,16 +1,16 @@
-import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isSeen } from "../state/unseen.ts";
 import type { Blocker } from "./cluster-plan.ts";
 import { coverOf } from "./cover.ts";
 import type { View } from "./view.ts";
 
 /** The replicas on living peers; the one that reaches furthest comes first. */
-export function survivors(stream: StreamStanding): StreamStanding["replicas"] {
+export function survivors(stream: StreamHealth): StreamHealth["replicas"] {
   return stream.replicas.filter(({ server }) => stream.alive.includes(server));
 }
 
 /** The survivors that came back with an emptied disk while another one has the data. */
-export function emptied(stream: StreamStanding): StreamStanding["replicas"] {
+export function emptied(stream: StreamHealth): StreamHealth["replicas"] {
   const [furthest, ...others] = survivors(stream);
   return (furthest?.state.lastSeq ?? 0) === 0 ? [] : others.filter(({ state }) => state.lastSeq === 0);
 }
@@ -19,11 +19,7 @@ export function emptied(stream: StreamStanding): StreamStanding["replicas"] {
  * Why the stream must not go on from its surviving replicas; null: it may. `but`: replicas that will leave the group
  * first.
  */
-export function survivorBlocker(
-  view: View,
-  stream: StreamStanding,
-  but: StreamStanding["replicas"] = [],
-): Blocker | null {
+export function survivorBlocker(view: View, stream: StreamHealth, but: StreamHealth["replicas"] = []): Blocker | null {
   const cover = coverOf(view, stream.account, stream.name);
   if (cover.released) return null;
   const hint =
@@ -53,14 +49,14 @@ export function survivorBlocker(
 }
 
 /** The meta leader or the stream's leader calls this peer offline. */
-export function isOffline(view: View, stream: StreamStanding, server: string): boolean {
-  const standing = view.servers.get(server);
-  const peer = stream.peers.find((one) => one.name === server || one.peer === standing?.peer);
-  return (standing?.offline ?? false) || (peer !== undefined && isSeen(peer.standing) && peer.standing.offline);
+export function isOffline(view: View, stream: StreamHealth, server: string): boolean {
+  const health = view.servers.get(server);
+  const peer = stream.peers.find((one) => one.name === server || one.peer === health?.peer);
+  return (health?.offline ?? false) || (peer !== undefined && isSeen(peer.standing) && peer.standing.offline);
 }
 
 /** A proven backup has everything that living peers hold. */
-export function isSaved(view: View, stream: StreamStanding): boolean {
+export function isSaved(view: View, stream: StreamHealth): boolean {
   const furthest = survivors(stream)[0]?.state.lastSeq;
   const { backup } = coverOf(view, stream.account, stream.name);
   return backup !== null && furthest !== undefined && backup.lastSeq >= furthest;
@@ -70,7 +66,7 @@ export function isSaved(view: View, stream: StreamStanding): boolean {
  * On 2.15 a stream changes when one of its dead peers is removed, and cannot finish before the others are removed, too.
  * Waiting for this change would not help.
  */
-export function isEvicting(view: View, { kind, moving, dead, seen }: StreamStanding): boolean {
+export function isEvicting(view: View, { kind, moving, dead, seen }: StreamHealth): boolean {
   if (!view.rules.evictsDeadPeers || !moving || seen?.desired == null) return false;
   const isGone = (name: string): boolean => view.servers.get(name)?.kind === "gone";
   // The meta leader may choose another dead server for the replica.
@@ -79,7 +75,7 @@ export function isEvicting(view: View, { kind, moving, dead, seen }: StreamStand
 }
 
 /** A stream without a leader and without messages has nothing to move. Its change need not end before a removal. */
-export function isMovingNothing({ leader, replicas, dead }: StreamStanding): boolean {
+export function isMovingNothing({ leader, replicas, dead }: StreamHealth): boolean {
   return (
     leader === null && dead.length === 0 && replicas.length > 0 && replicas.every(({ state }) => state.lastSeq === 0)
   );

@@ -1,6 +1,6 @@
-import { holdReasons, type MetaStanding, metaStanding } from "../diagnose/meta-standing.ts";
-import { type ServerStanding, serverStandings } from "../diagnose/server-standing.ts";
-import { type StreamStanding, streamStandings } from "../diagnose/stream-standing.ts";
+import { holdReasons, type MetaHealth, metaHealth } from "../diagnose/meta-health.ts";
+import { healthOfServers, type ServerHealth } from "../diagnose/server-health.ts";
+import { healthOfStreams, type StreamHealth } from "../diagnose/stream-health.ts";
 import { type LedgerStream, streamKey } from "../state/ledger.ts";
 import { localOrigins } from "../state/local-origins.ts";
 import { type Regression, regressions } from "../state/regressions.ts";
@@ -12,11 +12,11 @@ import type { BackupCover, PlanRequest } from "./plan-request.ts";
 export interface View {
   readonly request: PlanRequest;
   readonly rules: ClusterRules;
-  readonly servers: ReadonlyMap<string, ServerStanding>;
-  readonly meta: MetaStanding;
-  readonly streams: readonly StreamStanding[];
+  readonly servers: ReadonlyMap<string, ServerHealth>;
+  readonly meta: MetaHealth;
+  readonly streams: readonly StreamHealth[];
   /** `streams` by key. */
-  readonly standings: ReadonlyMap<string, StreamStanding>;
+  readonly streamsByKey: ReadonlyMap<string, StreamHealth>;
   readonly regressions: readonly Regression[];
   /** Reasons why Relight must not do anything now. */
   readonly hold: readonly string[];
@@ -25,7 +25,7 @@ export interface View {
   /** What the ledger knows of streams, by key. */
   readonly memory: ReadonlyMap<string, LedgerStream>;
   /** Streams with a leader that copy from another stream of their account, by the key of that stream. */
-  readonly copies: ReadonlyMap<string, readonly StreamStanding[]>;
+  readonly copies: ReadonlyMap<string, readonly StreamHealth[]>;
   /** Proven backups by the stream's name, those that reach furthest first. */
   readonly backups: ReadonlyMap<string, readonly BackupCover[]>;
   /** The accounts that have a stream of this name. */
@@ -36,9 +36,9 @@ export function viewOf(request: PlanRequest): View {
   const { picture, ledger } = request;
   const versions = picture.later.servers.flatMap(({ version }) => (isSeen(version) ? [version] : []));
   const rules = clusterRules(versions);
-  const servers = serverStandings(request, rules);
-  const meta = metaStanding(picture, servers);
-  const streams = streamStandings({ picture, ledger }, servers, rules, request.thresholds.electionMs);
+  const servers = healthOfServers(request, rules);
+  const meta = metaHealth(picture, servers);
+  const streams = healthOfStreams({ picture, ledger }, servers, rules, request.thresholds.electionMs);
   const owned = [...streams, ...ledger.streams].map(({ account, name }) => [name, account] as const);
   const led = streams.filter(({ leader }) => leader !== null);
   const proven = request.backups
@@ -50,7 +50,7 @@ export function viewOf(request: PlanRequest): View {
     servers,
     meta,
     streams,
-    standings: new Map(streams.map((stream) => [stream.key, stream])),
+    streamsByKey: new Map(streams.map((stream) => [stream.key, stream])),
     regressions: regressions(ledger, picture, request.words.restore),
     hold: holdReasons(picture, meta, servers),
     memory: new Map(ledger.streams.map((stream) => [streamKey(stream.account, stream.name), stream])),
@@ -62,7 +62,7 @@ export function viewOf(request: PlanRequest): View {
 }
 
 /** Keys of the streams of the same account that a stream mirrors or sources. */
-export function originsOf({ account, settings, remembered }: StreamStanding): readonly string[] {
+export function originsOf({ account, settings, remembered }: StreamHealth): readonly string[] {
   const names = settings === null ? (remembered?.origins ?? []) : localOrigins(settings);
   return names.map((name) => streamKey(account, name));
 }
@@ -77,5 +77,5 @@ function group<Value>(entries: readonly (readonly [string, Value])[]): ReadonlyM
   return groups;
 }
 
-export const serversOfKind = (view: View, ...kinds: readonly ServerStanding["kind"][]): readonly ServerStanding[] =>
+export const serversOfKind = (view: View, ...kinds: readonly ServerHealth["kind"][]): readonly ServerHealth[] =>
   [...view.servers.values()].filter(({ kind }) => kinds.includes(kind)).sort((a, b) => (a.name < b.name ? -1 : 1));

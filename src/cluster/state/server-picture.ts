@@ -1,4 +1,4 @@
-import type { PeerStanding } from "../../jetstream/keeps-up.ts";
+import type { PeerHealth } from "../../jetstream/keeps-up.ts";
 import type { Known } from "./unseen.ts";
 
 /**
@@ -27,7 +27,7 @@ export interface ServerPicture {
   readonly clockSkewMs: Known<number>;
   readonly jetstream: Known<JetStreamPicture>;
   /** The answer of /healthz. "ok" proves neither a quorum nor intact data. */
-  readonly health: Known<HealthPicture>;
+  readonly health: Known<ObservedHealthz>;
 }
 
 /** JetStream on one server. Sizes in bytes. */
@@ -55,7 +55,7 @@ export interface JetStreamPicture {
   readonly pendingApi: Known<number>;
 }
 
-export interface HealthPicture {
+export interface ObservedHealthz {
   readonly ok: boolean;
   readonly errors: readonly string[];
 }
@@ -99,5 +99,5 @@ export interface PeerPicture {
   readonly name: string | null;
   readonly peer: string;
   /** How the group's leader sees it. The leader sees itself as current. */
-  readonly standing: Known<PeerStanding>;
+  readonly standing: Known<PeerHealth>;
 }

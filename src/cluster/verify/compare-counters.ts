@@ -98,6 +98,6 @@ function answers(sample: Sample, server: string): boolean {
 
 /** Whether a follower has everything that its leader has, except messages in flight. True if that is not known. */
 function isAbreast({ peers }: StreamPicture, server: string): boolean {
-  const standing = seenOr(peers, []).find(({ name }) => name === server)?.standing;
-  return standing === undefined || !isSeen(standing) || keepsUp(standing);
+  const health = seenOr(peers, []).find(({ name }) => name === server)?.standing;
+  return health === undefined || !isSeen(health) || keepsUp(health);
 }

@@ -77,9 +77,9 @@ function takerOf({ account, stream }: VerifiedStream, later: Sample): string | n
   const picture: Picture = { format: "relight-cluster-picture", formatVersion: 1, earlier: later, later };
   const request = { ledger: emptyLedger, backups: [], words: noWords, thresholds: defaultThresholds };
   const view = viewOf({ ...request, picture, now: later.takenAt });
-  const standing = view.standings.get(streamKey(account, stream));
-  if (!standing || !isSeen(later.sight.system)) return null;
-  return candidates(view, standing, standing.group ?? []).names[0] ?? null;
+  const health = view.streamsByKey.get(streamKey(account, stream));
+  if (!health || !isSeen(later.sight.system)) return null;
+  return candidates(view, health, health.group ?? []).names[0] ?? null;
 }
 
 function repair(

@@ -1,6 +1,6 @@
 import { keepsUp } from "../../jetstream/keeps-up.ts";
-import type { ServerStanding } from "../diagnose/server-standing.ts";
-import type { StreamStanding } from "../diagnose/stream-standing.ts";
+import type { ServerHealth } from "../diagnose/server-health.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import { consumersOn } from "../plan/plan-consumers.ts";
 import type { View } from "../plan/view.ts";
@@ -147,7 +147,7 @@ function clusterReservations({ meta, inventoryComplete, request }: View): readon
  * Two servers in trouble at once point to a network, a rack or a rollout, which a person must judge. Only members
  * count.
  */
-function otherServers(view: View, dead: ServerStanding | null): readonly Reservation[] {
+function otherServers(view: View, dead: ServerHealth | null): readonly Reservation[] {
   return [...view.servers.values()].flatMap(({ name, kind, member, removedAt }) => {
     if (name === dead?.name || kind === "alive") return [];
     const counts =
@@ -160,7 +160,7 @@ function otherServers(view: View, dead: ServerStanding | null): readonly Reserva
 }
 
 /** Streams and consumers with a trouble besides the dead server, or that may lose something by its removal. */
-function troubles({ view, begun }: UnaskedQuestion, dead: ServerStanding | null): readonly Reservation[] {
+function troubles({ view, begun }: UnaskedQuestion, dead: ServerHealth | null): readonly Reservation[] {
   const found: Reservation[] = [];
   const say = (text: string): void => void found.push({ code: "stream-trouble", text });
   for (const stream of view.streams) {
@@ -188,7 +188,7 @@ function troubles({ view, begun }: UnaskedQuestion, dead: ServerStanding | null)
   return found;
 }
 
-const words: Readonly<Record<StreamStanding["kind"], string>> = {
+const words: Readonly<Record<StreamHealth["kind"], string>> = {
   whole: "whole",
   behind: "waiting for a replica that is behind",
   short: "short of a replica",
@@ -203,7 +203,7 @@ const words: Readonly<Record<StreamStanding["kind"], string>> = {
  * Consumers that only this server has. Up to 2.14 also those with fewer replicas than their stream: any removal may
  * reset them.
  */
-function consumersAtRisk(view: View, stream: StreamStanding, server: string): readonly string[] {
+function consumersAtRisk(view: View, stream: StreamHealth, server: string): readonly string[] {
   const names = new Set(consumersOn(view, stream, server).map(({ name }) => name));
   if (view.rules.resetsSmallerConsumers && stream.seen !== null) {
     for (const { name, replicas } of seenOr(stream.seen.consumers, [])) {
@@ -214,7 +214,7 @@ function consumersAtRisk(view: View, stream: StreamStanding, server: string): re
 }
 
 /** R1 streams that the watch did not see shortly before their server died. */
-function baselines({ view, sightings }: UnaskedQuestion, dead: ServerStanding): readonly Reservation[] {
+function baselines({ view, sightings }: UnaskedQuestion, dead: ServerHealth): readonly Reservation[] {
   const found: Reservation[] = [];
   const answeredAt = sightings.servers.get(dead.name)?.answeredAt;
   for (const { key, group, kind } of view.streams) {
@@ -229,7 +229,7 @@ function baselines({ view, sightings }: UnaskedQuestion, dead: ServerStanding): 
 }
 
 /** Reasons to doubt that the server is dead, or that replacing it helps. */
-function deathReservations(question: UnaskedQuestion, dead: ServerStanding): readonly Reservation[] {
+function deathReservations(question: UnaskedQuestion, dead: ServerHealth): readonly Reservation[] {
   const { view, sightings, signsOfLife } = question;
   const { name } = dead;
   const found: Reservation[] = [];

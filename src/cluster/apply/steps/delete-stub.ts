@@ -30,7 +30,7 @@ const keyOf = ({ step: { target } }: StepContext): string => `${target.account}/
 async function lookAt(context: StepContext): Promise<StreamInfo | string> {
   const { api } = accountOf(context);
   const stream = streamOf(context);
-  const isLed = context.view.standings.get(keyOf(context))?.leader != null;
+  const isLed = context.view.streamsByKey.get(keyOf(context))?.leader != null;
   try {
     if (isLed) return await api.streamInfo(stream);
     return await api.request<StreamInfo>(`STREAM.INFO.${stream}`, undefined, { timeoutMs: 2_000 });

@@ -5,7 +5,7 @@ import { isSeen, seenOr } from "../state/unseen.ts";
 import type { ClusterRules } from "../state/version-hazards.ts";
 
 /** The condition of a server, from both looks and the ledger. */
-export interface ServerStanding {
+export interface ServerHealth {
   /** Its name; for a ghost, its peer id. */
   readonly name: string;
   readonly peer: string;
@@ -54,7 +54,7 @@ export interface SilenceFacts {
   readonly now: string;
 }
 
-export function serverStandings(facts: SilenceFacts, rules: ClusterRules): ReadonlyMap<string, ServerStanding> {
+export function healthOfServers(facts: SilenceFacts, rules: ClusterRules): ReadonlyMap<string, ServerHealth> {
   const { picture, ledger, words, thresholds, now } = facts;
   const { later } = picture;
   const remembered = new Map(ledger.servers.map((server) => [server.name, server]));
@@ -66,19 +66,19 @@ export function serverStandings(facts: SilenceFacts, rules: ClusterRules): Reado
   const byPeer = new Map([...names].map(([name, peer]) => [peer, name]));
   for (const { name, peer } of members) if (!byPeer.has(peer)) names.set(name ?? peer, peer);
 
-  const standings = new Map<string, ServerStanding>();
+  const byName = new Map<string, ServerHealth>();
   for (const [name, peer] of names) {
     const seen = later.servers.find((server) => server.name === name) ?? null;
     const member = members.find((one) => one.peer === peer);
-    const standing = member && isSeen(member.standing) ? member.standing : null;
+    const health = member && isSeen(member.standing) ? member.standing : null;
     const answers = seen !== null && seenOr(seen.answers, false);
     const silentTwice = !answers && !answered(picture.earlier, name);
-    const heard = standing !== null && !standing.offline && (standing.activeMs ?? Number.POSITIVE_INFINITY) < 10_000;
+    const heard = health !== null && !health.offline && (health.activeMs ?? Number.POSITIVE_INFINITY) < 10_000;
     const byWord = words.gone.some((word) => isMeant(word, { name, peer }));
-    const offline = standing?.offline ?? false;
+    const offline = health?.offline ?? false;
     const known = remembered.get(name);
     const lastSeen = latest(seen?.lastSeen, known?.lastSeen);
-    const active = sinceActive(later, standing);
+    const active = sinceActive(later, health);
     // The ledger may be old, or the meta leader new. So the latest time counts.
     const silentSince = answers ? null : latest(lastSeen, active);
     const aliveUntil = answers ? now : (latest(lastSeen, active ?? known?.removedAt ?? known?.missedAt ?? now) ?? now);
@@ -86,7 +86,7 @@ export function serverStandings(facts: SilenceFacts, rules: ClusterRules): Reado
     const longEnough = silentSince !== null && Date.parse(now) - Date.parse(silentSince) >= thresholds.goneAfterMs;
     const wait = Math.max(thresholds.goneAfterMs, offline ? 0 : rules.offlineAfterMs);
     const gone = silentTwice && (byWord || (offline && longEnough));
-    standings.set(name, {
+    byName.set(name, {
       name,
       peer,
       kind: answers ? answering(seen, picture) : silentTwice && heard ? "contradicted" : gone ? "gone" : "silent",
@@ -101,7 +101,7 @@ export function serverStandings(facts: SilenceFacts, rules: ClusterRules): Reado
       seen,
     });
   }
-  return standings;
+  return byName;
 }
 
 function answering(seen: ServerPicture, { earlier, later }: Picture): "alive" | "starting" | "disabled" {
@@ -123,9 +123,9 @@ function answered(sample: Sample | null, name: string): boolean {
   return server !== undefined && seenOr(server.answers, false);
 }
 
-function sinceActive(sample: Sample, standing: { readonly activeMs: number | null } | null): string | null {
-  if (standing?.activeMs == null) return null;
-  return new Date(Date.parse(sample.takenAt) - standing.activeMs).toISOString();
+function sinceActive(sample: Sample, health: { readonly activeMs: number | null } | null): string | null {
+  if (health?.activeMs == null) return null;
+  return new Date(Date.parse(sample.takenAt) - health.activeMs).toISOString();
 }
 
 /** The latest of these RFC 3339 times in UTC, which sort as text. */

@@ -13,11 +13,11 @@ import { quorumOf } from "../state/quorum.ts";
 import { isSeen, seenOr } from "../state/unseen.ts";
 import type { ClusterRules } from "../state/version-hazards.ts";
 import { differenceText, replicaDifferences } from "./replica-differences.ts";
-import type { ServerStanding } from "./server-standing.ts";
+import type { ServerHealth } from "./server-health.ts";
 import { type StreamCondition, streamCondition, votersOf } from "./stream-condition.ts";
 
-/** The condition of a stream, from both looks and the ledger. Servers are named as in `ServerStanding`. */
-export interface StreamStanding {
+/** The condition of a stream, from both looks and the ledger. Servers are named as in `ServerHealth`. */
+export interface StreamHealth {
   readonly key: string;
   readonly account: string;
   readonly name: string;
@@ -58,19 +58,19 @@ interface KnownStream {
 }
 
 interface Surroundings {
-  readonly servers: ReadonlyMap<string, ServerStanding>;
+  readonly servers: ReadonlyMap<string, ServerHealth>;
   /** Servers that listed their streams in every look. */
   readonly listing: ReadonlySet<string>;
   /** A stream without a leader since this time will not elect one. null: empty replicas vote, too, so it may. */
   readonly overdue: string | null;
 }
 
-export function streamStandings(
+export function healthOfStreams(
   { picture, ledger }: { readonly picture: Picture; readonly ledger: Ledger },
-  servers: ReadonlyMap<string, ServerStanding>,
+  servers: ReadonlyMap<string, ServerHealth>,
   { emptyReplicasOutvote }: Pick<ClusterRules, "emptyReplicasOutvote">,
   electionMs: number,
-): readonly StreamStanding[] {
+): readonly StreamHealth[] {
   const overdue = emptyReplicasOutvote ? null : new Date(Date.parse(picture.later.takenAt) - electionMs).toISOString();
   const memory = new Map(ledger.streams.map((stream) => [streamKey(stream.account, stream.name), stream]));
   const now = byKey(picture.later);
@@ -90,7 +90,7 @@ export function streamStandings(
     });
 }
 
-function judge(stream: KnownStream, { servers, listing, overdue }: Surroundings): StreamStanding {
+function judge(stream: KnownStream, { servers, listing, overdue }: Surroundings): StreamHealth {
   const { key, account, name, earlier, later, remembered } = stream;
   const settings = later !== null && isSeen(later.config) ? later.config : null;
   const peers = later === null ? [] : seenOr(later.peers, []);
@@ -160,8 +160,8 @@ function findGroup(
     replicas,
     remembered,
     wanted,
-  }: Pick<StreamStanding, "peers" | "leader" | "replicas" | "remembered" | "wanted">,
-  servers: ReadonlyMap<string, ServerStanding>,
+  }: Pick<StreamHealth, "peers" | "leader" | "replicas" | "remembered" | "wanted">,
+  servers: ReadonlyMap<string, ServerHealth>,
 ): readonly string[] | null {
   const named = new Map([...servers.values()].map(({ name, peer }) => [peer, name]));
   if (peers.length > 0) return [...new Set(peers.map(({ name, peer }) => name ?? named.get(peer) ?? peer))];
@@ -176,10 +176,7 @@ function findGroup(
 }
 
 /** Servers that listed their streams in every look. */
-function serversThatList(
-  { earlier, later }: Picture,
-  servers: ReadonlyMap<string, ServerStanding>,
-): ReadonlySet<string> {
+function serversThatList({ earlier, later }: Picture, servers: ReadonlyMap<string, ServerHealth>): ReadonlySet<string> {
   const samples = earlier === null ? [later] : [earlier, later];
   const lists = (sample: Sample, name: string): boolean => {
     const jetstream = sample.servers.find((one) => one.name === name)?.jetstream;

@@ -3,10 +3,10 @@ import { streamKey } from "../state/ledger.ts";
 import type { MetaPicture, Picture, Sample } from "../state/picture.ts";
 import { quorumOf } from "../state/quorum.ts";
 import { isSeen, seenOr } from "../state/unseen.ts";
-import type { ServerStanding } from "./server-standing.ts";
+import type { ServerHealth } from "./server-health.ts";
 
 /** The state of the meta group in both looks. */
-export interface MetaStanding {
+export interface MetaHealth {
   readonly kind: /** Relight sees too little to tell. */
     | "unseen"
     /** More than one server may lead: there is a partition, or there was one. */
@@ -28,15 +28,15 @@ export interface MetaStanding {
   readonly changing: boolean;
 }
 
-export function metaStanding(picture: Picture, servers: ReadonlyMap<string, ServerStanding>): MetaStanding {
+export function metaHealth(picture: Picture, servers: ReadonlyMap<string, ServerHealth>): MetaHealth {
   const later = isSeen(picture.later.meta) ? picture.later.meta : null;
   const earlier = picture.earlier !== null && isSeen(picture.earlier.meta) ? picture.earlier.meta : null;
-  const standings = [...servers.values()];
-  const answers = standings.filter(({ kind }) => kind === "alive" || kind === "starting");
+  const all = [...servers.values()];
+  const answers = all.filter(({ kind }) => kind === "alive" || kind === "starting");
   // Only a leader lists the members. Without one, all servers that answer count as members.
   const living = later !== null && isSeen(later.peers) ? answers.filter(({ member }) => member) : answers;
   const size = later?.size ?? 0;
-  const standing = (kind: MetaStanding["kind"], why: string): MetaStanding => ({
+  const judged = (kind: MetaHealth["kind"], why: string): MetaHealth => ({
     kind,
     why,
     leader: later?.leader ?? null,
@@ -47,39 +47,36 @@ export function metaStanding(picture: Picture, servers: ReadonlyMap<string, Serv
     // A healthy group also has a pending request now and then. Only if both looks show one, a change is under way.
     changing: [earlier, later].every((meta) => meta !== null && seenOr(meta.pending, 0) > 0),
   });
-  if (later === null || earlier === null) return standing("unseen", "the meta group was not seen in both looks");
+  if (later === null || earlier === null) return judged("unseen", "the meta group was not seen in both looks");
   for (const [meta, sample] of [
     [earlier, picture.earlier],
     [later, picture.later],
   ] as const) {
     const rivals = claimants(meta);
     if (rivals.length > 1) {
-      return standing("two-leaders", `${rivals.join(" and ")} both claim to lead the meta group (${sample?.takenAt})`);
+      return judged("two-leaders", `${rivals.join(" and ")} both claim to lead the meta group (${sample?.takenAt})`);
     }
   }
   if (sizesDiffer(later, picture.later)) {
-    return standing("two-leaders", "the servers do not agree on the size of the meta group: there may be two groups");
+    return judged("two-leaders", "the servers do not agree on the size of the meta group: there may be two groups");
   }
   if (later.leader === null && earlier.leader === null) {
-    return standing("down", later.whyNoLeader ?? "no server leads the meta group");
+    return judged("down", later.whyNoLeader ?? "no server leads the meta group");
   }
   if (later.leader !== earlier.leader) {
-    return standing(
-      "electing",
-      `the meta leader changed from ${earlier.leader ?? "none"} to ${later.leader ?? "none"}`,
-    );
+    return judged("electing", `the meta leader changed from ${earlier.leader ?? "none"} to ${later.leader ?? "none"}`);
   }
   // If other servers name another leader, there may be two.
   const others = [...new Set(later.claims.map(({ leader }) => leader))].filter(
     (named) => named !== null && named !== later.leader,
   );
   if (others.length > 0) {
-    return standing(
+    return judged(
       "two-leaders",
       `${later.leader} leads the meta group, but other servers name ${others.join(", ")} as its leader`,
     );
   }
-  return standing("led", "");
+  return judged("led", "");
 }
 
 /** Servers that claim to lead the meta group. */
@@ -104,8 +101,8 @@ function sizesDiffer(meta: MetaPicture, { servers }: Sample): boolean {
 /** Reasons why Relight must not do anything. */
 export function holdReasons(
   picture: Picture,
-  meta: MetaStanding,
-  servers: ReadonlyMap<string, ServerStanding>,
+  meta: MetaHealth,
+  servers: ReadonlyMap<string, ServerHealth>,
 ): readonly string[] {
   const reasons: string[] = [];
   if (meta.kind === "two-leaders") reasons.push(meta.why);
