@@ -28,12 +28,12 @@ export async function showClusterPlan(command: Command, flags: RecoveryFlags): P
     if (flags.json) printJson(plan);
     else {
       const { renderClusterPlan } = await import("./output/cluster-plan.ts");
-      const { whatIsUnseen } = await import("../cluster/state/what-is-unseen.ts");
+      const { blindSpots } = await import("../cluster/state/blind-spots.ts");
       const { situationLine } = await import("./output/situation-line.ts");
       printText(
         renderClusterPlan(plan, {
           situation: situationLine({ plan, picture, ledger }),
-          notSeen: whatIsUnseen(picture.later),
+          notSeen: blindSpots(picture.later),
           ledger: file.path,
           color: useColor(),
           looks: picture.earlier === null ? 1 : 2,

@@ -1,5 +1,5 @@
+import { blindSpots } from "../cluster/state/blind-spots.ts";
 import type { Picture } from "../cluster/state/picture.ts";
-import { whatIsUnseen } from "../cluster/state/what-is-unseen.ts";
 import { repairSteps } from "../cluster/verify/repair-steps.ts";
 import type { VerifiedStream } from "../cluster/verify/verified-stream.ts";
 import type { VerifiedCluster } from "../cluster/verify/verify-cluster.ts";
@@ -10,7 +10,7 @@ export function verifiedClusterJson({ verdict, deep, streams }: VerifiedCluster,
     verdict,
     deep,
     streams: streams.map((stream) => ({ ...streamJson(stream), cure: repairSteps(stream, picture) })),
-    not_seen: whatIsUnseen(picture.later),
+    not_seen: blindSpots(picture.later),
   };
 }
 

@@ -1,3 +1,4 @@
+import type { Known } from "../../src/cluster/state/known.ts";
 import { peerIdOf } from "../../src/cluster/state/peer-id.ts";
 import type {
   AccountPicture,
@@ -7,7 +8,6 @@ import type {
   ServerPicture,
   StreamPicture,
 } from "../../src/cluster/state/picture.ts";
-import type { Known } from "../../src/cluster/state/unseen.ts";
 
 /**
  * The state of a peer in a sketched group: "+" current, "~" behind, "-" silent for 25 s, "x" offline according to the

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import type { BackupCover } from "../../src/cluster/plan/plan-request.ts";
+import { isKnown } from "../../src/cluster/state/known.ts";
 import { emptyLedger, type Ledger, type LedgerServer } from "../../src/cluster/state/ledger.ts";
 import { mergeLedger } from "../../src/cluster/state/merge-ledger.ts";
 import type {
@@ -9,7 +10,6 @@ import type {
   Sample,
   StreamPicture,
 } from "../../src/cluster/state/picture.ts";
-import { isSeen } from "../../src/cluster/state/unseen.ts";
 import type { VerifiedStream } from "../../src/cluster/verify/verified-stream.ts";
 import { sketchPicture, sketchSample, type sketchServer, sketchStream } from "./sketch-cluster.ts";
 
@@ -38,12 +38,12 @@ export const withServers = (changes: Parameters<typeof sketchServer>[1], from = 
   servers: from.servers.map((server, index) => (index === 0 ? { ...server, ...changes } : server)),
 });
 export function withMeta(changes: Partial<MetaPicture>): Sample {
-  assert.ok(isSeen(healthy.meta));
+  assert.ok(isKnown(healthy.meta));
   return { ...healthy, meta: { ...healthy.meta, ...changes } };
 }
 export const jetstreamOf = (sample: Sample) => {
   const jetstream = sample.servers[0]?.jetstream;
-  assert.ok(jetstream && isSeen(jetstream));
+  assert.ok(jetstream && isKnown(jetstream));
   return jetstream;
 };
 
@@ -81,7 +81,7 @@ export function remembered(n3: Partial<LedgerServer>): Ledger {
 export const inMemory = sketchStream("TMP", { peers: ["+n1"], leader: "n1" });
 export const memoryOnly: StreamPicture = {
   ...inMemory,
-  config: isSeen(inMemory.config) ? { ...inMemory.config, storage: "memory" } : inMemory.config,
+  config: isKnown(inMemory.config) ? { ...inMemory.config, storage: "memory" } : inMemory.config,
 };
 export const consumer: ConsumerPicture = {
   name: "billing",

@@ -51,7 +51,7 @@ export function registerClusterDoctor(parent: Command): void {
     await runCommand(command, {}, async ({ signal }) => {
       const { openClusterSession } = await import("../open-cluster-session.ts");
       const { examineCluster } = await import("../../cluster/status/examine-cluster.ts");
-      const { whatIsUnseen } = await import("../../cluster/state/what-is-unseen.ts");
+      const { blindSpots } = await import("../../cluster/state/blind-spots.ts");
       const { backups, repository } = await openBackupSources(flags);
       const { examination, picture } = await examineCluster({
         connect: () => openClusterSession(command, signal),
@@ -67,7 +67,7 @@ export function registerClusterDoctor(parent: Command): void {
         onSample: (messages) =>
           printMessage(`Reading up to ${groupDigits(messages)} messages of each stream on every replica.\n`),
       });
-      const notSeen = whatIsUnseen(picture.later);
+      const notSeen = blindSpots(picture.later);
       if (flags.json) printJson({ ...examination, not_seen: notSeen, picture });
       else {
         const { renderFindings } = await import("../output/cluster-findings.ts");

@@ -1,6 +1,6 @@
 import type { Examination } from "../../cluster/doctor/examine.ts";
 import type { Finding, Severity } from "../../cluster/doctor/finding.ts";
-import type { BlindSpot } from "../../cluster/state/what-is-unseen.ts";
+import type { BlindSpot } from "../../cluster/state/blind-spots.ts";
 import { countText } from "../../text.ts";
 import { notSeenLines } from "./not-seen-lines.ts";
 import { readableTimes } from "./step-names.ts";

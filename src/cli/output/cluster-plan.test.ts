@@ -11,7 +11,7 @@ import {
   shortOfN3,
   unanswered,
 } from "../../../test/support/sketch-situation.ts";
-import { isSeen } from "../../cluster/state/unseen.ts";
+import { isKnown } from "../../cluster/state/known.ts";
 
 import { renderClusterPlan } from "./cluster-plan.ts";
 
@@ -22,7 +22,7 @@ describe("a plan as text", () => {
   it("says which step can be done now when the first one is for a person", () => {
     // ONE was only on n3, and no running server may take it. That does not block the removal of n3.
     const { config } = shortOfN3();
-    const one = isSeen(config) ? { ...config, placement: { tags: ["fast"] }, replicas: 1 } : assert.fail();
+    const one = isKnown(config) ? { ...config, placement: { tags: ["fast"] }, replicas: 1 } : assert.fail();
     const text = rendered({
       servers: ["n1", "n2", "!n3", "n4"],
       offline: ["n3"],

@@ -1,5 +1,5 @@
 import type { ClusterPlan, Outlook, PlanStep, StepState } from "../../cluster/plan/cluster-plan.ts";
-import type { BlindSpot } from "../../cluster/state/what-is-unseen.ts";
+import type { BlindSpot } from "../../cluster/state/blind-spots.ts";
 import { formatSeconds } from "../../duration.ts";
 import { shortNameList } from "../../text.ts";
 import { decisionLines } from "./decision-flags.ts";

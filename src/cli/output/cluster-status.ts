@@ -1,8 +1,8 @@
 import type { ClusterStatus, StreamStatus } from "../../cluster/diagnose/cluster-status.ts";
 import { removedHint } from "../../cluster/diagnose/removed-and-back.ts";
+import { isKnown, knownOr } from "../../cluster/state/known.ts";
 import type { Light } from "../../cluster/state/light.ts";
 import type { Picture, Sample } from "../../cluster/state/picture.ts";
-import { isSeen, seenOr } from "../../cluster/state/unseen.ts";
 import { formatSeconds } from "../../duration.ts";
 import { countText, formatBytes, groupDigits, nameList } from "../../text.ts";
 import type { Column } from "./fit-columns.ts";
@@ -69,7 +69,7 @@ function headline(status: ClusterStatus, { later }: Picture, view: StatusView): 
     const count = status.streams.filter((stream) => stateOf(stream) === state).length;
     return count === 0 ? [] : [`${groupDigits(count)} ${words[state]}`];
   });
-  const incomplete = later.accounts.some(({ inventory }) => !isSeen(inventory));
+  const incomplete = later.accounts.some(({ inventory }) => !isKnown(inventory));
   const total = `${incomplete ? "at least " : ""}${countText(status.streams.length, "stream")}`;
   const what = counts.length === 0 ? total : `${total}: ${counts.join(", ")}`;
   return [
@@ -82,8 +82,8 @@ function headline(status: ClusterStatus, { later }: Picture, view: StatusView): 
 /** "Cluster C", "Server n1", or all clusters with JetStream that gateways join: they share the meta group. */
 function clusterNames({ servers: all, sight }: Sample): string {
   if (sight.standalone) return ["Server", ...all.map(({ name }) => name)].join(" ");
-  const withJetStream = all.filter(({ jetstream }) => !isSeen(jetstream) || jetstream.enabled);
-  const names = [...new Set(withJetStream.map(({ cluster }) => seenOr(cluster, "")))]
+  const withJetStream = all.filter(({ jetstream }) => !isKnown(jetstream) || jetstream.enabled);
+  const names = [...new Set(withJetStream.map(({ cluster }) => knownOr(cluster, "")))]
     .filter((name) => name !== "")
     .sort();
   if (names.length === 0) return "Cluster";
@@ -103,14 +103,14 @@ const words: Readonly<Record<StreamStatus["state"] | "other", string>> = {
 function servers(status: ClusterStatus, { later }: Picture, view: StatusView): string {
   const rows = later.servers.map((server, index): MarkedRow => {
     const { light, reason } = status.servers[index] ?? { light: "unknown", reason: "" };
-    const free = isSeen(server.jetstream) && server.jetstream.enabled ? server.jetstream.freeStorage : undefined;
+    const free = isKnown(server.jetstream) && server.jetstream.enabled ? server.jetstream.freeStorage : undefined;
     return {
       light,
-      cells: [server.name, seenOr(server.version, ""), free === undefined ? "" : formatBytes(free), reason],
+      cells: [server.name, knownOr(server.version, ""), free === undefined ? "" : formatBytes(free), reason],
     };
   });
   // Without the system account only the names are known.
-  if (later.servers.every(({ answers }) => !isSeen(answers))) return "";
+  if (later.servers.every(({ answers }) => !isKnown(answers))) return "";
   return markedTable(serverColumns, rows, view);
 }
 
@@ -177,7 +177,7 @@ function notes(status: ClusterStatus, { earlier, later }: Picture): string {
   }
   lines.push(...notSeenLines(status.notSeen));
   // A plan needs the system account and a cluster.
-  if (status.light !== "green" && isSeen(later.sight.system) && !later.sight.standalone) {
+  if (status.light !== "green" && isKnown(later.sight.system) && !later.sight.standalone) {
     lines.push("Next: relight cluster plan, with the same flags. It shows the steps and changes nothing.");
   }
   const looks =

@@ -1,5 +1,5 @@
+import { blindSpots } from "../../cluster/state/blind-spots.ts";
 import type { Picture } from "../../cluster/state/picture.ts";
-import { whatIsUnseen } from "../../cluster/state/what-is-unseen.ts";
 import { repairSteps } from "../../cluster/verify/repair-steps.ts";
 import {
   type SequenceRun,
@@ -50,7 +50,7 @@ export function renderVerified(
     lines.push(...steps.map((step, index) => `  ${index + 1}. ${step}`), "");
   }
   lines.push(conclusion(verdict, deep, streams));
-  lines.push(...notSeenLines(whatIsUnseen(picture.later)));
+  lines.push(...notSeenLines(blindSpots(picture.later)));
   return `${lines.join("\n")}\n`;
 }
 

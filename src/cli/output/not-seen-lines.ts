@@ -1,4 +1,4 @@
-import type { BlindSpot } from "../../cluster/state/what-is-unseen.ts";
+import type { BlindSpot } from "../../cluster/state/blind-spots.ts";
 
 /** A line for each thing that could not be seen, with its hint. */
 export function notSeenLines(spots: readonly BlindSpot[]): readonly string[] {

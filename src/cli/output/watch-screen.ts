@@ -1,4 +1,4 @@
-import { isSeen } from "../../cluster/state/unseen.ts";
+import { isKnown } from "../../cluster/state/known.ts";
 import type { WatchEvent } from "../../cluster/watch/watch-request.ts";
 import { formatSeconds } from "../../duration.ts";
 import { renderClusterStatus } from "./cluster-status.ts";
@@ -71,7 +71,7 @@ export class WatchScreen implements Disposable {
     const state = renderClusterStatus(status, picture, { all: false, color, width }).trimEnd().split("\n");
     const { system, standalone } = picture.later.sight;
     const lines = proposal === null ? [] : proposalLines(proposal, view);
-    const none = !isSeen(system)
+    const none = !isKnown(system)
       ? "Proposed: nothing, as a plan needs the system account."
       : proposal === null && !standalone
         ? "Proposed: nothing yet; a plan needs a second look after 12 s."

@@ -1,10 +1,10 @@
 import { RelightError } from "../../errors.ts";
 import { nameList } from "../../text.ts";
 import type { OperatorWords } from "../plan/plan-request.ts";
+import { isKnown, knownOr } from "../state/known.ts";
 import { type Ledger, streamKey } from "../state/ledger.ts";
 import { isMeant } from "../state/peer-id.ts";
 import type { Sample } from "../state/picture.ts";
-import { isSeen, seenOr } from "../state/unseen.ts";
 
 /** The facts that names are checked against. */
 export interface KnownNames {
@@ -25,8 +25,8 @@ export function checkNames(words: OperatorWords, known: KnownNames): void {
 
 function checkServers({ gone, drain }: OperatorWords, { sample, ledger }: KnownNames): void {
   // Without the system account, the servers are unknown and nothing is planned.
-  if (!isSeen(sample.sight.system)) return;
-  const members = isSeen(sample.meta) ? seenOr(sample.meta.peers, []) : [];
+  if (!isKnown(sample.sight.system)) return;
+  const members = isKnown(sample.meta) ? knownOr(sample.meta.peers, []) : [];
   const servers = [...sample.servers, ...members, ...(ledger?.servers ?? [])];
   refuseUnknown({ "--gone": gone, "--drain": drain }, (word) => servers.some((server) => isMeant(word, server)), {
     message: (names) => `no server ${names} is known in this cluster`,
@@ -43,15 +43,15 @@ function checkStreams({ released, restore }: OperatorWords, { sample, ledger, in
     ...remembered.map(({ account, name }) => streamKey(account, name)),
   ]);
   const names = new Set([...accounts.map(({ name }) => name), ...remembered.map(({ account }) => account)]);
-  const isKnown = (word: string): boolean => {
+  const exists = (word: string): boolean => {
     const account = word.slice(0, word.indexOf("/"));
     const stream = word.slice(account.length + 1);
     if (!names.has(account)) return false;
     if (stream === "*" || streams.has(word) || inBackups.includes(stream)) return true;
     // If an account could not list its streams, the stream may be there.
-    return accounts.some(({ name, inventory }) => name === account && !isSeen(inventory));
+    return accounts.some(({ name, inventory }) => name === account && !isKnown(inventory));
   };
-  refuseUnknown({ "--release": released, "--restore": restore }, isKnown, {
+  refuseUnknown({ "--release": released, "--restore": restore }, exists, {
     message: (unknown) => `no stream ${unknown} is known here, nor in a backup`,
     hint: `Name streams as the plan does: ACCOUNT/STREAM. The accounts are ${nameList([...names].sort())}.`,
   });
@@ -59,11 +59,11 @@ function checkStreams({ released, restore }: OperatorWords, { sample, ledger, in
 
 function refuseUnknown(
   flags: Readonly<Record<string, readonly string[]>>,
-  isKnown: (word: string) => boolean,
+  exists: (word: string) => boolean,
   { message, hint }: { readonly message: (names: string) => string; readonly hint: string },
 ): void {
   for (const [flag, words] of Object.entries(flags)) {
-    const unknown = words.filter((word) => !isKnown(word));
+    const unknown = words.filter((word) => !exists(word));
     if (unknown.length > 0) throw new RelightError("USAGE", `${flag}: ${message(nameList(unknown))}`, { hint });
   }
 }

@@ -3,8 +3,8 @@ import type { Manifest } from "../../formats/directory/manifest.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
 import { neverRestorable } from "../../restore/plan/never-restorable.ts";
 import type { BackupCover } from "../plan/plan-request.ts";
+import { isKnown } from "../state/known.ts";
 import type { Sample } from "../state/picture.ts";
-import { isSeen } from "../state/unseen.ts";
 import type { BackupCovers, FoundCover } from "./read-backup-covers.ts";
 
 /**
@@ -18,7 +18,7 @@ export function coversOfCluster(
   const here = servers.flatMap(({ cluster }) => (typeof cluster === "string" ? [cluster] : []));
   const versions = new Map<string, ServerVersion>();
   for (const { version, answers } of servers) {
-    const parsed = answers === true && isSeen(version) ? parseServerVersion(version) : undefined;
+    const parsed = answers === true && isKnown(version) ? parseServerVersion(version) : undefined;
     if (parsed) versions.set(parsed.text, parsed);
   }
   const whyNot = ({ cluster, stored, facts }: FoundCover): string | null => {
@@ -31,7 +31,7 @@ export function coversOfCluster(
     }
     return null;
   };
-  const isDomainKnown = servers.some(({ domain }) => isSeen(domain));
+  const isDomainKnown = servers.some(({ domain }) => isKnown(domain));
   const ofDomain = inRepository.filter(({ entry }) => {
     const { domain } = splitAccountName(entry.account);
     return !isDomainKnown || servers.some((server) => server.domain === domain);

@@ -4,7 +4,7 @@ import { candidates } from "../plan/candidates.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import { isGivenUp } from "../plan/find-losses.ts";
 import type { View } from "../plan/view.ts";
-import { isSeen, seenOr } from "../state/unseen.ts";
+import { isKnown, knownOr } from "../state/known.ts";
 import { lessThanBefore } from "./less-than-before.ts";
 
 /**
@@ -48,7 +48,7 @@ function streamLacks(stream: StreamHealth, before: View, now: View): readonly st
   const lacks: string[] = [...lessThanBefore(stream, before)];
   if (moving) lacks.push(`${key} is changing${seen?.desired ? `: ${seen.desired.description}` : ""}`);
   for (const { name, standing } of peers) {
-    if (alive.includes(name ?? "") && isSeen(standing) && !keepsUp(standing)) {
+    if (alive.includes(name ?? "") && isKnown(standing) && !keepsUp(standing)) {
       lacks.push(`${name} of ${key} is ${standing.lag > 0 ? `${standing.lag} entries behind` : "not current yet"}`);
     }
   }
@@ -65,13 +65,13 @@ const isAnswering = ({ servers }: View, name: string): boolean =>
 
 function consumerLacks({ key, seen, leader }: StreamHealth, server: string, struck: boolean): readonly string[] {
   if (seen === null || leader === null) return [];
-  return seenOr(seen.consumers, []).flatMap((consumer) => {
+  return knownOr(seen.consumers, []).flatMap((consumer) => {
     const name = `consumer ${key} > ${consumer.name}`;
-    const peers = seenOr(consumer.peers, []);
+    const peers = knownOr(consumer.peers, []);
     if (peers.some((peer) => peer.name === server)) return [`${name} still has the peer ${server}`];
     if (struck) return [];
     // A consumer that does not answer has no known leader either. The next plan deals with it.
-    return isSeen(consumer.leader) && consumer.leader === null && consumer.durable === true
+    return isKnown(consumer.leader) && consumer.leader === null && consumer.durable === true
       ? [`${name} has no leader`]
       : [];
   });

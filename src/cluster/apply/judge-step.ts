@@ -3,7 +3,7 @@ import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { candidates } from "../plan/candidates.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import type { View } from "../plan/view.ts";
-import { isSeen, seenOr } from "../state/unseen.ts";
+import { isKnown, knownOr } from "../state/known.ts";
 import { judgeRemoval } from "./judge-removal.ts";
 import { lessThanBefore } from "./less-than-before.ts";
 
@@ -67,7 +67,7 @@ export function judgeStep(step: PlanStep, before: View, now: View): Judgement {
 function isCopying({ target }: PlanStep, { streams }: View): boolean {
   return streams.some(({ account, name, moving, peers }) => {
     if (target.stream !== null && (account !== target.account || name !== target.stream)) return false;
-    return moving || peers.some(({ standing }) => isSeen(standing) && !standing.offline && !keepsUp(standing));
+    return moving || peers.some(({ standing }) => isKnown(standing) && !standing.offline && !keepsUp(standing));
   });
 }
 
@@ -81,7 +81,7 @@ function find(step: PlanStep, { streams }: View): StreamHealth | undefined {
 /** Only a complete list proves that the stream is gone. */
 function goneLacks(step: PlanStep, now: View): readonly string[] {
   const account = now.request.picture.later.accounts.find(({ name }) => name === step.target.account);
-  if (account === undefined || !isSeen(account.inventory))
+  if (account === undefined || !isKnown(account.inventory))
     return [`account ${step.target.account} does not list its streams`];
   return find(step, now) === undefined ? [] : [`${keyOf(step)} is still there`];
 }
@@ -94,16 +94,16 @@ function ofStream(step: PlanStep, now: View, judge: (stream: StreamHealth) => re
 function leaderLacks({ key, leader, alive, dead, peers }: StreamHealth): readonly string[] {
   if (leader === null) return [`${key} has no leader`];
   const behind = peers.filter(({ name, standing }) => {
-    return alive.includes(name ?? "") && !dead.includes(name ?? "") && isSeen(standing) && !keepsUp(standing);
+    return alive.includes(name ?? "") && !dead.includes(name ?? "") && isKnown(standing) && !keepsUp(standing);
   });
-  return behind.map(({ name, standing }) => `${name} of ${key} is ${isSeen(standing) ? standing.lag : "?"} behind`);
+  return behind.map(({ name, standing }) => `${name} of ${key} is ${isKnown(standing) ? standing.lag : "?"} behind`);
 }
 
 function consumerLacks({ target }: PlanStep, now: View): readonly string[] {
   const stream = now.streams.find(({ account, name }) => account === target.account && name === target.stream);
-  const consumers = stream?.seen === undefined || stream.seen === null ? [] : seenOr(stream.seen.consumers, []);
+  const consumers = stream?.seen === undefined || stream.seen === null ? [] : knownOr(stream.seen.consumers, []);
   const consumer = consumers.find(({ name }) => name === target.consumer);
-  return consumer && seenOr(consumer.leader, null) !== null ? [] : [`${target.consumer} has no leader`];
+  return consumer && knownOr(consumer.leader, null) !== null ? [] : [`${target.consumer} has no leader`];
 }
 
 function replicaLacks(step: PlanStep, before: View, now: View, stream: StreamHealth): readonly string[] {

@@ -1,6 +1,6 @@
 import type { ClusterPlan } from "../plan/cluster-plan.ts";
+import { isKnown } from "../state/known.ts";
 import type { Sample } from "../state/picture.ts";
-import { isSeen } from "../state/unseen.ts";
 import type { LeftOver } from "./recovery-request.ts";
 import { unheardAccounts, whatChanged } from "./what-changed.ts";
 
@@ -22,10 +22,10 @@ export class Patience {
    */
   judge(plan: ClusterPlan, sample: Sample, nowMs = Date.now()): "settled" | "wait" | "over" {
     // If the servers have never answered, the credential is wrong or missing. Waiting does not help.
-    if (this.#calm === null && !isSeen(sample.sight.system)) return "over";
-    const leaderless = isSeen(sample.meta) && sample.meta.leader === null;
+    if (this.#calm === null && !isKnown(sample.sight.system)) return "over";
+    const leaderless = isKnown(sample.meta) && sample.meta.leader === null;
     // The meta group had a leader a moment ago, so it is electing one. Steps for a group without a leader do not apply.
-    const electing = leaderless && this.#calm !== null && isSeen(this.#calm.meta) && this.#calm.meta.leader !== null;
+    const electing = leaderless && this.#calm !== null && isKnown(this.#calm.meta) && this.#calm.meta.leader !== null;
     // An account may be silent because its connection moved to another server. Its credential is not missing.
     const unheard = this.#calm !== null && unheardAccounts(this.#calm, sample).length > 0;
     if (plan.outlook !== "hold" && !electing && !unheard) {

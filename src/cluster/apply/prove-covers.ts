@@ -1,9 +1,9 @@
 import { openArchive } from "../../archive/open-archive.ts";
 import { proveArchive } from "../../archive/prove-archive.ts";
 import { asRelightError } from "../../errors.ts";
+import { knownOr } from "../state/known.ts";
 import type { Sample } from "../state/picture.ts";
 import { reusesSequences } from "../state/stream-identity.ts";
-import { seenOr } from "../state/unseen.ts";
 import { type BackupCovers, coverFromFacts, type FoundCover } from "./read-backup-covers.ts";
 
 export interface ProveCoversOptions {
@@ -64,8 +64,8 @@ function mayBeNeeded({ cover, stored }: FoundCover, { accounts }: Sample): boole
   const told = { ...cover, firstSeq: 0, lastTime: String(stored.state?.last_ts ?? cover.takenAt) };
   const streams = accounts.flatMap((account) => account.streams).filter(({ name }) => name === cover.stream);
   const well = streams.filter(({ leader, state }) => {
-    const counters = seenOr(state, null);
-    if (seenOr(leader, null) === null || reusesSequences(counters, told)) return false;
+    const counters = knownOr(state, null);
+    if (knownOr(leader, null) === null || reusesSequences(counters, told)) return false;
     return (counters?.lastSeq ?? 0) >= Math.max(cover.lastSeq, 1);
   });
   return streams.length === 0 || well.length < streams.length;

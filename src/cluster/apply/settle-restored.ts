@@ -1,11 +1,11 @@
 import { forDebt } from "../plan/best-backup.ts";
 import { noteDone } from "../plan/note-done.ts";
 import type { BackupCover } from "../plan/plan-request.ts";
+import { knownOr } from "../state/known.ts";
 import { type Ledger, streamKey, withStream } from "../state/ledger.ts";
 import { restoredUpTo } from "../state/owed-restores.ts";
 import type { Sample } from "../state/picture.ts";
 import { reusesSequences } from "../state/stream-identity.ts";
-import { seenOr } from "../state/unseen.ts";
 
 /**
  * Finds restores that were interrupted after the server had received everything: the stream has every message of the
@@ -22,8 +22,8 @@ export function settleRestored(
   for (const { streams } of sample.accounts) {
     for (const { account, name, state: told, leader, config } of streams) {
       const known = ledger.streams.find((one) => one.account === account && one.name === name);
-      const state = seenOr(told, null);
-      if (known?.restoringAt == null || state === null || seenOr(leader, null) === null) continue;
+      const state = knownOr(told, null);
+      if (known?.restoringAt == null || state === null || knownOr(leader, null) === null) continue;
       const { owed } = known;
       const own = covers
         .filter((one) => one.stream === name && (one.account === null || one.account === account))

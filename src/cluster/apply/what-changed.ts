@@ -1,7 +1,7 @@
 import type { PlanStep } from "../plan/cluster-plan.ts";
+import { isKnown, knownOr } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
 import type { Sample } from "../state/picture.ts";
-import { isSeen, seenOr } from "../state/unseen.ts";
 
 /** The most streams that are named. */
 const shown = 3;
@@ -12,7 +12,7 @@ const shown = 3;
  */
 export function whatChanged(before: Sample, now: Sample): readonly string[] {
   const changes: string[] = [];
-  if (isSeen(before.sight.system) && !isSeen(now.sight.system)) {
+  if (isKnown(before.sight.system) && !isKnown(now.sight.system)) {
     return ["the servers no longer answer on the system account"];
   }
   const answered = (sample: Sample): readonly string[] =>
@@ -44,12 +44,12 @@ export function isBack({ kind, target }: PlanStep, { servers }: Sample): boolean
 /** Accounts that listed their streams before, but no longer do. */
 export function unheardAccounts(before: Sample, now: Sample): readonly string[] {
   const listing = ({ accounts }: Sample): readonly string[] =>
-    accounts.filter(({ inventory }) => isSeen(inventory)).map(({ name }) => name);
+    accounts.filter(({ inventory }) => isKnown(inventory)).map(({ name }) => name);
   const still = new Set(listing(now));
   return listing(before).filter((name) => !still.has(name));
 }
 
-const leaderOf = ({ meta }: Sample): string | null => (isSeen(meta) ? meta.leader : null);
+const leaderOf = ({ meta }: Sample): string | null => (isKnown(meta) ? meta.leader : null);
 
 /** Streams that had a leader and no longer report one. Deleted streams do not count. */
 function lostLeaders(before: Sample, now: Sample): readonly string[] {
@@ -61,7 +61,7 @@ function streams({ accounts }: Sample): readonly (readonly [key: string, leader:
   return accounts.flatMap((account) =>
     account.streams.flatMap((stream) => {
       const { name, leader, answer } = stream;
-      return answer.kind === "not-found" ? [] : [[streamKey(account.name, name), seenOr(leader, null)] as const];
+      return answer.kind === "not-found" ? [] : [[streamKey(account.name, name), knownOr(leader, null)] as const];
     }),
   );
 }

@@ -11,9 +11,9 @@ import { recoveryPlaces } from "../ledger/recovery-places.ts";
 import { defaultGapMs } from "../observe/take-picture.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import { defaultThresholds, noWords, type PlanRequest } from "../plan/plan-request.ts";
+import { isKnown, knownOr } from "../state/known.ts";
 import { emptyLedger } from "../state/ledger.ts";
 import type { Sample, StreamPicture } from "../state/picture.ts";
-import { isSeen, seenOr } from "../state/unseen.ts";
 import { type ChangeOutcome, changeFormat } from "./change-outcome.ts";
 import { planChange } from "./plan-change.ts";
 import type { ChangePlan, StreamChange } from "./stream-change.ts";
@@ -144,13 +144,13 @@ function streamIn(look: Sample | undefined, { target }: PlanStep): StreamPicture
 /** The leader of the step's stream in the last look. */
 function leaderNow({ last }: ClusterObserver, step: PlanStep): string | null {
   const stream = streamIn(last, step);
-  return stream === undefined ? null : seenOr(stream.leader, null);
+  return stream === undefined ? null : knownOr(stream.leader, null);
 }
 
 /** The missing replicas of the stream. A new replica may be on a server that does not answer. */
 function missingReplicas({ last }: ClusterObserver, step: PlanStep): readonly string[] {
   const stream = streamIn(last, step);
-  if (step.kind === "step-down" || !last || !stream || !isSeen(stream.config)) return [];
+  if (step.kind === "step-down" || !last || !stream || !isKnown(stream.config)) return [];
   const { alive, down } = livingPeers(stream, last);
   const { replicas } = stream.config;
   if (down.length === 0 && alive.length >= replicas) return [];
@@ -167,7 +167,7 @@ function missedLeader(step: PlanStep, leader: string | null, { picture }: PlanRe
   const { preferred } = step.arguments;
   if (preferred !== null)
     return leader === preferred ? null : `${leader ?? "No server"} is the leader now, not ${preferred}.`;
-  return before && leader === seenOr(before.leader, null)
+  return before && leader === knownOr(before.leader, null)
     ? `The group elected ${leader} again, ${elections} times.`
     : null;
 }

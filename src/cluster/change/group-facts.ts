@@ -5,7 +5,7 @@ import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { candidates } from "../plan/candidates.ts";
 import type { Blocker, PlanStep } from "../plan/cluster-plan.ts";
 import type { View } from "../plan/view.ts";
-import { isSeen } from "../state/unseen.ts";
+import { isKnown } from "../state/known.ts";
 import type { StreamChange } from "./stream-change.ts";
 
 /** Plans one kind of change, and adds the reasons against it to `blockers`. */
@@ -20,7 +20,7 @@ export const block = (code: string, text: string, hint: string): Blocker => ({ c
 
 /** Why no other server can take a replica; empty: one can, or the servers could not be asked. */
 export function noCandidate(view: View, stream: StreamHealth, drops = ""): readonly Blocker[] {
-  if (!isSeen(view.request.picture.later.sight.system)) return [];
+  if (!isKnown(view.request.picture.later.sight.system)) return [];
   const { names, refusals, need } = candidates(view, stream, stream.group ?? []);
   if (names.length > 0) return [];
   const why = refusals.length > 0 ? ` (${refusals.join("; ")})` : "";
@@ -58,11 +58,11 @@ export function memberOf(
  * leader's report counts.
  */
 export function keepingUp(view: View, { peers, alive, leader, group }: StreamHealth): readonly string[] {
-  const asked = isSeen(view.request.picture.later.sight.system);
+  const asked = isKnown(view.request.picture.later.sight.system);
   const answers = (name: string): boolean => !asked || alive.includes(name);
   if (peers.length === 0) return (group ?? []).filter(answers);
   return peers.flatMap(({ name, standing }) => {
     if (name === null || !answers(name)) return [];
-    return name === leader || (isSeen(standing) && keepsUp(standing)) ? [name] : [];
+    return name === leader || (isKnown(standing) && keepsUp(standing)) ? [name] : [];
   });
 }

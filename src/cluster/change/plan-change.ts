@@ -4,7 +4,7 @@ import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { Blocker } from "../plan/cluster-plan.ts";
 import type { PlanRequest } from "../plan/plan-request.ts";
 import { type View, viewOf } from "../plan/view.ts";
-import { isSeen } from "../state/unseen.ts";
+import { isKnown } from "../state/known.ts";
 import { clusterRules } from "../state/version-hazards.ts";
 import { block, memberOf, type PlanVerb } from "./group-facts.ts";
 import { lackingReplica } from "./lacking-replica.ts";
@@ -37,7 +37,7 @@ const verbs: { readonly [Verb in StreamChange["verb"]]: PlanVerb<Verb> } = {
 /** Finds the stream in the account of the credential. Other accounts may have one of the same name. */
 function findStream(view: View, name: string): StreamHealth {
   const { later } = view.request.picture;
-  const own = isSeen(later.sight.account) ? later.sight.account : null;
+  const own = isKnown(later.sight.account) ? later.sight.account : null;
   const named = view.streams.filter((stream) => stream.name === name && stream.seen !== null);
   const found =
     named.find(({ account }) => account === own) ?? named.find(({ seen }) => seen?.answer.kind !== "not-asked");
@@ -68,7 +68,7 @@ function generalBlockers(view: View, stream: StreamHealth, change: StreamChange)
     );
   }
   if (change.verb === "step-down") return found;
-  if (!isSeen(view.request.picture.later.sight.system)) {
+  if (!isKnown(view.request.picture.later.sight.system)) {
     const hint =
       "Give a credential of the system account: --system-context, --system-creds, --system-nkey or --system-user.";
     found.push(

@@ -1,14 +1,14 @@
 import { shellCommand } from "../../shell-command.ts";
 import { condition, makeStep, verifications } from "../plan/make-step.ts";
 import { consumerRisk, replicaRisk } from "../plan/move-risk.ts";
-import { isSeen } from "../state/unseen.ts";
+import { isKnown } from "../state/known.ts";
 import { block, memberOf, noCandidate, type PlanVerb, placesOf, possibleServers } from "./group-facts.ts";
 
 /** Moves a replica with its data to another server. Its present server must answer. */
 export const planMove: PlanVerb<"move"> = (view, stream, change, blockers) => {
   const { key, group, account, name, alive, wanted } = stream;
   const { server, peer } = memberOf(view, stream, change.server);
-  if (!alive.includes(server) && isSeen(view.request.picture.later.sight.system)) {
+  if (!alive.includes(server) && isKnown(view.request.picture.later.sight.system)) {
     const hint = `A silent server cannot hand over its data. To replace the replica: ${shellCommand`relight stream cluster peer-remove ${name} ${server}`}`;
     blockers.push(
       block("silent", `${server} does not answer`, (group?.length ?? 0) > 1 ? hint : "Bring it back with its disk."),

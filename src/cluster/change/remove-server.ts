@@ -18,9 +18,9 @@ import { defaultGapMs } from "../observe/take-picture.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
 import { defaultThresholds, type OperatorWords, type PlanRequest } from "../plan/plan-request.ts";
+import { isUnknown, type UnknownReason } from "../state/known.ts";
 import { emptyLedger } from "../state/ledger.ts";
 import type { Picture, Sample } from "../state/picture.ts";
-import { isUnseen, type UnseenReason } from "../state/unseen.ts";
 import { type ChangeOutcome, changeFormat } from "./change-outcome.ts";
 import type { ChangeOptions } from "./change-stream.ts";
 import { judgeServerRemoval, type ServerRemoval } from "./server-removal.ts";
@@ -183,9 +183,9 @@ async function judge(
   return { planned, plan: planCluster(planned) };
 }
 
-const passing: ReadonlySet<UnseenReason> = new Set(["no-answer", "not-told"]);
+const passing: ReadonlySet<UnknownReason> = new Set(["no-answer", "not-told"]);
 const isMetaSilent = ({ earlier, later }: Picture): boolean =>
-  [earlier, later].some((sample) => sample !== null && isUnseen(sample.meta) && passing.has(sample.meta.unseen));
+  [earlier, later].some((sample) => sample !== null && isUnknown(sample.meta) && passing.has(sample.meta.unseen));
 
 function unknown(word: string, { picture, ledger }: PlanRequest): RelightError {
   const names = [...new Set([...picture.later.servers, ...ledger.servers].map(({ name }) => name))].sort();

@@ -3,16 +3,16 @@ import { describe, it } from "node:test";
 import { sketchPeer, sketchPicture, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
 import { remembered } from "../../../test/support/sketch-situation.ts";
 import { examine } from "../doctor/examine.ts";
+import { isKnown, type Unknown } from "../state/known.ts";
 import { emptyLedger, type Ledger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
 import type { ConsumerPicture, Sample } from "../state/picture.ts";
-import { isSeen, type Unseen } from "../state/unseen.ts";
 import { clusterStatus, isPlainlyHealthy } from "./cluster-status.ts";
 
 const three = ["n1", "n2", "n3"];
 const good = sketchStream("GOOD", { peers: ["+n1", "+n2", "+n3"], leader: "n1" });
 const healthy = sketchSample(three, [good]);
-const blind: Unseen = { unseen: "no-system-credential" };
+const blind: Unknown = { unseen: "no-system-credential" };
 
 const consumer = (name: string, leader: string | null): ConsumerPicture => ({
   name,
@@ -58,7 +58,7 @@ describe("clusterStatus", () => {
     const short = sketchStream("SHORT", { peers: ["+n1", "+n2", "xn3"], leader: "n1" });
     const lost = sketchStream("LOST", { peers: ["+n1", "-n3"] });
     const sample = sketchSample(["n1", "n2", "!n3"], [short, lost]);
-    assert.ok(isSeen(sample.meta));
+    assert.ok(isKnown(sample.meta));
     const peers = [sketchPeer("+n1"), sketchPeer("+n2"), sketchPeer("xn3")];
     const status = clusterStatus(sketchPicture({ ...sample, meta: { ...sample.meta, peers } }));
     assert.deepEqual(
@@ -74,7 +74,7 @@ describe("clusterStatus", () => {
   });
 
   it("reports a removed server that is back, even if it says that it is healthy; so does the doctor", () => {
-    assert.ok(isSeen(healthy.meta));
+    assert.ok(isKnown(healthy.meta));
     const without = { ...healthy, meta: { ...healthy.meta, size: 2, peers: [sketchPeer("+n1"), sketchPeer("+n2")] } };
     const ledger = mergeLedger(emptyLedger, sketchPicture(healthy));
     const removed: Ledger = {
@@ -128,7 +128,7 @@ describe("clusterStatus", () => {
   });
 
   it("says that the list of streams waits for the meta group's leader", () => {
-    assert.ok(isSeen(healthy.meta));
+    assert.ok(isKnown(healthy.meta));
     const meta = { ...healthy.meta, leader: null, whyNoLeader: "no server that answers knows a leader" };
     const accounts = [{ name: "APP", inventory: { unseen: "no-answer" } as const, streams: [good] }];
     const status = clusterStatus(sketchPicture({ ...healthy, meta, accounts }));

@@ -1,10 +1,10 @@
+import { type BlindSpot, blindSpots } from "../state/blind-spots.ts";
+import { isKnown, knownOr } from "../state/known.ts";
 import { emptyLedger, type Ledger } from "../state/ledger.ts";
 import { byLight, type Light, worstLight } from "../state/light.ts";
 import type { Picture, Sample } from "../state/picture.ts";
 import { type Regression, regressions } from "../state/regressions.ts";
 import { streamIn } from "../state/stream-in.ts";
-import { isSeen, seenOr } from "../state/unseen.ts";
-import { type BlindSpot, whatIsUnseen } from "../state/what-is-unseen.ts";
 import { diagnoseMeta, type MetaVerdict } from "./diagnose-meta.ts";
 import { diagnoseServer, type ServerVerdict } from "./diagnose-server.ts";
 import { diagnoseStreams, type StreamState, type StreamVerdict } from "./diagnose-stream.ts";
@@ -57,14 +57,14 @@ export function clusterStatus(picture: Picture, ledger: Ledger = emptyLedger): C
   // A stable sort: within one light they stay in the picture's order.
   streams.sort((a, b) => byLight(a.light, b.light));
   // Without a system credential Relight knows nothing about the servers. `notSeen` says so.
-  const blind = !isSeen(later.sight.system);
+  const blind = !isKnown(later.sight.system);
   const told = [meta, ...servers].filter(({ light }) => !(blind && light === "unknown"));
   const light = worstLight([...told, ...streams].map((verdict) => verdict.light));
   const returned = later.servers.filter((server) => {
     const back = removedAndBack(server, later, ledger);
     return back !== null && back.kind !== "member-again";
   });
-  return { light, meta, servers, streams, returned: returned.map(({ name }) => name), notSeen: whatIsUnseen(later) };
+  return { light, meta, servers, streams, returned: returned.map(({ name }) => name), notSeen: blindSpots(later) };
 }
 
 /** A stream that holds less than before, with the same creation time, lost messages even if its replicas are well. */
@@ -78,7 +78,7 @@ function worseFor(status: StreamStatus, less: readonly Regression[]): StreamStat
 
 function streamStatus(verdict: StreamVerdict, { earlier, later }: Picture): StreamStatus {
   const stream = streamIn(later, verdict.account, verdict.stream);
-  const state = stream && isSeen(stream.state) ? stream.state : undefined;
+  const state = stream && isKnown(stream.state) ? stream.state : undefined;
   const leaderless = stream ? silentConsumers(stream, streamIn(earlier, verdict.account, verdict.stream)) : [];
   const light = lights[verdict.state];
   const differences = stream ? replicaDifferences(streamIn(earlier, verdict.account, verdict.stream), stream) : [];
@@ -94,8 +94,8 @@ function streamStatus(verdict: StreamVerdict, { earlier, later }: Picture): Stre
     ...verdict,
     reason: worse ? [verdict.reason, ...faults].join("; ") : verdict.reason,
     light: worse ? "red" : light,
-    replicas: stream && isSeen(stream.config) ? stream.config.replicas : null,
-    leader: stream ? seenOr(stream.leader, null) : null,
+    replicas: stream && isKnown(stream.config) ? stream.config.replicas : null,
+    leader: stream ? knownOr(stream.leader, null) : null,
     messages: state?.messages ?? null,
     lastSeq: state?.lastSeq ?? null,
     leaderlessConsumers: leaderless,

@@ -1,8 +1,8 @@
 import { nameList } from "../../text.ts";
+import { isKnown, isUnknown } from "../state/known.ts";
 import type { Light } from "../state/light.ts";
 import type { Sample } from "../state/picture.ts";
 import { slackOf } from "../state/quorum.ts";
-import { isSeen, isUnseen } from "../state/unseen.ts";
 import { claimants } from "./meta-health.ts";
 
 export interface MetaVerdict {
@@ -19,7 +19,7 @@ export interface MetaVerdict {
 
 /** The group that decides where streams live: without a leader nothing can be created, moved, repaired or removed. */
 export function diagnoseMeta({ meta, servers, sight }: Sample): MetaVerdict {
-  if (isUnseen(meta)) {
+  if (isUnknown(meta)) {
     const [only] = servers;
     if (sight.standalone || (only?.answers === true && servers.length === 1)) {
       return {
@@ -41,7 +41,7 @@ export function diagnoseMeta({ meta, servers, sight }: Sample): MetaVerdict {
     };
   }
   const answering = new Set(servers.filter(({ answers }) => answers === true).map(({ name }) => name));
-  const members = isSeen(meta.peers) ? meta.peers : undefined;
+  const members = isKnown(meta.peers) ? meta.peers : undefined;
   const down = members
     ?.filter(({ name }) => name === null || !answering.has(name))
     .map(({ name, peer }) => name ?? `an unknown server (${peer})`);

@@ -1,8 +1,8 @@
+import { isKnown, isUnknown } from "../state/known.ts";
 import type { Ledger } from "../state/ledger.ts";
 import type { Light } from "../state/light.ts";
 import type { Sample } from "../state/picture.ts";
 import type { ServerPicture } from "../state/server-picture.ts";
-import { isSeen, isUnseen } from "../state/unseen.ts";
 import { removedAndBack } from "./removed-and-back.ts";
 
 export type ServerCondition =
@@ -46,34 +46,34 @@ export function diagnoseServer(server: ServerPicture, sample: Sample, ledger?: L
   const verdict = (condition: ServerCondition, reason: string): ServerVerdict => {
     return { server: server.name, light: lights[condition], condition, reason };
   };
-  if (isUnseen(server.answers)) return verdict("unknown", "not known: only the system account may ask servers");
-  const member = isSeen(meta) && isSeen(meta.peers) ? meta.peers.find(({ name }) => name === server.name) : undefined;
+  if (isUnknown(server.answers)) return verdict("unknown", "not known: only the system account may ask servers");
+  const member = isKnown(meta) && isKnown(meta.peers) ? meta.peers.find(({ name }) => name === server.name) : undefined;
   if (!server.answers) {
     const since = server.lastSeen === null ? "" : `; it last answered at ${server.lastSeen.slice(11, 19)} UTC`;
-    if (member && isUnseen(member.standing)) return verdict("silent", `does not answer${since}`);
-    if (member && isSeen(member.standing)) {
+    if (member && isUnknown(member.standing)) return verdict("silent", `does not answer${since}`);
+    if (member && isKnown(member.standing)) {
       const { offline, activeMs } = member.standing;
       const heard = activeMs === null ? "" : `, last heard ${Math.round(activeMs / 1000)} s ago`;
       const given = offline ? "the cluster calls it offline" : `the cluster does not call it offline yet${heard}`;
       return verdict(offline ? "offline" : "silent", `does not answer${since}; ${given}`);
     }
-    const stranger = isSeen(meta) && isSeen(meta.peers) ? "; it is not a member of the meta group" : "";
+    const stranger = isKnown(meta) && isKnown(meta.peers) ? "; it is not a member of the meta group" : "";
     return verdict("silent", `does not answer${since}${stranger}`);
   }
   const back = removedAndBack(server, sample, ledger);
   if (back !== null && back.kind !== "member-again") return verdict("returned", back.text);
   const { jetstream, health } = server;
-  if (isSeen(jetstream) && !jetstream.enabled) {
+  if (isKnown(jetstream) && !jetstream.enabled) {
     // Many clusters have servers without JetStream. But if this one is a member, its JetStream was switched off.
     const spoken = member !== undefined || servers.length === 1;
     return spoken
       ? verdict("jetstream-off", "its JetStream is off: no storage left, a failed write, or removed from the cluster")
       : verdict("no-jetstream", "answers; it runs without JetStream");
   }
-  if (isUnseen(health))
+  if (isUnknown(health))
     return verdict("unknown", `answers; its health is not known: ${health.detail ?? health.unseen}`);
   if (!health.ok) return verdict("unhealthy", health.errors.slice(0, 3).join("; "));
   if (back !== null) return { ...verdict("returned", back.text), light: "yellow" };
-  const leads = isSeen(meta) && meta.leader === server.name ? ", leads the meta group" : "";
+  const leads = isKnown(meta) && meta.leader === server.name ? ", leads the meta group" : "";
   return verdict("healthy", `healthy${leads}`);
 }

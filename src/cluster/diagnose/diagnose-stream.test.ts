@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { sketchPeer, sketchPicture, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
 import type { PeerHealth } from "../../jetstream/keeps-up.ts";
+import { isKnown, type Unknown } from "../state/known.ts";
 import type { ReplicaPicture, Sight, StreamPicture } from "../state/picture.ts";
-import { isSeen, type Unseen } from "../state/unseen.ts";
 import { diagnoseStream, diagnoseStreams, type StreamState } from "./diagnose-stream.ts";
 
 const three = ["n1", "n2", "n3"];
 const oneDown = ["n1", "n2", "!n3"];
 const twoDown = ["n1", "!n2", "!n3"];
 const whole = { peers: ["+n1", "+n2", "+n3"], leader: "n1" } as const;
-const unseen: Unseen = { unseen: "no-answer" };
+const unseen: Unknown = { unseen: "no-answer" };
 /** A stream whose INFO was not answered. */
 const dead: Partial<StreamPicture> = {
   answer: { kind: "timeout" },
@@ -214,7 +214,7 @@ describe("diagnoseStreams", () => {
     const sample = sketchSample(oneDown, [sketchStream("S", {}, { ...dead, replicas: [] })]);
     const servers = sample.servers.map((server) => {
       const { jetstream } = server;
-      return server.name === "n1" && isSeen(jetstream)
+      return server.name === "n1" && isKnown(jetstream)
         ? { ...server, jetstream: { ...jetstream, streams: unseen } }
         : server;
     });

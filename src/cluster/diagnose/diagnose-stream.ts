@@ -1,8 +1,8 @@
 import { nameList } from "../../text.ts";
+import { isKnown, isUnknown, knownOr } from "../state/known.ts";
 import type { Picture, Sample } from "../state/picture.ts";
 import { quorumOf, slackOf } from "../state/quorum.ts";
 import type { StreamPicture } from "../state/stream-picture.ts";
-import { isSeen, isUnseen, seenOr } from "../state/unseen.ts";
 import { livingPeers } from "./living-peers.ts";
 import { streamCondition, votersOf } from "./stream-condition.ts";
 
@@ -60,13 +60,13 @@ export function diagnoseStream(stream: StreamPicture, sample: Sample): Verdict {
   if (stream.claimants.length > 1) {
     return verdict("unknown", `${nameList(stream.claimants)} each claim to lead it: the network may be split`);
   }
-  const wanted = isSeen(stream.config) ? stream.config.replicas : undefined;
-  const peers = isSeen(stream.peers) ? stream.peers.length : undefined;
-  const led = seenOr(stream.leader, null) !== null;
+  const wanted = isKnown(stream.config) ? stream.config.replicas : undefined;
+  const peers = isKnown(stream.peers) ? stream.peers.length : undefined;
+  const led = knownOr(stream.leader, null) !== null;
   // If a leader does not name the members, at least the leader itself is up.
   const count = led && peers === undefined ? Math.max(alive.length, 1) : alive.length;
   const size = peers ?? (led ? count : alive.length > 0 ? (wanted ?? null) : null);
-  const voters = votersOf(alive, seenOr(stream.replicas, []));
+  const voters = votersOf(alive, knownOr(stream.replicas, []));
   const condition = streamCondition({
     size,
     alive: count,
@@ -117,9 +117,9 @@ function describeLed(stream: StreamPicture, { down, behind, wanted, peers }: Led
     faults.push(`being moved: ${peers} replicas for ${wanted}`);
   }
   if (faults.length > 0) return ["short", faults.join("; ")];
-  if (isUnseen(stream.config)) return ["unknown", "it has a leader, but its wanted number of replicas is not known"];
-  if (stream.config.replicas === 1) return ["healthy", `one replica, on ${seenOr(stream.leader, "?")}`];
-  if (isUnseen(stream.peers)) return ["unknown", "it has a leader, but its replicas are not known"];
+  if (isUnknown(stream.config)) return ["unknown", "it has a leader, but its wanted number of replicas is not known"];
+  if (stream.config.replicas === 1) return ["healthy", `one replica, on ${knownOr(stream.leader, "?")}`];
+  if (isUnknown(stream.peers)) return ["unknown", "it has a leader, but its replicas are not known"];
   return ["healthy", `${stream.config.replicas} replicas, all current`];
 }
 
@@ -130,14 +130,14 @@ function describeUnheld(stream: StreamPicture, { sight, servers }: Sample): read
     return ["gone", "every server that holds it is offline"];
   }
   const mute = servers.filter(({ answers, jetstream }) => {
-    return answers === true && isSeen(jetstream) && jetstream.enabled && isUnseen(jetstream.streams);
+    return answers === true && isKnown(jetstream) && jetstream.enabled && isUnknown(jetstream.streams);
   });
   if (mute.length > 0) {
     return ["unknown", `it does not answer, and ${nameList(mute.map(({ name }) => name))} did not list its streams`];
   }
-  if (isSeen(replicas) && replicas.length === 0) {
+  if (isKnown(replicas) && replicas.length === 0) {
     const silent = servers.filter(({ answers }) => answers === false).map(({ name }) => name);
-    if (silent.length > 0 && isSeen(sight.system)) {
+    if (silent.length > 0 && isKnown(sight.system)) {
       const where = silent.length === 1 ? silent[0] : `one of ${nameList(silent)}`;
       const quiet = silent.length === 1 ? "does not answer" : "do not answer";
       return ["gone", `it was on ${where}, which ${quiet}; no other server holds any of it`];
@@ -151,6 +151,6 @@ function describeUnheld(stream: StreamPicture, { sight, servers }: Sample): read
     "not-found": "its account does not list it",
     "not-asked": "its account was not asked",
   }[answer.kind];
-  const blind = isUnseen(sight.system) ? "; a system-account credential would show which server it is on" : "";
+  const blind = isUnknown(sight.system) ? "; a system-account credential would show which server it is on" : "";
   return ["unknown", `${why}${blind}`];
 }

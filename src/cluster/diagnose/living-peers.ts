@@ -1,9 +1,9 @@
 import { keepsUp } from "../../jetstream/keeps-up.ts";
+import { isKnown, knownOr } from "../state/known.ts";
 import type { Sample } from "../state/picture.ts";
 import { inContact } from "../state/quorum.ts";
 import type { PeerPicture } from "../state/server-picture.ts";
 import type { StreamPicture } from "../state/stream-picture.ts";
-import { isSeen, seenOr } from "../state/unseen.ts";
 
 export interface LivingPeers {
   /** Names of the peers that are up. A peer without a known name is given by its id. */
@@ -19,23 +19,23 @@ export interface LivingPeers {
  * leader's report decides.
  */
 export function livingPeers(stream: StreamPicture, sample: Sample): LivingPeers {
-  const replicas = seenOr(stream.replicas, []);
+  const replicas = knownOr(stream.replicas, []);
   const answers = new Map(sample.servers.map((server) => [server.name, server.answers]));
   const lives = (peer: PeerPicture): boolean => {
     const { name } = peer;
     if (name === null) return false;
     if (replicas.some(({ server }) => server === name)) return true;
     const own = answers.get(name);
-    if (own !== undefined && isSeen(own)) return own;
-    if (name === seenOr(stream.leader, null)) return true;
+    if (own !== undefined && isKnown(own)) return own;
+    if (name === knownOr(stream.leader, null)) return true;
     return inContact(peer) ?? false;
   };
-  if (!isSeen(stream.peers)) return { alive: replicas.map(({ server }) => server), down: [], behind: [] };
+  if (!isKnown(stream.peers)) return { alive: replicas.map(({ server }) => server), down: [], behind: [] };
   const label = ({ name, peer }: PeerPicture): string => name ?? `an unknown peer (${peer})`;
   const alive = stream.peers.filter(lives);
   // Only a leader knows which followers are behind.
-  const led = seenOr(stream.leader, null) !== null;
-  const behind = led ? alive.filter(({ standing }) => isSeen(standing) && !keepsUp(standing)) : [];
+  const led = knownOr(stream.leader, null) !== null;
+  const behind = led ? alive.filter(({ standing }) => isKnown(standing) && !keepsUp(standing)) : [];
   return {
     alive: alive.map(label),
     down: stream.peers.filter((peer) => !lives(peer)).map(label),

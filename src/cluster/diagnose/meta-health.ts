@@ -1,14 +1,14 @@
 import { nameList } from "../../text.ts";
+import { isKnown, knownOr } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
 import type { MetaPicture, Picture, Sample } from "../state/picture.ts";
 import { quorumOf } from "../state/quorum.ts";
-import { isSeen, seenOr } from "../state/unseen.ts";
 import type { ServerHealth } from "./server-health.ts";
 
 /** The state of the meta group in both looks. */
 export interface MetaHealth {
   readonly kind: /** Relight sees too little to tell. */
-    | "unseen"
+    | "unknown"
     /** More than one server may lead: there is a partition, or there was one. */
     | "two-leaders"
     /** The leader changed between the looks. */
@@ -29,12 +29,12 @@ export interface MetaHealth {
 }
 
 export function metaHealth(picture: Picture, servers: ReadonlyMap<string, ServerHealth>): MetaHealth {
-  const later = isSeen(picture.later.meta) ? picture.later.meta : null;
-  const earlier = picture.earlier !== null && isSeen(picture.earlier.meta) ? picture.earlier.meta : null;
+  const later = isKnown(picture.later.meta) ? picture.later.meta : null;
+  const earlier = picture.earlier !== null && isKnown(picture.earlier.meta) ? picture.earlier.meta : null;
   const all = [...servers.values()];
   const answers = all.filter(({ kind }) => kind === "alive" || kind === "starting");
   // Only a leader lists the members. Without one, all servers that answer count as members.
-  const living = later !== null && isSeen(later.peers) ? answers.filter(({ member }) => member) : answers;
+  const living = later !== null && isKnown(later.peers) ? answers.filter(({ member }) => member) : answers;
   const size = later?.size ?? 0;
   const judged = (kind: MetaHealth["kind"], why: string): MetaHealth => ({
     kind,
@@ -45,9 +45,9 @@ export function metaHealth(picture: Picture, servers: ReadonlyMap<string, Server
     living: living.map(({ name }) => name),
     rescue: later?.rescue ?? false,
     // A healthy group also has a pending request now and then. Only if both looks show one, a change is under way.
-    changing: [earlier, later].every((meta) => meta !== null && seenOr(meta.pending, 0) > 0),
+    changing: [earlier, later].every((meta) => meta !== null && knownOr(meta.pending, 0) > 0),
   });
-  if (later === null || earlier === null) return judged("unseen", "the meta group was not seen in both looks");
+  if (later === null || earlier === null) return judged("unknown", "the meta group was not seen in both looks");
   for (const [meta, sample] of [
     [earlier, picture.earlier],
     [later, picture.later],
@@ -91,7 +91,7 @@ export function claimants(meta: MetaPicture): readonly string[] {
 function sizesDiffer(meta: MetaPicture, { servers }: Sample): boolean {
   const isEmpty = (name: string): boolean => {
     const jetstream = servers.find((server) => server.name === name)?.jetstream;
-    return jetstream !== undefined && isSeen(jetstream) && seenOr(jetstream.streams, 1) === 0;
+    return jetstream !== undefined && isKnown(jetstream) && knownOr(jetstream.streams, 1) === 0;
   };
   const told = meta.claims.filter(({ server }) => !isEmpty(server));
   // With a leader, a follower may just be a moment behind.
@@ -124,7 +124,7 @@ function rivalLeaders(earlier: Sample, later: Sample): readonly string[] {
     const found = new Map<string, readonly string[]>();
     for (const account of sample.accounts) {
       for (const stream of account.streams) {
-        const told = seenOr(stream.replicas, []).flatMap(({ leader }) => (leader === null ? [] : [leader]));
+        const told = knownOr(stream.replicas, []).flatMap(({ leader }) => (leader === null ? [] : [leader]));
         const named = [...new Set(told)].sort();
         const key = streamKey(account.name, stream.name);
         if (stream.claimants.length > 1) found.set(key, stream.claimants);

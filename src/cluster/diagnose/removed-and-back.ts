@@ -1,8 +1,8 @@
 import { timeText } from "../../text.ts";
+import { isKnown } from "../state/known.ts";
 import type { Ledger } from "../state/ledger.ts";
 import type { Sample } from "../state/picture.ts";
 import type { ServerPicture } from "../state/server-picture.ts";
-import { isSeen } from "../state/unseen.ts";
 
 /** A server that answers although it was removed from the meta group, or may have been. */
 export interface RemovedAndBack {
@@ -27,16 +27,16 @@ export const removedHint = "Stop it. It may come back only with a new server_nam
  * Relight sees too little.
  */
 export function removedAndBack(server: ServerPicture, { meta }: Sample, ledger?: Ledger): RemovedAndBack | null {
-  if (server.answers !== true || !isSeen(meta) || meta.leader === null || !isSeen(meta.peers)) return null;
+  if (server.answers !== true || !isKnown(meta) || meta.leader === null || !isKnown(meta.peers)) return null;
   const member = meta.peers.some(({ name }) => name === server.name);
   const removedAt = ledger?.servers.find(({ name }) => name === server.name)?.removedAt ?? null;
   if (removedAt === null) {
-    if (member || !isSeen(server.jetstream) || !server.jetstream.enabled) return null;
+    if (member || !isKnown(server.jetstream) || !server.jetstream.enabled) return null;
     const text =
       "runs JetStream but is not a member of the meta group: it has just started, or it was removed and is back; its data does not count";
     return { kind: "stranger", removedAt, text };
   }
-  const off = isSeen(server.jetstream) && !server.jetstream.enabled;
+  const off = isKnown(server.jetstream) && !server.jetstream.enabled;
   const since = `was removed on ${timeText(removedAt)}`;
   if (member && off) {
     const text = `${since} and is back under its old name with its JetStream off: it counts for the quorum but holds nothing`;

@@ -1,5 +1,5 @@
+import { knownOr } from "../state/known.ts";
 import type { ReplicaPicture, StreamPicture } from "../state/picture.ts";
-import { seenOr } from "../state/unseen.ts";
 
 /** What is wrong with one replica of a stream, by the servers' own counters. */
 export interface ReplicaDifference {
@@ -30,8 +30,8 @@ export function replicaDifferences(
   later: StreamPicture,
 ): readonly ReplicaDifference[] {
   const leader = leaderOf(later);
-  const before = earlier && leader?.server === seenOr(earlier.leader, null) ? earlier : null;
-  return seenOr(later.replicas, []).flatMap((replica): ReplicaDifference[] => {
+  const before = earlier && leader?.server === knownOr(earlier.leader, null) ? earlier : null;
+  return knownOr(later.replicas, []).flatMap((replica): ReplicaDifference[] => {
     const lost: ReplicaDifference[] = replica.lost > 0 ? [{ kind: "lost", replica, leader }] : [];
     const kind = leader && before ? lastingDifference(replica, leader, before) : null;
     return kind === null ? lost : [...lost, { kind, replica, leader }];
@@ -84,10 +84,10 @@ function lastingDifference(
 }
 
 export function replicaOn(stream: StreamPicture, server: string): ReplicaPicture | undefined {
-  return seenOr(stream.replicas, []).find((replica) => replica.server === server);
+  return knownOr(stream.replicas, []).find((replica) => replica.server === server);
 }
 
 /** The leader's own replica; null: there is no leader, or its server did not report it. */
 export function leaderOf(stream: StreamPicture): ReplicaPicture | null {
-  return replicaOn(stream, seenOr(stream.leader, null) ?? "") ?? null;
+  return replicaOn(stream, knownOr(stream.leader, null) ?? "") ?? null;
 }

@@ -1,7 +1,7 @@
+import { isKnown, knownOr } from "../state/known.ts";
 import type { Ledger } from "../state/ledger.ts";
 import { isMeant } from "../state/peer-id.ts";
 import type { Picture, Sample, ServerPicture } from "../state/picture.ts";
-import { isSeen, seenOr } from "../state/unseen.ts";
 import type { ClusterRules } from "../state/version-hazards.ts";
 
 /** The condition of a server, from both looks and the ledger. */
@@ -61,7 +61,7 @@ export function healthOfServers(facts: SilenceFacts, rules: ClusterRules): Reado
   const names = new Map<string, string>();
   for (const { name, peer } of ledger.servers) names.set(name, peer);
   for (const { name, peer } of later.servers) names.set(name, peer);
-  const members = isSeen(later.meta) ? seenOr(later.meta.peers, []) : [];
+  const members = isKnown(later.meta) ? knownOr(later.meta.peers, []) : [];
   // A ghost is known only by its id. The ledger may know the name for it.
   const byPeer = new Map([...names].map(([name, peer]) => [peer, name]));
   for (const { name, peer } of members) if (!byPeer.has(peer)) names.set(name ?? peer, peer);
@@ -70,8 +70,8 @@ export function healthOfServers(facts: SilenceFacts, rules: ClusterRules): Reado
   for (const [name, peer] of names) {
     const seen = later.servers.find((server) => server.name === name) ?? null;
     const member = members.find((one) => one.peer === peer);
-    const health = member && isSeen(member.standing) ? member.standing : null;
-    const answers = seen !== null && seenOr(seen.answers, false);
+    const health = member && isKnown(member.standing) ? member.standing : null;
+    const answers = seen !== null && knownOr(seen.answers, false);
     const silentTwice = !answers && !answered(picture.earlier, name);
     const heard = health !== null && !health.offline && (health.activeMs ?? Number.POSITIVE_INFINITY) < 10_000;
     const byWord = words.gone.some((word) => isMeant(word, { name, peer }));
@@ -105,10 +105,10 @@ export function healthOfServers(facts: SilenceFacts, rules: ClusterRules): Reado
 }
 
 function answering(seen: ServerPicture, { earlier, later }: Picture): "alive" | "starting" | "disabled" {
-  const jetstream = seenOr(seen.jetstream, null);
-  const errors = isSeen(seen.health) ? seen.health.errors.join("\n") : "";
+  const jetstream = knownOr(seen.jetstream, null);
+  const errors = isKnown(seen.health) ? seen.health.errors.join("\n") : "";
   // Without a meta leader no server has contact with one, so that does not mean that it is still starting.
-  const led = !isSeen(later.meta) || later.meta.leader !== null;
+  const led = !isKnown(later.meta) || later.meta.leader !== null;
   const waits = led
     ? /not current with the meta leader|not established contact|failed to be ready/i
     : /failed to be ready/i;
@@ -120,7 +120,7 @@ function answering(seen: ServerPicture, { earlier, later }: Picture): "alive" | 
 
 function answered(sample: Sample | null, name: string): boolean {
   const server = sample?.servers.find((one) => one.name === name);
-  return server !== undefined && seenOr(server.answers, false);
+  return server !== undefined && knownOr(server.answers, false);
 }
 
 function sinceActive(sample: Sample, health: { readonly activeMs: number | null } | null): string | null {

@@ -2,29 +2,29 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { sketchStream } from "../../../test/support/sketch-cluster.ts";
 import { consumer } from "../../../test/support/sketch-health.ts";
+import type { Known, UnknownReason } from "../state/known.ts";
 import type { StreamPicture } from "../state/stream-picture.ts";
-import type { Known, UnseenReason } from "../state/unseen.ts";
 import { silentConsumers } from "./silent-consumers.ts";
 
-const unseen = (reason: UnseenReason): Known<string | null> => ({ unseen: reason });
+const unknown = (reason: UnknownReason): Known<string | null> => ({ unseen: reason });
 const led = (leader: Known<string | null>): StreamPicture =>
   sketchStream("S", { peers: ["+n1"], leader: "n1" }, { consumers: [{ ...consumer, leader }] });
 
 describe("silentConsumers", () => {
   it("names consumers without a leader, and those that do not answer", () => {
     assert.deepEqual(silentConsumers(led(null)), [consumer.name]);
-    assert.deepEqual(silentConsumers(led(unseen("no-answer"))), [consumer.name]);
-    assert.deepEqual(silentConsumers(led(unseen("refused")), led(unseen("no-answer"))), [consumer.name]);
+    assert.deepEqual(silentConsumers(led(unknown("no-answer"))), [consumer.name]);
+    assert.deepEqual(silentConsumers(led(unknown("refused")), led(unknown("no-answer"))), [consumer.name]);
   });
 
   it("does not name consumers that could not be asked, or whose leader is not known", () => {
     assert.deepEqual(silentConsumers(led("n1")), []);
     for (const reason of ["forbidden", "not-told", "no-account-credential"] as const) {
-      assert.deepEqual(silentConsumers(led(unseen(reason))), [], reason);
+      assert.deepEqual(silentConsumers(led(unknown(reason))), [], reason);
     }
   });
 
   it("does not name a consumer that answered late only once", () => {
-    assert.deepEqual(silentConsumers(led(unseen("no-answer")), led("n1")), []);
+    assert.deepEqual(silentConsumers(led(unknown("no-answer")), led("n1")), []);
   });
 });

@@ -1,24 +1,24 @@
+import { isKnown, type UnknownReason } from "../state/known.ts";
 import type { ConsumerPicture, StreamPicture } from "../state/stream-picture.ts";
-import { isSeen, type UnseenReason } from "../state/unseen.ts";
 
 /** A consumer that was asked and did not answer counts as dead. One that could not be asked does not. */
-const mute: readonly UnseenReason[] = ["no-answer", "refused"];
+const mute: readonly UnknownReason[] = ["no-answer", "refused"];
 
 /**
  * Names of a stream's consumers that deliver nothing: they have no leader, or did not answer. The latter must also be
  * true in the earlier look (`before`), if there is one, because a busy server may answer late once.
  */
 export function silentConsumers({ consumers }: StreamPicture, before?: StreamPicture): readonly string[] {
-  if (!isSeen(consumers)) return [];
-  const old = before && isSeen(before.consumers) ? before.consumers : undefined;
+  if (!isKnown(consumers)) return [];
+  const old = before && isKnown(before.consumers) ? before.consumers : undefined;
   return consumers
     .filter((consumer) => {
-      if (isSeen(consumer.leader)) return consumer.leader === null;
+      if (isKnown(consumer.leader)) return consumer.leader === null;
       return isMute(consumer) && (old === undefined || old.some((one) => one.name === consumer.name && isMute(one)));
     })
     .map(({ name }) => name);
 }
 
 function isMute({ leader }: ConsumerPicture): boolean {
-  return isSeen(leader) ? leader === null : mute.includes(leader.unseen);
+  return isKnown(leader) ? leader === null : mute.includes(leader.unseen);
 }

@@ -1,4 +1,5 @@
 import { keepsUp } from "../../jetstream/keeps-up.ts";
+import { isKnown, knownOr } from "../state/known.ts";
 import { type Ledger, type LedgerStream, streamKey } from "../state/ledger.ts";
 import type {
   PeerPicture,
@@ -10,7 +11,6 @@ import type {
   StreamSettings,
 } from "../state/picture.ts";
 import { quorumOf } from "../state/quorum.ts";
-import { isSeen, seenOr } from "../state/unseen.ts";
 import type { ClusterRules } from "../state/version-hazards.ts";
 import { differenceText, replicaDifferences } from "./replica-differences.ts";
 import type { ServerHealth } from "./server-health.ts";
@@ -76,7 +76,9 @@ export function healthOfStreams(
   const now = byKey(picture.later);
   const then = picture.earlier === null ? new Map<string, StreamPicture>() : byKey(picture.earlier);
   const surroundings = { servers, listing: serversThatList(picture, servers), overdue };
-  const complete = new Set(picture.later.accounts.filter(({ inventory }) => isSeen(inventory)).map(({ name }) => name));
+  const complete = new Set(
+    picture.later.accounts.filter(({ inventory }) => isKnown(inventory)).map(({ name }) => name),
+  );
   const keys = new Map<string, { readonly account: string; readonly name: string }>([...memory, ...now]);
   return [...keys.entries()]
     .sort(([a], [b]) => (a < b ? -1 : 1))
@@ -92,13 +94,13 @@ export function healthOfStreams(
 
 function judge(stream: KnownStream, { servers, listing, overdue }: Surroundings): StreamHealth {
   const { key, account, name, earlier, later, remembered } = stream;
-  const settings = later !== null && isSeen(later.config) ? later.config : null;
-  const peers = later === null ? [] : seenOr(later.peers, []);
-  const leads = later === null ? null : seenOr(later.leader, null);
-  const led = earlier === null ? null : seenOr(earlier.leader, null);
+  const settings = later !== null && isKnown(later.config) ? later.config : null;
+  const peers = later === null ? [] : knownOr(later.peers, []);
+  const leads = later === null ? null : knownOr(later.leader, null);
+  const led = earlier === null ? null : knownOr(earlier.leader, null);
   // A stream that is new since the first look cannot have had another leader.
   const leader = leads !== null && (leads === led || earlier === null) ? leads : null;
-  const replicas = [...(later === null ? [] : seenOr(later.replicas, []))].sort(
+  const replicas = [...(later === null ? [] : knownOr(later.replicas, []))].sort(
     (a, b) => b.state.lastSeq - a.state.lastSeq || b.state.messages - a.state.messages,
   );
   const wanted = settings?.replicas ?? remembered?.replicas ?? null;
@@ -123,7 +125,7 @@ function judge(stream: KnownStream, { servers, listing, overdue }: Surroundings)
     alive: alive.length,
     voters: leads !== null || overdue === null ? alive.length : isOverdue ? 0 : votersOf(alive, replicas),
     led: leader !== null,
-    behind: peers.some(({ standing }) => isSeen(standing) && !keepsUp(standing)),
+    behind: peers.some(({ standing }) => isKnown(standing) && !keepsUp(standing)),
     wanted,
   });
   const differences = later === null ? [] : replicaDifferences(earlier, later);
@@ -142,7 +144,7 @@ function judge(stream: KnownStream, { servers, listing, overdue }: Surroundings)
     moving,
     divergence: differences.map((one) => `${one.replica.server} ${differenceText(one)}`),
     replicas,
-    state: later === null ? null : seenOr(later.state, null),
+    state: later === null ? null : knownOr(later.state, null),
     settings,
     peers,
     seen: later,
@@ -180,7 +182,7 @@ function serversThatList({ earlier, later }: Picture, servers: ReadonlyMap<strin
   const samples = earlier === null ? [later] : [earlier, later];
   const lists = (sample: Sample, name: string): boolean => {
     const jetstream = sample.servers.find((one) => one.name === name)?.jetstream;
-    return jetstream !== undefined && isSeen(jetstream) && jetstream.enabled && isSeen(jetstream.streams);
+    return jetstream !== undefined && isKnown(jetstream) && jetstream.enabled && isKnown(jetstream.streams);
   };
   const alive = [...servers.values()].filter(({ kind }) => kind === "alive").map(({ name }) => name);
   return new Set(alive.filter((name) => samples.every((sample) => lists(sample, name))));
@@ -197,7 +199,7 @@ function serversLeft(
 ): readonly string[] {
   if (remembered === null || remembered.deletedAt !== null || remembered.restoringAt !== null) return [];
   const holds = (server: string): boolean =>
-    seen.some((stream) => stream !== null && seenOr(stream.replicas, []).some((replica) => replica.server === server));
+    seen.some((stream) => stream !== null && knownOr(stream.replicas, []).some((replica) => replica.server === server));
   return remembered.servers.filter((server) => listing.has(server) && !holds(server));
 }
 

@@ -1,9 +1,9 @@
 import { beganAgain } from "../plan/less-than-backup.ts";
 import type { BackupCover } from "../plan/plan-request.ts";
 import { defaultThresholds } from "../plan/plan-request.ts";
+import { knownOr } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
 import { allStreams } from "../state/picture.ts";
-import { seenOr } from "../state/unseen.ts";
 import { type Check, finding, streamLabel } from "./finding.ts";
 
 /** D2: streams without a backup, with an old one, or with less than their backup. */
@@ -24,7 +24,7 @@ export const checkBackups: Check = {
       const since = all.filter(({ takenAt }) => takenAt > accepted);
       const overwritten = since.find((one) => beganAgain(stream, one));
       const backup = overwritten ?? since[0] ?? all[0];
-      const lastSeq = seenOr(stream.state, null)?.lastSeq ?? null;
+      const lastSeq = knownOr(stream.state, null)?.lastSeq ?? null;
       const label = streamLabel(stream);
       if (backup === undefined) {
         // An empty stream can lose only its configuration.

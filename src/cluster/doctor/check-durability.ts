@@ -1,4 +1,4 @@
-import { isSeen } from "../state/unseen.ts";
+import { isKnown } from "../state/known.ts";
 import type { Check } from "./finding.ts";
 
 /**
@@ -11,7 +11,7 @@ export const checkDurability: Check = {
   needs: ["system-account"],
   examine: ({ later }) => {
     const lazy = later.servers.flatMap(({ name, jetstream }) => {
-      if (!isSeen(jetstream) || !jetstream.enabled || !isSeen(jetstream.syncIntervalMs)) return [];
+      if (!isKnown(jetstream) || !jetstream.enabled || !isKnown(jetstream.syncIntervalMs)) return [];
       const seconds = jetstream.syncIntervalMs / 1000;
       return seconds > 0 ? [`${name}: synced every ${seconds} s`] : [];
     });

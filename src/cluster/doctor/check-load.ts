@@ -1,4 +1,4 @@
-import { isSeen } from "../state/unseen.ts";
+import { isKnown } from "../state/known.ts";
 import { type Check, finding } from "./finding.ts";
 
 /**
@@ -17,7 +17,7 @@ export const checkLoad: Check = {
       title:
         "These servers have very many replicated streams and consumers: when one fails, elections and copying take long.",
       evidence: later.servers.flatMap(({ name, jetstream }) =>
-        isSeen(jetstream) && jetstream.haAssets > many ? [`${name}: ${jetstream.haAssets}`] : [],
+        isKnown(jetstream) && jetstream.haAssets > many ? [`${name}: ${jetstream.haAssets}`] : [],
       ),
       cure: "Spread them over more servers, or give consumers that do not need more one replica. Use a long --gone-after.",
     }),

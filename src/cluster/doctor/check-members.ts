@@ -1,8 +1,8 @@
 import { removedAndBack } from "../diagnose/removed-and-back.ts";
+import { isKnown } from "../state/known.ts";
 import type { Ledger } from "../state/ledger.ts";
 import type { Sample } from "../state/picture.ts";
 import type { MetaPicture } from "../state/server-picture.ts";
-import { isSeen } from "../state/unseen.ts";
 import { type Check, type Finding, finding } from "./finding.ts";
 
 /** D6: a meta group without a leader, with unknown members, of an even size, or without some of the servers. */
@@ -10,7 +10,7 @@ export const checkMembers: Check = {
   id: "D6",
   title: "members of the meta group",
   needs: ["system-account"],
-  examine: ({ later }, { ledger }) => (isSeen(later.meta) ? findings(later.meta, later, ledger) : []),
+  examine: ({ later }, { ledger }) => (isKnown(later.meta) ? findings(later.meta, later, ledger) : []),
 };
 
 function findings(meta: MetaPicture, sample: Sample, ledger: Ledger | undefined): readonly Finding[] {
@@ -35,7 +35,7 @@ function findings(meta: MetaPicture, sample: Sample, ledger: Ledger | undefined)
       "Remove the members that are lost for good.",
     );
   }
-  if (!isSeen(meta.peers)) return found;
+  if (!isKnown(meta.peers)) return found;
   const ghosts = meta.peers.filter(({ name }) => name === null).map(({ peer }) => `peer id ${peer}`);
   add(
     "warning",

@@ -1,4 +1,4 @@
-import { isSeen, seenOr } from "../state/unseen.ts";
+import { isKnown, knownOr } from "../state/known.ts";
 import type { Check, Finding } from "./finding.ts";
 
 /** If clocks differ by more than this, message times and ages contradict each other. */
@@ -11,11 +11,11 @@ export const checkBacklog: Check = {
   needs: ["system-account"],
   examine: ({ later }) => {
     const waiting = later.servers.flatMap(({ name, jetstream }) => {
-      const pending = isSeen(jetstream) ? seenOr(jetstream.pendingApi, 0) : 0;
+      const pending = isKnown(jetstream) ? knownOr(jetstream.pendingApi, 0) : 0;
       return pending > 100 ? [`${name}: ${pending} requests`] : [];
     });
-    if (isSeen(later.meta) && seenOr(later.meta.pending, 0) > 100) {
-      waiting.push(`meta leader: ${seenOr(later.meta.pending, 0)} proposals`);
+    if (isKnown(later.meta) && knownOr(later.meta.pending, 0) > 100) {
+      waiting.push(`meta leader: ${knownOr(later.meta.pending, 0)} proposals`);
     }
     if (waiting.length === 0) return [];
     const hint = "Find the clients that send so many requests, for example because they create consumers in a loop.";
@@ -32,7 +32,7 @@ export const checkClocks: Check = {
   needs: ["system-account"],
   examine: ({ later }) => {
     const skews = later.servers.flatMap(({ name, clockSkewMs }) =>
-      isSeen(clockSkewMs) ? [{ name, clockSkewMs }] : [],
+      isKnown(clockSkewMs) ? [{ name, clockSkewMs }] : [],
     );
     const all = skews.map(({ clockSkewMs }) => clockSkewMs);
     // If all differ by the same time, the clock of this computer is wrong.
@@ -57,7 +57,7 @@ export const checkAnswers: Check = {
   examine: ({ later }) => {
     const silent = later.servers.filter(({ answers }) => answers === false).map(({ name }) => name);
     const mute = later.servers
-      .filter(({ answers, health }) => answers === true && !isSeen(health))
+      .filter(({ answers, health }) => answers === true && !isKnown(health))
       .map(({ name }) => `${name}: answers, but does not report its health`);
     const findings: Finding[] = [];
     if (silent.length > 0) {

@@ -1,5 +1,5 @@
+import { isKnown } from "../state/known.ts";
 import { allStreams } from "../state/picture.ts";
-import { isSeen } from "../state/unseen.ts";
 import { type Check, type Finding, streamLabel } from "./finding.ts";
 
 /**
@@ -12,7 +12,7 @@ export const checkSingleCopies: Check = {
   needs: [],
   examine: ({ later }) => {
     const configs = allStreams(later).flatMap((stream) => {
-      return isSeen(stream.config) ? [{ label: streamLabel(stream), ...stream.config }] : [];
+      return isKnown(stream.config) ? [{ label: streamLabel(stream), ...stream.config }] : [];
     });
     const memory = configs.filter(({ replicas, storage }) => replicas === 1 && storage === "memory");
     const single = configs.filter(({ replicas, storage }) => replicas === 1 && storage === "file");

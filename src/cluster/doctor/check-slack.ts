@@ -1,7 +1,7 @@
 import { livingPeers } from "../diagnose/living-peers.ts";
+import { isKnown } from "../state/known.ts";
 import { allStreams } from "../state/picture.ts";
 import { quorumOf } from "../state/quorum.ts";
-import { isSeen } from "../state/unseen.ts";
 import { irreplaceable } from "./check-replaceability.ts";
 import { type Check, streamLabel } from "./finding.ts";
 
@@ -17,16 +17,16 @@ export const checkSlack: Check = {
     const { later } = picture;
     const { meta } = later;
     const evidence: string[] = [];
-    if (isSeen(meta) && isSeen(meta.peers)) {
+    if (isKnown(meta) && isKnown(meta.peers)) {
       const up = later.servers.filter(({ name, answers }) => {
-        return answers === true && isSeen(meta.peers) && meta.peers.some((peer) => peer.name === name);
+        return answers === true && isKnown(meta.peers) && meta.peers.some((peer) => peer.name === name);
       }).length;
       if (up === meta.quorumNeeded && meta.size > 1) {
         evidence.push(`meta group: ${up} of ${meta.size} members are up, and ${up} are needed`);
       }
     }
     const onTheEdge = allStreams(later).filter((stream) => {
-      if (!isSeen(stream.peers) || stream.peers.length < 3) return false;
+      if (!isKnown(stream.peers) || stream.peers.length < 3) return false;
       return livingPeers(stream, later).alive.length === quorumOf(stream.peers.length);
     });
     if (onTheEdge.length > 0) {

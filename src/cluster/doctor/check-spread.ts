@@ -1,5 +1,5 @@
+import { isKnown, knownOr } from "../state/known.ts";
 import { allStreams } from "../state/picture.ts";
-import { isSeen, seenOr } from "../state/unseen.ts";
 import { type Check, streamLabel } from "./finding.ts";
 
 /** Tag prefixes for places that can fail as a whole; the smallest place comes first. */
@@ -11,14 +11,14 @@ export const checkSpread: Check = {
   title: "replicas of one stream in one place",
   needs: ["system-account"],
   examine: ({ later }) => {
-    const tags = new Map(later.servers.map(({ name, tags: own }) => [name, seenOr(own, [])]));
+    const tags = new Map(later.servers.map(({ name, tags: own }) => [name, knownOr(own, [])]));
     const prefix = places.find((place) => {
       const values = new Set([...tags.values()].flatMap((own) => own.filter((tag) => tag.startsWith(place))));
       return values.size > 1;
     });
     if (prefix === undefined) return [];
     const together = allStreams(later).flatMap((stream) => {
-      if (!isSeen(stream.peers) || stream.peers.length < 2) return [];
+      if (!isKnown(stream.peers) || stream.peers.length < 2) return [];
       const at = stream.peers.map(({ name }) => tags.get(name ?? "")?.find((tag) => tag.startsWith(prefix)));
       const [first] = at;
       return first !== undefined && at.every((place) => place === first)

@@ -1,4 +1,4 @@
-import { isSeen } from "../state/unseen.ts";
+import { isKnown } from "../state/known.ts";
 import { type Check, finding } from "./finding.ts";
 
 /** Below this free part of its limit a server is short of storage. */
@@ -11,17 +11,17 @@ export const checkStorage: Check = {
   needs: ["system-account"],
   examine: ({ later }) => {
     const { servers, meta } = later;
-    const members = isSeen(meta) && isSeen(meta.peers) ? meta.peers.map(({ name }) => name) : [];
+    const members = isKnown(meta) && isKnown(meta.peers) ? meta.peers.map(({ name }) => name) : [];
     const off = servers.filter(
-      ({ name, jetstream }) => isSeen(jetstream) && !jetstream.enabled && members.includes(name),
+      ({ name, jetstream }) => isKnown(jetstream) && !jetstream.enabled && members.includes(name),
     );
     const full = servers.flatMap(({ name, jetstream }) => {
-      if (!isSeen(jetstream) || !jetstream.enabled || jetstream.maxStorage <= 0) return [];
+      if (!isKnown(jetstream) || !jetstream.enabled || jetstream.maxStorage <= 0) return [];
       const part = jetstream.freeStorage / jetstream.maxStorage;
       return part < little ? [`${name}: ${(part * 100).toFixed(1)} % of its limit is free`] : [];
     });
     const unwell = servers.flatMap(({ name, health }) =>
-      isSeen(health) && !health.ok ? health.errors.map((error) => `${name}: ${error}`) : [],
+      isKnown(health) && !health.ok ? health.errors.map((error) => `${name}: ${error}`) : [],
     );
     return [
       ...finding("D12", "critical", {

@@ -1,4 +1,4 @@
-import { isSeen } from "../state/unseen.ts";
+import { isKnown } from "../state/known.ts";
 import { versionHazards } from "../state/version-hazards.ts";
 import type { Check } from "./finding.ts";
 
@@ -8,7 +8,7 @@ export const checkVersions: Check = {
   title: "known faults of the server versions",
   needs: ["system-account"],
   examine: ({ later }) => {
-    const seen = later.servers.flatMap(({ name, version }) => (isSeen(version) ? [{ name, version }] : []));
+    const seen = later.servers.flatMap(({ name, version }) => (isKnown(version) ? [{ name, version }] : []));
     return versionHazards(seen.map(({ version }) => version)).map(({ text, cure }) => ({
       id: "D13",
       severity: "info",

@@ -12,8 +12,8 @@ import {
   withStream,
 } from "../../../test/support/sketch-health.ts";
 import type { BackupCover } from "../plan/plan-request.ts";
+import type { Unknown } from "../state/known.ts";
 import type { Sample } from "../state/picture.ts";
-import type { Unseen } from "../state/unseen.ts";
 import { checks, examine } from "./examine.ts";
 
 describe("what the doctor does not report, and does not check", () => {
@@ -81,7 +81,7 @@ describe("what the doctor does not report, and does not check", () => {
   });
 
   it("says which checks it could not make", () => {
-    const blind: Unseen = { unseen: "no-system-credential" };
+    const blind: Unknown = { unseen: "no-system-credential" };
     const sample: Sample = {
       ...sketchSample([], [sketchStream("S", whole)]),
       sight: { system: blind, allServersAnswered: blind, account: "APP", others: [] },

@@ -1,5 +1,5 @@
+import { isKnown } from "../state/known.ts";
 import type { Picture } from "../state/picture.ts";
-import { isSeen } from "../state/unseen.ts";
 import type { Background } from "./background.ts";
 import { checkBackups } from "./check-backups.ts";
 import { checkContent } from "./check-content.ts";
@@ -93,7 +93,7 @@ function lacks({ earlier, later }: Picture, background: Background, need: Need):
     case "two-looks":
       return earlier === null;
     case "system-account":
-      return !isSeen(later.sight.system);
+      return !isKnown(later.sight.system);
     case "ledger":
       return background.ledger === undefined;
     case "backups":

@@ -5,11 +5,11 @@ import { FileLock } from "../../system/files/file-lock.ts";
 import { makeDirectory } from "../../system/files/make-directory.ts";
 import { fileSystemError, syncDirectory, writeDurably } from "../../system/files/staged-directory.ts";
 import { acceptStreams } from "../state/accept-streams.ts";
+import { isKnown } from "../state/known.ts";
 import { emptyLedger, type Ledger, streamKey } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
 import type { Picture } from "../state/picture.ts";
 import { isSameStream } from "../state/stream-identity.ts";
-import { isSeen } from "../state/unseen.ts";
 
 /**
  * Reads a ledger. Returns undefined if there is no file yet. Throws USAGE if the file holds something else, and
@@ -86,10 +86,12 @@ export function mergeLedgerFile(
 export function refuseForeignLedger(path: string, { servers: all, streams }: Ledger, { later }: Picture): void {
   // A ledger that was taken over from a recovery may know only the servers that it removed.
   const servers = all.filter(({ removedAt }) => removedAt == null);
-  const seen = later.servers.filter(({ answers }) => isSeen(answers));
+  const seen = later.servers.filter(({ answers }) => isKnown(answers));
   if (servers.length > 0 && seen.length > 0) {
     const shared = seen.some(({ name, cluster }) =>
-      servers.some((one) => one.name === name && (one.cluster === null || !isSeen(cluster) || one.cluster === cluster)),
+      servers.some(
+        (one) => one.name === name && (one.cluster === null || !isKnown(cluster) || one.cluster === cluster),
+      ),
     );
     if (!shared) {
       throw new RelightError("USAGE", `${path} is the ledger of another cluster, with the servers ${names(servers)}`, {
@@ -102,7 +104,7 @@ export function refuseForeignLedger(path: string, { servers: all, streams }: Led
   );
   const both = streams.flatMap((stream) => {
     const now = there.get(streamKey(stream.account, stream.name));
-    return stream.created === null || stream.deletedAt !== null || now === undefined || !isSeen(now.created)
+    return stream.created === null || stream.deletedAt !== null || now === undefined || !isKnown(now.created)
       ? []
       : [isSameStream(stream, now)];
   });

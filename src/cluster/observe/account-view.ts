@@ -5,15 +5,15 @@ import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { askEach } from "../../jetstream/read-list.ts";
+import { type Known, knownOr, type Unknown } from "../state/known.ts";
 import type { StreamAnswer } from "../state/stream-picture.ts";
-import { type Known, seenOr, type Unseen } from "../state/unseen.ts";
 import { accountOfConnection } from "./account-of-connection.ts";
-import { whyUnseen } from "./ask-servers.ts";
+import { whyUnknown } from "./ask-servers.ts";
 
 /** What one account reports of its streams. */
 export interface AccountView {
   /**
-   * The account's name, its public key in operator mode; unseen where the user may not ask, and before 2.10 without a
+   * The account's name, its public key in operator mode; unknown where the user may not ask, and before 2.10 without a
    * system account.
    */
   readonly account: Known<string>;
@@ -61,7 +61,7 @@ export async function askStreams(
   listed: Omit<AccountView, "streams">,
   { streamMs, silentMs, silent, also, signal }: AskStreamsOptions,
 ): Promise<AccountView> {
-  const known = new Set([...seenOr(listed.names, []), ...also]);
+  const known = new Set([...knownOr(listed.names, []), ...also]);
   const streams = new Map<string, StreamView>();
   await inParallel([...known], atOnce, async (name) => {
     signal?.throwIfAborted();
@@ -79,7 +79,7 @@ async function accountName(api: JetStreamApi, system: NatsConnection | undefined
     return account ?? { unseen: "not-told" };
   } catch (error) {
     const told = system && (await accountOfConnection(api.connection, system, api.timeoutMs));
-    return told ?? whyUnseen(error);
+    return told ?? whyUnknown(error);
   }
 }
 
@@ -87,7 +87,7 @@ async function listNames(api: JetStreamApi): Promise<Pick<AccountView, "names" |
   try {
     return { names: (await api.streamNames()).sort() };
   } catch (error) {
-    const names = apiUnseen(error);
+    const names = apiUnknown(error);
     const none = isRelightError(error) && error.context.errCode === ApiErrorCode.jetStreamNotEnabledForAccount;
     return none ? { names, withoutJetStream: true } : { names };
   }
@@ -112,7 +112,7 @@ export async function consumerNames(api: JetStreamApi, stream: string, timeoutMs
   try {
     return await api.consumerNames(stream, { timeoutMs });
   } catch (error) {
-    return apiUnseen(error);
+    return apiUnknown(error);
   }
 }
 
@@ -129,13 +129,13 @@ export async function askConsumer(
   };
   try {
     const answer = (await askEach(inventory, [name])).get(name);
-    return answer instanceof Error ? apiUnseen(answer) : answer;
+    return answer instanceof Error ? apiUnknown(answer) : answer;
   } catch (error) {
-    return apiUnseen(error);
+    return apiUnknown(error);
   }
 }
 
-function apiUnseen(error: unknown): Unseen {
+function apiUnknown(error: unknown): Unknown {
   const detail = error instanceof Error ? error.message : String(error);
   if (isRelightError(error, "TIMEOUT")) return { unseen: "no-answer", detail };
   return { unseen: isRelightError(error, "PERMISSION_DENIED") ? "forbidden" : "refused", detail };

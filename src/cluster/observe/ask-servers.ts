@@ -1,6 +1,6 @@
 import { type NatsConnection, RequestError } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
-import type { Known, Unseen } from "../state/unseen.ts";
+import type { Known, Unknown } from "../state/known.ts";
 import type { StatszAnswer } from "./server-answers.ts";
 
 export interface PingOptions {
@@ -13,7 +13,7 @@ export interface PingOptions {
 
 /**
  * Asks every server for its identity. Servers report how many there are, but also count those that died in the last
- * minutes. So this ends when that many have answered, or when the time is up. Unseen: nobody answered, as for a user of
+ * minutes. So this ends when that many have answered, or when the time is up. Unknown: nobody answered, as for a user of
  * another account.
  */
 export async function pingServers(
@@ -39,7 +39,7 @@ export async function pingServers(
     }
   } catch (error) {
     if (signal?.aborted) throw new RelightError("CANCELLED", "looking at the cluster was cancelled", { cause: error });
-    if (answers.size === 0) return whyUnseen(error);
+    if (answers.size === 0) return whyUnknown(error);
   } finally {
     clearTimeout(moment);
   }
@@ -68,12 +68,12 @@ export async function askServer<Data>(
     if (data === undefined || data === null) return { unseen: "refused", detail: error?.description ?? "no data" };
     return data;
   } catch (error) {
-    return whyUnseen(error);
+    return whyUnknown(error);
   }
 }
 
 /** Why a request got no answer. A lost connection counts like servers that do not answer. */
-export function whyUnseen(error: unknown): Unseen {
+export function whyUnknown(error: unknown): Unknown {
   const text = error instanceof Error ? error.message : String(error);
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause.message : "";
   if (/permissions? violation/i.test(`${text} ${cause}`)) return { unseen: "forbidden", detail: cause || text };

@@ -8,14 +8,14 @@ import { pictureStream } from "./picture-stream.ts";
  * catching up. An offline replica is not a reason, because it may stay offline indefinitely. Pure.
  */
 export function backupObstacles({ streams, missing }: Pick<StreamList, "streams" | "missing">): readonly string[] {
-  const unseen = { unseen: "no-system-credential" } as const;
+  const unknown = { unseen: "no-system-credential" } as const;
   const behind = streams
     // Nearly all streams end here.
     .filter(({ cluster }) => cluster?.replicas?.some(({ current, offline }) => !current && !offline))
     .flatMap((info) => {
       const { name } = info.config;
       const answer = { kind: "answered" } as const;
-      const picture = pictureStream({ account: "", name, answer, info, replicas: unseen, consumers: unseen });
+      const picture = pictureStream({ account: "", name, answer, info, replicas: unknown, consumers: unknown });
       const late = laggards(picture).map((peer) => peer.name ?? peer.peer);
       return late.length > 0 ? [`${nameList(late)} ${late.length === 1 ? "catches" : "catch"} up with ${name}`] : [];
     });

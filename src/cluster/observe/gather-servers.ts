@@ -1,6 +1,6 @@
+import { isKnown, isUnknown, type Known, knownOr, type Unknown } from "../state/known.ts";
 import type { AccountPicture, Sample } from "../state/picture.ts";
 import type { MetaPicture, PeerPicture, ServerPicture } from "../state/server-picture.ts";
-import { isSeen, isUnseen, type Known, seenOr, type Unseen } from "../state/unseen.ts";
 import { pictureServers, spokenOf } from "./picture-servers.ts";
 import type { SystemView } from "./system-view.ts";
 
@@ -13,26 +13,26 @@ export interface ServerSources {
 
 /** All servers that answered, and those that others mention, because a dead server cannot report itself. */
 export function gatherServers({ view, meta, accounts, earlier }: ServerSources): readonly ServerPicture[] {
-  const answering = isSeen(view) ? pictureServers(view) : [];
+  const answering = isKnown(view) ? pictureServers(view) : [];
   const names = new Set<string>(earlier?.servers.map(({ name }) => name));
   const addPeers = (peers: Known<readonly PeerPicture[]>): void => {
-    for (const { name } of seenOr(peers, [])) if (name !== null) names.add(name);
+    for (const { name } of knownOr(peers, [])) if (name !== null) names.add(name);
   };
-  if (isSeen(meta)) {
+  if (isKnown(meta)) {
     addPeers(meta.peers);
     for (const { leader } of meta.claims) if (leader !== null) names.add(leader);
   }
   for (const { streams } of accounts) {
     for (const { peers, consumers } of streams) {
       addPeers(peers);
-      for (const consumer of seenOr(consumers, [])) addPeers(consumer.peers);
+      for (const consumer of knownOr(consumers, [])) addPeers(consumer.peers);
     }
   }
   for (const { name } of answering) names.delete(name);
-  const why: Unseen = isUnseen(view) ? view : { unseen: "no-answer" };
+  const why: Unknown = isUnknown(view) ? view : { unseen: "no-answer" };
   const silent = [...names].map((name) => {
     const before = earlier?.servers.find((server) => server.name === name);
-    return spokenOf(name, isUnseen(view) ? view : false, why, before);
+    return spokenOf(name, isUnknown(view) ? view : false, why, before);
   });
   return [...answering, ...silent].sort((a, b) => a.name.localeCompare(b.name));
 }
@@ -44,9 +44,9 @@ export function everyoneAnswered(
   meta: Known<MetaPicture>,
 ): Known<boolean> {
   if (servers.some(({ answers }) => answers !== true)) return false;
-  if (answering.some(({ jsz }) => isUnseen(jsz))) return false;
-  if (isUnseen(meta)) return meta;
+  if (answering.some(({ jsz }) => isUnknown(jsz))) return false;
+  if (isUnknown(meta)) return meta;
   // Without a leader the members are not listed, but their number is known.
-  const members = servers.filter(({ jetstream }) => isSeen(jetstream) && jetstream.enabled).length;
+  const members = servers.filter(({ jetstream }) => isKnown(jetstream) && jetstream.enabled).length;
   return members >= meta.size;
 }

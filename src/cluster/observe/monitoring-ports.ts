@@ -1,6 +1,6 @@
 import type { NatsConnection } from "@nats-io/nats-core";
+import { isKnown } from "../state/known.ts";
 import type { Sample } from "../state/picture.ts";
-import { isSeen } from "../state/unseen.ts";
 import { askServer } from "./ask-servers.ts";
 
 interface VarzAnswer {
@@ -16,8 +16,8 @@ export async function monitoringPorts(
   timeoutMs = 2_000,
 ): Promise<readonly MonitoringPort[]> {
   const asked = servers.map(async ({ name, id }): Promise<readonly MonitoringPort[]> => {
-    const varz = isSeen(id) ? await askServer<VarzAnswer>(system, id, "VARZ", { body: {}, timeoutMs }) : id;
-    if (!isSeen(varz)) return [];
+    const varz = isKnown(id) ? await askServer<VarzAnswer>(system, id, "VARZ", { body: {}, timeoutMs }) : id;
+    if (!isKnown(varz)) return [];
     const { http_host: host = "", http_port: http = 0, https_port: https = 0 } = varz;
     return [http, https].filter((port) => port > 0).map((port) => ({ server: name, host: host || "0.0.0.0", port }));
   });

@@ -10,8 +10,8 @@ import { testedVersions } from "../../../test/support/tested-versions.ts";
 import { LocalCluster } from "../../drill/servers/local-cluster.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { diagnoseStream } from "../diagnose/diagnose-stream.ts";
+import { isKnown, knownOr } from "../state/known.ts";
 import type { Sample, StreamPicture } from "../state/picture.ts";
-import { isSeen, seenOr } from "../state/unseen.ts";
 import { observeCluster } from "./observe-cluster.ts";
 
 const settings = { pingMs: 1_500, streamMs: 1_000 };
@@ -70,17 +70,19 @@ for (const version of testedVersions(["2.15"], "2.10")) {
         ["n1", "n2", "n3"].map((name) => [name, true, cluster.version]),
       );
       const [server] = sample.servers;
-      assert.ok(server && isSeen(server.jetstream) && server.jetstream.enabled);
+      assert.ok(server && isKnown(server.jetstream) && server.jetstream.enabled);
       assert.equal(server.jetstream.syncIntervalMs, 120_000);
       assert.ok(server.jetstream.freeStorage > 0);
       assert.deepEqual(server.health, { ok: true, errors: [] });
 
-      assert.ok(isSeen(sample.meta) && isSeen(sample.meta.peers));
+      assert.ok(isKnown(sample.meta) && isKnown(sample.meta.peers));
       assert.match(sample.meta.leader ?? "", /^n[123]$/);
       assert.deepEqual([sample.meta.size, sample.meta.quorumNeeded, sample.meta.peers.length], [3, 2, 3]);
 
       const orders = streamOf(sample, "ORDERS");
-      assert.ok(isSeen(orders.peers) && isSeen(orders.replicas) && isSeen(orders.consumers) && isSeen(orders.state));
+      assert.ok(
+        isKnown(orders.peers) && isKnown(orders.replicas) && isKnown(orders.consumers) && isKnown(orders.state),
+      );
       assert.deepEqual(
         orders.peers.map(({ name }) => name),
         ["n1", "n2", "n3"],
@@ -97,12 +99,12 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       const [billing] = orders.consumers;
       assert.ok(billing);
       assert.deepEqual([billing.name, billing.durable, billing.replicas, billing.ackFloor], ["billing", true, 3, 0]);
-      assert.match(seenOr(billing.leader, null) ?? "", /^n[123]$/);
+      assert.match(knownOr(billing.leader, null) ?? "", /^n[123]$/);
 
       const one = streamOf(sample, "ONE");
       assert.equal(one.leader, victim);
       assert.equal(diagnoseStream(one, sample).reason, `one replica, on ${victim}`);
-      assert.ok(isSeen(one.config) && one.config.allowDirect);
+      assert.ok(isKnown(one.config) && one.config.allowDirect);
       assert.deepEqual(JSON.parse(JSON.stringify(sample)), sample, "it is plain JSON, and no key is undefined");
     });
 
@@ -148,9 +150,9 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       const sample = await lookUntil(
         // On a busy machine the meta leader may lead and not answer yet.
         (one) =>
-          isSeen(one.meta) &&
+          isKnown(one.meta) &&
           one.meta.leader !== null &&
-          one.accounts.every(({ inventory }) => isSeen(inventory)) &&
+          one.accounts.every(({ inventory }) => isKnown(inventory)) &&
           stateOf(one, "ORDERS") === "short",
       );
       assert.equal(sample.sight.allServersAnswered, false);
@@ -178,8 +180,8 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       // Its leader, if that is the survivor, does not know it yet.
       assert.equal(stateOf(early, "ORDERS"), "no-quorum");
       assert.equal(stateOf(early, "ONE"), "gone", "nobody lists the streams any more, and the look before had it");
-      const sample = await lookUntil((one) => isSeen(one.meta) && one.meta.leader === null);
-      assert.ok(isSeen(sample.meta));
+      const sample = await lookUntil((one) => isKnown(one.meta) && one.meta.leader === null);
+      assert.ok(isKnown(sample.meta));
       assert.ok(sample.meta.whyNoLeader);
       assert.equal(sample.meta.size, 3);
       assert.match(diagnoseStream(streamOf(sample, "ORDERS"), sample).reason, /^1 of 3 replicas is up, 2 are needed/);

@@ -1,7 +1,7 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { isKnown, isUnknown, type Known, knownOr, type Unknown } from "../state/known.ts";
 import type { Sample, Sight } from "../state/picture.ts";
-import { isSeen, isUnseen, type Known, seenOr, type Unseen } from "../state/unseen.ts";
 import { type AccountView, askStreams, listAccount } from "./account-view.ts";
 import { everyoneAnswered, gatherServers } from "./gather-servers.ts";
 import { type AskedAccount, heldStreams, ownAccount, pictureAccounts } from "./picture-accounts.ts";
@@ -42,7 +42,7 @@ export async function observeCluster(options: ObserveOptions): Promise<Sample> {
   const { account, others = [], system, pingMs, streamMs = 2_000, earlier, brief, signal } = options;
   const expected = brief && earlier ? namesOfAnswering(earlier) : undefined;
   const start = Date.now();
-  const noSystem: Unseen = { unseen: "no-system-credential" };
+  const noSystem: Unknown = { unseen: "no-system-credential" };
   const looking: Promise<Known<SystemView>> = system
     ? lookAsSystem(system, { pingMs, expected, askDomain: () => domainOf(account), signal })
     : Promise.resolve(noSystem);
@@ -52,14 +52,14 @@ export async function observeCluster(options: ObserveOptions): Promise<Sample> {
     lists.map((listed, index) => observeAccount(apis[index] as JetStreamApi, listed, view, options)),
   );
   const accounts = await pictureAccounts({ system: view, asked, timeoutMs: streamMs });
-  const meta = isUnseen(view) ? view : pictureMeta(view.servers);
+  const meta = isUnknown(view) ? view : pictureMeta(view.servers);
   const servers = gatherServers({ view, meta, accounts, earlier });
   const names = asked.map((one) => ownAccount(view, one.view));
-  const noAccount: Unseen = { unseen: "no-account-credential" };
-  const answers = isUnseen(view) ? view : ("answers" as const);
+  const noAccount: Unknown = { unseen: "no-account-credential" };
+  const answers = isUnknown(view) ? view : ("answers" as const);
   const sight: Sight = {
     system: answers,
-    allServersAnswered: isUnseen(view) ? view : everyoneAnswered(view, servers, meta),
+    allServersAnswered: isUnknown(view) ? view : everyoneAnswered(view, servers, meta),
     ...(isStandalone(view, asked) ? { standalone: true } : {}),
     account: account ? (names[0] ?? noAccount) : noAccount,
     others: account ? names.slice(1) : names,
@@ -77,7 +77,7 @@ async function observeAccount(
   view: Known<SystemView>,
   { streamMs = 2_000, earlier, brief, signal }: ObserveOptions,
 ): Promise<AskedAccount> {
-  const name = seenOr(listed.account, undefined);
+  const name = knownOr(listed.account, undefined);
   // Without a meta leader nobody lists the streams. Those on dead servers are known only from the look before.
   const known = earlier?.accounts.find((one) => one.name === name)?.streams ?? [];
   const before = known.map((stream) => stream.name);
@@ -94,7 +94,7 @@ async function observeAccount(
  * answers for itself.
  */
 function isStandalone(view: Known<SystemView>, asked: readonly AskedAccount[]): boolean {
-  if (isSeen(view)) return view.servers.length === 1 && view.servers.every(({ ping }) => isAlone(ping));
+  if (isKnown(view)) return view.servers.length === 1 && view.servers.every(({ ping }) => isAlone(ping));
   return asked.length > 0 && asked.every(isOfOneServer);
 }
 

@@ -11,7 +11,7 @@ import { resolveConnectionSettings } from "../../jetstream/connection/resolve-co
 import { resolveSystemSettings } from "../../jetstream/connection/resolve-system-settings.ts";
 import { openSettingsSession } from "../../jetstream/connection/settings-session.ts";
 import { clusterStatus } from "../diagnose/cluster-status.ts";
-import { isSeen } from "../state/unseen.ts";
+import { isKnown } from "../state/known.ts";
 import { observeCluster } from "./observe-cluster.ts";
 
 for (const version of ["2.10", "2.15"]) {
@@ -41,7 +41,7 @@ for (const version of ["2.10", "2.15"]) {
         [[operator.account, "complete", ["ORDERS"]]],
       );
       const [stream] = sample.accounts[0]?.streams ?? [];
-      assert.ok(stream && isSeen(stream.replicas));
+      assert.ok(stream && isKnown(stream.replicas));
       assert.equal(stream.replicas.length, 1);
       const status = clusterStatus({
         format: "relight-cluster-picture",

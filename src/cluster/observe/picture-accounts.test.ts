@@ -43,7 +43,7 @@ async function look(alone: readonly string[], leaders: Readonly<Record<string, s
 }
 
 describe("the streams of an account", () => {
-  it("are not reported as unseen if it has no JetStream, unless a server holds some", async () => {
+  it("are not reported as unknown if it has no JetStream, unless a server holds some", async () => {
     const names = async (name: string): Promise<readonly unknown[]> => {
       const asked = [{ api: {} as JetStreamApi, view: without(name) }];
       const pictures = await pictureAccounts({ system: system([]), asked, timeoutMs: 10 });

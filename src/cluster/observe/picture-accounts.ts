@@ -3,9 +3,9 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { nameList } from "../../text.ts";
 import { nameless } from "../state/by-account.ts";
+import { isKnown, isUnknown, type Known, knownOr } from "../state/known.ts";
 import type { AccountPicture } from "../state/picture.ts";
 import type { StreamPicture } from "../state/stream-picture.ts";
-import { isSeen, isUnseen, type Known, seenOr } from "../state/unseen.ts";
 import type { AccountView, StreamView } from "./account-view.ts";
 import { pictureConsumers } from "./picture-consumers.ts";
 import { pictureStream, type StreamReplica, settingsOf } from "./picture-stream.ts";
@@ -33,7 +33,7 @@ export async function pictureAccounts(evidence: AccountsEvidence): Promise<reado
   const held = heldByAccount(system);
   const own = new Map<string, AskedAccount>();
   for (const one of asked) {
-    const name = seenOr(ownAccount(system, one.view), nameless);
+    const name = knownOr(ownAccount(system, one.view), nameless);
     // Two credentials of one account get the same answers.
     if (!own.has(name)) own.set(name, one);
   }
@@ -55,7 +55,7 @@ async function pictureAccount(
   { system, timeoutMs }: AccountsEvidence,
 ): Promise<AccountPicture> {
   const { api, view } = asked ?? {};
-  const alone = isSeen(system) ? system.alone : [];
+  const alone = isKnown(system) ? system.alone : [];
   const names = view ? listedBy(alone, view.names) : ({ unseen: "no-account-credential" } as const);
   const known = [...(view?.streams ?? [])].filter(([name, { info }]) => held.has(name) || !isFrom(alone, info));
   // A stream of the earlier look that no server holds any more was deleted.
@@ -63,12 +63,12 @@ async function pictureAccount(
   const all = [...new Set([...told.map(([name]) => name), ...held.keys()])].sort();
   const streams: StreamPicture[] = new Array(all.length);
   await inParallel([...all.entries()], atOnce, async ([index, name]) => {
-    const replicas: Known<readonly StreamReplica[]> = isUnseen(system) ? system : (held.get(name) ?? []);
+    const replicas: Known<readonly StreamReplica[]> = isUnknown(system) ? system : (held.get(name) ?? []);
     const own: StreamView = view?.streams.get(name) ?? { answer: { kind: "not-asked" } };
     const { answer, info }: StreamView = isFrom(alone, own.info) ? { answer: elsewhere } : own;
-    const config = info?.config ?? seenOr(replicas, []).find(({ detail }) => detail.config)?.detail.config;
+    const config = info?.config ?? knownOr(replicas, []).find(({ detail }) => detail.config)?.detail.config;
     // If no living server holds the stream, nobody can answer for its consumers either.
-    const dead = info === undefined && view !== undefined && isSeen(replicas) && replicas.length === 0;
+    const dead = info === undefined && view !== undefined && isKnown(replicas) && replicas.length === 0;
     const consumers = dead
       ? ({ unseen: "no-answer" } as const)
       : await pictureConsumers({
@@ -82,7 +82,7 @@ async function pictureAccount(
         });
     streams[index] = pictureStream({ account, name, answer, info, replicas, consumers });
   });
-  return { name: account, inventory: isSeen(names) ? "complete" : names, streams };
+  return { name: account, inventory: isKnown(names) ? "complete" : names, streams };
 }
 
 /** Whether an answer came from one of the servers that run JetStream by themselves. */
@@ -92,9 +92,9 @@ function isFrom(alone: readonly string[], info: StreamInfo | undefined): boolean
 
 const elsewhere = { kind: "refused", detail: "a server outside this cluster answered" } as const;
 
-/** The stream list, or unseen if a server outside this cluster may have answered instead. */
+/** The stream list, or unknown if a server outside this cluster may have answered instead. */
 function listedBy(alone: readonly string[], names: Known<readonly string[]>): Known<readonly string[]> {
-  if (alone.length === 0 || isUnseen(names)) return names;
+  if (alone.length === 0 || isUnknown(names)) return names;
   const detail = `${nameList(alone)} ${alone.length === 1 ? "runs" : "run"} standalone JetStream in the same domain as this cluster, and may have answered instead`;
   return { unseen: "not-told", detail };
 }
@@ -104,7 +104,7 @@ function listedBy(alone: readonly string[], names: Known<readonly string[]>): Kn
  * same names and creation times, if there is exactly one.
  */
 export function ownAccount(system: Known<SystemView>, { account, streams }: AccountView): Known<string> {
-  if (isSeen(account)) return account;
+  if (isKnown(account)) return account;
   const told = [...streams].flatMap(([name, { info }]) => (info ? [{ name, created: info.created }] : []));
   const fitting = [...heldByAccount(system)].filter(([, own]) =>
     told.every(({ name, created }) => own.get(name)?.some(({ detail }) => detail.created === created)),
@@ -118,8 +118,8 @@ type Held = Map<string, Map<string, StreamReplica[]>>;
 /** The replicas that servers reported, by account and stream. */
 function heldByAccount(system: Known<SystemView>): Held {
   const held: Held = new Map();
-  for (const { ping, jsz } of isSeen(system) ? system.servers : []) {
-    for (const account of isSeen(jsz) ? (jsz.account_details ?? []) : []) {
+  for (const { ping, jsz } of isKnown(system) ? system.servers : []) {
+    for (const account of isKnown(jsz) ? (jsz.account_details ?? []) : []) {
       const streams = held.get(accountKey(account)) ?? new Map<string, StreamReplica[]>();
       held.set(accountKey(account), streams);
       for (const detail of account.stream_detail ?? []) {

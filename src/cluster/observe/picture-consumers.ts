@@ -1,8 +1,8 @@
 import { inParallel } from "../../in-parallel.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { isKnown, isUnknown, type Known, type Unknown } from "../state/known.ts";
 import type { ConsumerPicture, StreamSettings } from "../state/stream-picture.ts";
-import { isSeen, isUnseen, type Known, type Unseen } from "../state/unseen.ts";
 import { askConsumer, consumerNames } from "./account-view.ts";
 import { pictureGroup, type Testimony } from "./picture-group.ts";
 import type { StreamReplica } from "./picture-stream.ts";
@@ -33,16 +33,16 @@ export interface ConsumersQuestion {
 
 /**
  * The consumers of a stream: their names from its account, and their state from the servers with its replicas. If those
- * do not know a consumer's leader, the consumer itself is asked. Consumers on dead servers are included as unseen.
+ * do not know a consumer's leader, the consumer itself is asked. Consumers on dead servers are included as unknown.
  */
 export async function pictureConsumers(question: ConsumersQuestion): Promise<Known<readonly ConsumerPicture[]>> {
   const { stream, replicas, api, mayHaveSome, timeoutMs } = question;
-  const told = testimoniesByName(isSeen(replicas) ? replicas : []);
+  const told = testimoniesByName(isKnown(replicas) ? replicas : []);
   const local = [...told.keys()];
   if (!mayHaveSome && local.length === 0) return [];
   const names = api ? await consumerNames(api, stream, timeoutMs) : { unseen: "no-account-credential" as const };
-  if (isUnseen(names) && local.length === 0) return names;
-  const all = [...new Set([...(isSeen(names) ? names : []), ...local])].sort();
+  if (isUnknown(names) && local.length === 0) return names;
+  const all = [...new Set([...(isKnown(names) ? names : []), ...local])].sort();
   const pictures = new Map<string, ConsumerPicture>();
   await inParallel(all, atOnce, async (name) => {
     const picture = await pictureOne(question, name, told.get(name) ?? []);
@@ -58,10 +58,10 @@ async function pictureOne(
   own: readonly ConsumerTestimony[],
 ): Promise<ConsumerPicture | undefined> {
   const picture = pictureConsumer(name, settings, own, { unseen: "no-answer" });
-  if (!api || (isSeen(picture.leader) && picture.leader !== null)) return picture;
+  if (!api || (isKnown(picture.leader) && picture.leader !== null)) return picture;
   const info = await askConsumer(api, stream, name, timeoutMs);
   if (info === undefined) return undefined;
-  if (isUnseen(info)) return own.length > 0 ? picture : pictureConsumer(name, settings, [], info);
+  if (isUnknown(info)) return own.length > 0 ? picture : pictureConsumer(name, settings, [], info);
   return pictureConsumer(name, settings, [testimonyOf(info, home), ...own], { unseen: "no-answer" });
 }
 
@@ -89,7 +89,7 @@ export function pictureConsumer(
   name: string,
   settings: Known<StreamSettings>,
   told: readonly ConsumerTestimony[],
-  why: Unseen,
+  why: Unknown,
 ): ConsumerPicture {
   const testimonies = told
     .filter(({ server }) => server !== "")
@@ -99,14 +99,14 @@ export function pictureConsumer(
   const config = told.find(({ detail }) => detail.config)?.detail.config;
   // Only the leader knows the position of a consumer. A follower may still report 0.
   const leader = told.find(({ server }) => server === group.leader)?.detail;
-  const notTold: Unseen = spoken ? { unseen: "not-told", detail: "it has no leader that could tell" } : why;
+  const notTold: Unknown = spoken ? { unseen: "not-told", detail: "it has no leader that could tell" } : why;
   const ownReplicas = Number(config?.num_replicas ?? 0);
   return {
     name,
     durable: config ? Boolean(config.durable_name) : why,
-    replicas: config && ownReplicas > 0 ? ownReplicas : isSeen(settings) && config ? settings.replicas : why,
+    replicas: config && ownReplicas > 0 ? ownReplicas : isKnown(settings) && config ? settings.replicas : why,
     storage: config
-      ? config.mem_storage || (isSeen(settings) && settings.storage === "memory")
+      ? config.mem_storage || (isKnown(settings) && settings.storage === "memory")
         ? "memory"
         : "file"
       : why,

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { isKnown, type Known } from "../state/known.ts";
 import { peerIdOf } from "../state/peer-id.ts";
 import type { PeerPicture } from "../state/server-picture.ts";
-import { isSeen, type Known } from "../state/unseen.ts";
 import { pictureGroup } from "./picture-group.ts";
 import { pictureMeta } from "./picture-meta.ts";
 import type { MetaAnswer, PeerAnswer } from "./server-answers.ts";
@@ -11,7 +11,7 @@ import type { ServerView } from "./system-view.ts";
 const up = (name: string): PeerAnswer => ({ name, current: true, active: 400_000_000, peer: peerIdOf(name) });
 const silent = (name: string): PeerAnswer => ({ ...up(name), current: false, active: 25_015_683_111 });
 const names = (peers: Known<readonly PeerPicture[]>): unknown =>
-  isSeen(peers) ? peers.map(({ name }) => name) : peers;
+  isKnown(peers) ? peers.map(({ name }) => name) : peers;
 
 describe("pictureGroup", () => {
   it("accepts a leader with a quorum, and its report on the others", () => {
@@ -21,7 +21,7 @@ describe("pictureGroup", () => {
       { server: "n2", group: { leader: "n1", replicas: [up("n1"), { name: "n3", current: false, active: 0 }] } },
     ]);
     assert.equal(group.leader, "n1");
-    assert.ok(isSeen(group.peers));
+    assert.ok(isKnown(group.peers));
     assert.deepEqual(
       group.peers.map(({ name, standing }) => [name, standing]),
       [
@@ -48,8 +48,8 @@ describe("pictureGroup", () => {
   it("knows only names without a leader, whether a member lists itself or not", () => {
     const led = pictureGroup([{ server: "n1", group: { replicas: [silent("n1"), silent("n2"), silent("n3")] } }]);
     assert.deepEqual([led.leader, names(led.peers)], [null, ["n1", "n2", "n3"]]);
-    const [first] = isSeen(led.peers) ? led.peers : [];
-    assert.ok(first && !isSeen(first.standing));
+    const [first] = isKnown(led.peers) ? led.peers : [];
+    assert.ok(first && !isKnown(first.standing));
     assert.deepEqual(pictureGroup([]).peers, { unseen: "no-answer" });
   });
 
@@ -58,7 +58,7 @@ describe("pictureGroup", () => {
     assert.deepEqual([one.leader, names(one.peers)], ["n2", ["n2"]]);
     const ghost = { name: "Server name unknown at this time (peerID: C7B8kAbl)", current: false, active: 0 };
     const group = pictureGroup([{ server: "n1", group: { leader: "n1", replicas: [up("n2"), ghost] } }]);
-    assert.ok(isSeen(group.peers));
+    assert.ok(isKnown(group.peers));
     assert.deepEqual(
       group.peers.map(({ name, peer }) => [name, peer]),
       [
@@ -86,7 +86,7 @@ describe("pictureMeta", () => {
       server("n1", { leader: "n2", ...size }),
       server("n2", { leader: "n2", replicas: [up("n1"), silent("n3")], ...size, rescue: true }),
     ]);
-    assert.ok(isSeen(meta));
+    assert.ok(isKnown(meta));
     assert.deepEqual([meta.leader, meta.size, meta.quorumNeeded, names(meta.peers)], ["n2", 3, 2, ["n1", "n2", "n3"]]);
     assert.deepEqual([meta.rescue, meta.whyNoLeader], [true, null]);
   });
@@ -95,7 +95,7 @@ describe("pictureMeta", () => {
     const alone = (rescue: boolean) => {
       const replicas = [silent("n2"), silent("n3")];
       const meta = pictureMeta([server("n1", { leader: "n1", replicas, ...size, quorum_needed: 1, rescue })]);
-      assert.ok(isSeen(meta));
+      assert.ok(isKnown(meta));
       return meta.leader;
     };
     assert.deepEqual([alone(true), alone(false)], ["n1", null]);
@@ -109,7 +109,7 @@ describe("pictureMeta", () => {
       server("n2", { leader: ghost("C7B8kAbl"), cluster_size: 4 }),
       server("n3", { leader: ghost("fjFyEjc1"), cluster_size: 3 }),
     ]);
-    assert.ok(isSeen(meta));
+    assert.ok(isKnown(meta));
     assert.equal(meta.size, 3);
     assert.deepEqual(
       meta.claims.map(({ leader }) => leader),
@@ -137,7 +137,7 @@ describe("pictureMeta", () => {
     ];
     for (const [title, servers, expected] of cases) {
       const meta = pictureMeta(servers);
-      assert.ok(isSeen(meta));
+      assert.ok(isKnown(meta));
       assert.equal(meta.leader, null, title);
       assert.match(meta.whyNoLeader ?? "", expected);
     }
@@ -145,7 +145,7 @@ describe("pictureMeta", () => {
 
   it("names no members if an old server without a leader reports only their number", () => {
     const meta = pictureMeta([server("n1", size)]);
-    assert.ok(isSeen(meta) && !isSeen(meta.peers));
+    assert.ok(isKnown(meta) && !isKnown(meta.peers));
     assert.equal(pictureMeta([server("n1", {})]) !== undefined, true);
   });
 });

@@ -1,7 +1,7 @@
+import type { Known } from "../state/known.ts";
 import { peerIdOf } from "../state/peer-id.ts";
 import { hasQuorumBehindIt } from "../state/quorum.ts";
 import type { PeerPicture } from "../state/server-picture.ts";
-import type { Known } from "../state/unseen.ts";
 import type { GroupAnswer, PeerAnswer } from "./server-answers.ts";
 
 /** What one member reports of its Raft group. */

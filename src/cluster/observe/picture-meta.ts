@@ -1,16 +1,16 @@
+import { isKnown, type Known } from "../state/known.ts";
 import { peerIdOf } from "../state/peer-id.ts";
 import { quorumOf } from "../state/quorum.ts";
 import type { MetaClaim, MetaPicture, PeerPicture } from "../state/server-picture.ts";
-import { isSeen, type Known } from "../state/unseen.ts";
 import { identity, pictureGroup, type Testimony } from "./picture-group.ts";
 import type { MetaAnswer } from "./server-answers.ts";
 import type { ServerView } from "./system-view.ts";
 
-/** Puts the meta group together from the reports of all servers. Unseen: no server that answers belongs to one. */
+/** Puts the meta group together from the reports of all servers. Unknown: no server that answers belongs to one. */
 export function pictureMeta(servers: readonly ServerView[]): Known<MetaPicture> {
   const answers = servers.flatMap(({ ping, jsz }) => {
-    const meta = (isSeen(jsz) ? jsz.meta_cluster : undefined) ?? ping.statsz?.jetstream?.meta;
-    return meta ? [{ server: ping.server.name, meta, holds: isSeen(jsz) && (jsz.streams ?? 0) > 0 }] : [];
+    const meta = (isKnown(jsz) ? jsz.meta_cluster : undefined) ?? ping.statsz?.jetstream?.meta;
+    return meta ? [{ server: ping.server.name, meta, holds: isKnown(jsz) && (jsz.streams ?? 0) > 0 }] : [];
   });
   if (answers.length === 0) return { unseen: "not-told", detail: "no server that answers belongs to a meta group" };
   const testimonies = answers.map(({ server, meta }): Testimony => {
@@ -28,7 +28,7 @@ export function pictureMeta(servers: readonly ServerView[]): Known<MetaPicture> 
   const holders = answers.filter(({ holds }) => holds);
   const sizes = (holders.length > 0 ? holders : answers).map(({ meta }) => meta.cluster_size ?? 0);
   const size = leaders?.cluster_size ?? Math.max(...sizes);
-  const complete = isSeen(peers) && peers.length >= size;
+  const complete = isKnown(peers) && peers.length >= size;
   return {
     leader,
     whyNoLeader: leader === null ? whyNoLeader(claims, claimants, peers, size) : null,
@@ -57,7 +57,7 @@ function whyNoLeader(
   const [claimant] = claimants;
   if (claimants.length > 1) return `${claimants.join(" and ")} each claim to lead`;
   if (claimant !== undefined) {
-    const members = isSeen(peers) ? peers.length : size;
+    const members = isKnown(peers) ? peers.length : size;
     return `${claimant} claims to lead, but has not heard enough of the ${members} members in the last 10 s`;
   }
   const named = [...new Set(claims.flatMap(({ leader }) => (leader === null ? [] : [leader])))];

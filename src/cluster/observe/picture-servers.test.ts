@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { isSeen } from "../state/unseen.ts";
+import { isKnown } from "../state/known.ts";
 import { pictureServers } from "./picture-servers.ts";
 import type { HealthzAnswer } from "./server-answers.ts";
 import type { SystemView } from "./system-view.ts";
@@ -13,7 +13,7 @@ function healthOf(...errors: readonly string[]): readonly string[] {
   const ping = { server: { name: "n1", id: "N1", ver: "2.15.1", time: "2026-01-01T12:00:00Z" } };
   const view = { servers: [{ ping, jsz: { unseen: "no-answer" }, health }], askedAt: 0, answeredAt: 0 };
   const [server] = pictureServers(view as unknown as SystemView);
-  assert.ok(server && isSeen(server.health));
+  assert.ok(server && isKnown(server.health));
   return server.health.errors;
 }
 

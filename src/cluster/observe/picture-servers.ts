@@ -1,6 +1,6 @@
+import { isKnown, isUnknown, type Known, type Unknown } from "../state/known.ts";
 import { peerIdOf } from "../state/peer-id.ts";
 import type { JetStreamPicture, ObservedHealthz, ServerPicture } from "../state/server-picture.ts";
-import { isSeen, isUnseen, type Known, type Unseen } from "../state/unseen.ts";
 import type { HealthzAnswer, JszAnswer, StatszAnswer } from "./server-answers.ts";
 import type { ServerView, SystemView } from "./system-view.ts";
 
@@ -24,7 +24,7 @@ function pictureServer({ ping, jsz, health }: ServerView, askedAt: number, answe
     // The server wrote its time between request and answer. A time in between is no skew.
     clockSkewMs: outside(Date.parse(time), askedAt, answeredAt),
     jetstream: pictureJetStream(ping, jsz),
-    health: isUnseen(health) ? health : describeHealthz(health),
+    health: isUnknown(health) ? health : describeHealthz(health),
   };
 }
 
@@ -36,7 +36,7 @@ function pictureJetStream({ server, statsz }: StatszAnswer, jsz: Known<JszAnswer
   const varz = statsz?.jetstream;
   const config = varz?.config;
   const stats = varz?.stats;
-  const enabled = server.jetstream !== false && Boolean(config) && !(isSeen(jsz) && jsz.disabled === true);
+  const enabled = server.jetstream !== false && Boolean(config) && !(isKnown(jsz) && jsz.disabled === true);
   const maxStorage = config?.max_storage ?? 0;
   const usedStorage = amount(stats?.storage);
   const reservedStorage = amount(stats?.reserved_storage);
@@ -49,8 +49,8 @@ function pictureJetStream({ server, statsz }: StatszAnswer, jsz: Known<JszAnswer
     reservedStorage,
     freeStorage: Math.max(0, maxStorage - Math.max(usedStorage, reservedStorage)),
     haAssets: stats?.ha_assets ?? 0,
-    streams: isSeen(jsz) ? (jsz.streams ?? 0) : jsz,
-    consumers: isSeen(jsz) ? (jsz.consumers ?? 0) : 0,
+    streams: isKnown(jsz) ? (jsz.streams ?? 0) : jsz,
+    consumers: isKnown(jsz) ? (jsz.consumers ?? 0) : 0,
     syncIntervalMs: interval === undefined ? { unseen: "not-told" } : interval / 1e6,
     uniqueTag: config?.unique_tag || null,
     pendingApi: varz?.meta?.pending ?? { unseen: "not-told" },
@@ -72,7 +72,7 @@ function describeHealthz({ status, error, errors }: HealthzAnswer): ObservedHeal
 export function spokenOf(
   name: string,
   answers: Known<boolean>,
-  why: Unseen,
+  why: Unknown,
   earlier: ServerPicture | undefined,
 ): ServerPicture {
   // What it reported before it fell silent is still the best that is known.

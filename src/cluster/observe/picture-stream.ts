@@ -1,4 +1,5 @@
 import type { StreamConfig, StreamInfo, StreamSource } from "../../jetstream/api-types.ts";
+import { isUnknown, type Known, type Unknown } from "../state/known.ts";
 import type {
   ConsumerPicture,
   DesiredPicture,
@@ -9,7 +10,6 @@ import type {
   StreamPicture,
   StreamSettings,
 } from "../state/stream-picture.ts";
-import { isUnseen, type Known, type Unseen } from "../state/unseen.ts";
 import { identity, pictureGroup, type Testimony } from "./picture-group.ts";
 import type { GroupAnswer, ReplicaState, StreamDetail } from "./server-answers.ts";
 
@@ -20,7 +20,7 @@ export interface StreamEvidence {
   readonly answer: StreamAnswer;
   /** What STREAM.INFO answered. */
   readonly info?: StreamInfo | undefined;
-  /** What each server reports of its own replica; unseen without a system credential. */
+  /** What each server reports of its own replica; unknown without a system credential. */
   readonly replicas: Known<readonly StreamReplica[]>;
   readonly consumers: Known<readonly ConsumerPicture[]>;
 }
@@ -33,7 +33,7 @@ export interface StreamReplica {
 /** Puts a stream's picture together from its account's answer and its servers' own. */
 export function pictureStream(evidence: StreamEvidence): StreamPicture {
   const { account, name, answer, info } = evidence;
-  const details = isUnseen(evidence.replicas) ? [] : evidence.replicas;
+  const details = isUnknown(evidence.replicas) ? [] : evidence.replicas;
   const group = pictureGroup(testimoniesOf(info, details));
   const spoken = info !== undefined || details.length > 0;
   const led = details.find(({ server }) => server === group.leader);
@@ -41,7 +41,7 @@ export function pictureStream(evidence: StreamEvidence): StreamPicture {
     info?.cluster as GroupAnswer | undefined,
     ...details.map(({ detail }) => detail.cluster ?? undefined),
   ];
-  const why: Unseen = answer.kind === "not-asked" ? { unseen: "no-account-credential" } : { unseen: "no-answer" };
+  const why: Unknown = answer.kind === "not-asked" ? { unseen: "no-account-credential" } : { unseen: "no-answer" };
   const config = info?.config ?? details.find(({ detail }) => detail.config)?.detail.config;
   const state = info?.cluster?.leader === group.leader ? info?.state : (led?.detail.state ?? info?.state);
   const raftGroup = groups.find((one) => one?.raft_group)?.raft_group ?? led?.detail.stream_raft_group;
@@ -56,7 +56,7 @@ export function pictureStream(evidence: StreamEvidence): StreamPicture {
     claimants: group.claimants,
     peers: spoken ? group.peers : why,
     state: group.leader !== null && state ? countersOf(state) : spoken ? { unseen: "not-told", detail: noLeader } : why,
-    replicas: isUnseen(evidence.replicas) ? evidence.replicas : evidence.replicas.map(replicaOf),
+    replicas: isUnknown(evidence.replicas) ? evidence.replicas : evidence.replicas.map(replicaOf),
     desired: desiredOf(groups),
     consumers: evidence.consumers,
   };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { NatsConnection } from "@nats-io/nats-core";
-import { isSeen, isUnseen } from "../state/unseen.ts";
+import { isKnown, isUnknown } from "../state/known.ts";
 import { lookAsSystem } from "./system-view.ts";
 
 /** Two servers of a cluster, as a user sees them who may ask for these things. */
@@ -23,9 +23,9 @@ function seenBy(allowed: RegExp): NatsConnection {
 describe("what the servers themselves report", () => {
   it("is complete for a user that may ask for everything", async () => {
     const view = await lookAsSystem(seenBy(/./));
-    assert.ok(isSeen(view));
+    assert.ok(isKnown(view));
     assert.deepEqual(
-      view.servers.map(({ ping, jsz, health }) => [ping.server.name, isSeen(jsz), isSeen(health)]),
+      view.servers.map(({ ping, jsz, health }) => [ping.server.name, isKnown(jsz), isKnown(health)]),
       [
         ["n1", true, true],
         ["n2", true, true],
@@ -33,14 +33,14 @@ describe("what the servers themselves report", () => {
     );
   });
 
-  it("is unseen for a user that may not ask for their streams, and does not look like empty servers", async () => {
+  it("is unknown for a user that may not ask for their streams, and does not look like empty servers", async () => {
     const view = await lookAsSystem(seenBy(/HEALTHZ/));
-    assert.ok(isUnseen(view));
+    assert.ok(isUnknown(view));
     assert.equal(view.unseen, "forbidden");
     assert.match(view.detail ?? "", /IDn1\.JSZ/);
   });
 
   it("lacks only the health for a user that may not ask for it", async () => {
-    assert.ok(isSeen(await lookAsSystem(seenBy(/JSZ/))));
+    assert.ok(isKnown(await lookAsSystem(seenBy(/JSZ/))));
   });
 });

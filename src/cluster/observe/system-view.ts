@@ -1,5 +1,5 @@
 import type { NatsConnection } from "@nats-io/nats-core";
-import { isUnseen, type Known } from "../state/unseen.ts";
+import { isUnknown, type Known } from "../state/known.ts";
 import { askServer, pingServers } from "./ask-servers.ts";
 import type { AccountDetail, HealthzAnswer, JszAnswer, StatszAnswer } from "./server-answers.ts";
 import { type ConnectedServer, serversHere } from "./servers-here.ts";
@@ -42,7 +42,7 @@ export async function lookAsSystem(
 ): Promise<Known<SystemView>> {
   const askedAt = Date.now();
   const pings = await pingServers(system, { longestMs: pingMs, expected, signal });
-  if (isUnseen(pings)) return pings;
+  if (isUnknown(pings)) return pings;
   const answeredAt = Date.now();
   const { here, alone } = await serversHere(pings, (system.info ?? {}) as ConnectedServer, askDomain);
   const servers = here.map(async (ping): Promise<ServerView> => {
@@ -56,7 +56,7 @@ export async function lookAsSystem(
   const views = await Promise.all(servers);
   // A user that may only send PING sees no replicas. That does not mean that there are none.
   const [first] = views;
-  if (first && isUnseen(first.jsz) && views.every(({ jsz }) => isUnseen(jsz) && jsz.unseen === "forbidden")) {
+  if (first && isUnknown(first.jsz) && views.every(({ jsz }) => isUnknown(jsz) && jsz.unseen === "forbidden")) {
     return first.jsz;
   }
   return { servers: views, alone, askedAt, answeredAt };
@@ -69,7 +69,7 @@ async function listReplicas(system: NatsConnection, id: string, timeoutMs: numbe
   for (;;) {
     const body = { ...what, offset: accounts.length, limit: accountsPerPage };
     const page = await askServer<JszAnswer>(system, id, "JSZ", { body, timeoutMs });
-    if (isUnseen(page)) return page;
+    if (isUnknown(page)) return page;
     const details = page.account_details ?? [];
     accounts.push(...details);
     if (details.length < accountsPerPage) return { ...page, account_details: accounts };

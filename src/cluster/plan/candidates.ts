@@ -1,7 +1,7 @@
 import { groupDigits, nameList } from "../../text.ts";
 import type { ServerHealth } from "../diagnose/server-health.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
-import { isSeen, seenOr } from "../state/unseen.ts";
+import { isKnown, knownOr } from "../state/known.ts";
 import { serversOfKind, type View } from "./view.ts";
 
 /**
@@ -42,7 +42,7 @@ export function candidates(
   const refusals: string[] = [];
   let unique: string | null = null;
   for (const server of serversOfKind(view, "alive")) {
-    const jetstream = server.seen !== null && isSeen(server.seen.jetstream) ? server.seen.jetstream : null;
+    const jetstream = server.seen !== null && isKnown(server.seen.jetstream) ? server.seen.jetstream : null;
     unique ??= jetstream?.uniqueTag ?? null;
     if (retained.includes(server.name)) continue;
     const reason = refusal(view, server, { cluster, tags, room, unique: jetstream?.uniqueTag ?? null, retained });
@@ -76,7 +76,7 @@ export function heldBytes({ settings, state, replicas, remembered }: StreamHealt
 }
 
 function hasRoom({ name, seen }: ServerHealth, bytes: number, promised: ReadonlyMap<string, number>): boolean {
-  const jetstream = seen !== null && isSeen(seen.jetstream) ? seen.jetstream : null;
+  const jetstream = seen !== null && isKnown(seen.jetstream) ? seen.jetstream : null;
   return jetstream !== null && bytes + (promised.get(name) ?? 0) <= jetstream.freeStorage;
 }
 
@@ -92,10 +92,10 @@ function refusal(view: View, server: ServerHealth, required: Requirements): stri
   if (!server.member) return "is not a member of the meta group";
   if (view.request.words.drain.includes(server.name)) return "is being drained";
   const { seen } = server;
-  if (seen === null || !isSeen(seen.jetstream)) return "did not report its storage";
-  const cluster = seenOr(seen.cluster, null);
+  if (seen === null || !isKnown(seen.jetstream)) return "did not report its storage";
+  const cluster = knownOr(seen.cluster, null);
   if (required.cluster && cluster !== null && cluster !== required.cluster) return `is in cluster ${cluster}`;
-  const tags = seenOr(seen.tags, []).map((tag) => tag.toLowerCase());
+  const tags = knownOr(seen.tags, []).map((tag) => tag.toLowerCase());
   if (tags.includes("!jetstream")) return "has the tag !jetstream";
   for (const tag of required.tags.map((one) => one.toLowerCase())) {
     if (tag.startsWith("!") ? tags.includes(tag.slice(1)) : !tags.includes(tag)) {
@@ -116,13 +116,13 @@ function refusal(view: View, server: ServerHealth, required: Requirements): stri
 function tagsOf(view: View, server: string): readonly string[] {
   const seen = view.servers.get(server)?.seen;
   const remembered = view.request.ledger.servers.find(({ name }) => name === server)?.tags ?? [];
-  return (seen ? seenOr(seen.tags, remembered) : remembered).map((tag) => tag.toLowerCase());
+  return (seen ? knownOr(seen.tags, remembered) : remembered).map((tag) => tag.toLowerCase());
 }
 
 function clusterOf(view: View, group: readonly string[]): string | null {
   for (const name of group) {
     const seen = view.servers.get(name)?.seen;
-    const cluster = seen ? seenOr(seen.cluster, null) : null;
+    const cluster = seen ? knownOr(seen.cluster, null) : null;
     if (cluster !== null) return cluster;
   }
   return view.request.ledger.servers.find(({ name }) => group.includes(name))?.cluster ?? null;

@@ -81,7 +81,7 @@ export function coverOf(view: View, account: string, name: string, which: "last"
   const baselineYoung =
     countersAt !== null &&
     (aliveUntil === null || Date.parse(aliveUntil) - Date.parse(countersAt) <= thresholds.stuckMs);
-  const unseenSince =
+  const unknownSince =
     countersAt !== null && !baselineYoung
       ? `; Relight last saw it on ${countersAt}, up to ${spanText(Date.parse(aliveUntil ?? now) - Date.parse(countersAt))} before its ` +
         "server died, and does not know what was written in between"
@@ -108,7 +108,7 @@ export function coverOf(view: View, account: string, name: string, which: "last"
         : describe(key, backup, {
             baseline,
             created: own ? null : created,
-            unseen: movedText(movedFrom) ?? unseenSince,
+            caveat: movedText(movedFrom) ?? unknownSince,
           })),
   };
 }
@@ -153,18 +153,18 @@ function describe(
   {
     baseline,
     created,
-    unseen,
-  }: { readonly baseline: StreamCounters | null; readonly created: string | null; readonly unseen: string | null },
+    caveat,
+  }: { readonly baseline: StreamCounters | null; readonly created: string | null; readonly caveat: string | null },
 ): string {
   const held = baseline === null ? "nobody knows what it held" : `the stream held sequences up to ${baseline.lastSeq}`;
-  if (backup === null) return `${key}: no proven backup, and ${held}${unseen ?? ""}`;
+  if (backup === null) return `${key}: no proven backup, and ${held}${caveat ?? ""}`;
   const has = `a backup of ${backup.takenAt} ends at ${backup.lastSeq}`;
   if (created !== null) {
     return `${key}: ${has}, but belongs to another stream of that name, created on ${backup.created}; this one was created on ${created}, and ${held}`;
   }
   if (baseline === null) return `${key}: ${has}, and ${held}`;
   const lacks = baseline.lastSeq - backup.lastSeq;
-  return `${key}: ${has}, and ${lacks > 0 ? `lacks the last ${lacks} sequences` : held}${unseen ?? ""}`;
+  return `${key}: ${has}, and ${lacks > 0 ? `lacks the last ${lacks} sequences` : held}${caveat ?? ""}`;
 }
 
 /** Why a backup does not count if several accounts have a stream of this name; null: there is no such backup. */

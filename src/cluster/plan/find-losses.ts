@@ -1,7 +1,7 @@
 import { shellCommand } from "../../shell-command.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
+import { isKnown } from "../state/known.ts";
 import { type LedgerStream, streamKey } from "../state/ledger.ts";
-import { isSeen } from "../state/unseen.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { lessThanBackups } from "./less-than-backup.ts";
 import { makeStep, verifications } from "./make-step.ts";
@@ -125,7 +125,7 @@ const writtenSince = (key: string): Blocker => ({
 function onlyInBackups(view: View): readonly Loss[] {
   const { words, picture } = view.request;
   return picture.later.accounts.flatMap(({ name: account, inventory, streams }) => {
-    if (!isSeen(inventory)) return [];
+    if (!isKnown(inventory)) return [];
     const known = new Set(streams.map(({ name }) => streamKey(account, name)));
     const named = words.restore.filter((key) => key.startsWith(`${account}/`));
     const unknown = named.filter((key) => !known.has(key) && !view.memory.has(key));
@@ -144,7 +144,7 @@ function onlyInBackups(view: View): readonly Loss[] {
 export function isGivenUp(view: View, { key, leader, seen, group }: StreamHealth): boolean {
   const known = view.memory.get(key);
   const held = Math.max(known?.counters?.lastSeq ?? 0, known?.owed?.lastSeq ?? 0);
-  if (leader !== null || seen === null || !isSeen(seen.replicas) || held === 0) return false;
+  if (leader !== null || seen === null || !isKnown(seen.replicas) || held === 0) return false;
   // What a removed server brings back with its disk does not count.
   const replicas = seen.replicas.filter(({ server }) => !isKeptOut(view, server));
   const home = known?.servers ?? [];

@@ -1,6 +1,6 @@
 import { groupDigits } from "../../text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
-import { isSeen } from "../state/unseen.ts";
+import { isKnown } from "../state/known.ts";
 import { candidates, heldBytes } from "./candidates.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { makeStep, verifications } from "./make-step.ts";
@@ -84,7 +84,7 @@ export class MissingServers {
 
   #free(server: string): number {
     const jetstream = this.#view.servers.get(server)?.seen?.jetstream;
-    return (jetstream && isSeen(jetstream) ? jetstream.freeStorage : 0) - (this.#promised.get(server) ?? 0);
+    return (jetstream && isKnown(jetstream) ? jetstream.freeStorage : 0) - (this.#promised.get(server) ?? 0);
   }
 
   /** Whether too few living servers can take `count` replicas besides the retained ones. */

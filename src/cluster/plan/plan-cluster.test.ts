@@ -13,8 +13,8 @@ import {
   withMeta,
   withSpare,
 } from "../../../test/support/sketch-situation.ts";
+import { knownOr } from "../state/known.ts";
 import { peerIdOf } from "../state/peer-id.ts";
-import { seenOr } from "../state/unseen.ts";
 
 /** n2 has not yet got what its leader sent just now. */
 const inFlight = three.map((name) => {
@@ -25,7 +25,7 @@ const inFlight = three.map((name) => {
 /** n1 leads it, and n2 says that n3 does. */
 const atOdds = {
   ...whole(),
-  replicas: seenOr(whole().replicas, []).map((one) => (one.server === "n2" ? { ...one, leader: "n3" } : one)),
+  replicas: knownOr(whole().replicas, []).map((one) => (one.server === "n2" ? { ...one, leader: "n3" } : one)),
 };
 
 const { jetstream } = sketchServer("n2");

@@ -1,6 +1,6 @@
 import { shellCommand } from "../../shell-command.ts";
 import { shortNameList, timeText } from "../../text.ts";
-import { isSeen, seenOr, type UnseenReason } from "../state/unseen.ts";
+import { isKnown, knownOr, type UnknownReason } from "../state/known.ts";
 import { versionHazards } from "../state/version-hazards.ts";
 import type { ClusterPlan, Outlook, PlanStep } from "./cluster-plan.ts";
 import { fewerReplicas } from "./fewer-replicas.ts";
@@ -36,7 +36,7 @@ export function planCluster(request: PlanRequest): ClusterPlan {
 
 function stepsOf(view: View): readonly PlanStep[] {
   const { picture } = view.request;
-  if (!isSeen(picture.later.sight.system)) {
+  if (!isKnown(picture.later.sight.system)) {
     return [
       holdStep("sight", [
         {
@@ -64,14 +64,14 @@ function stepsOf(view: View): readonly PlanStep[] {
   }
   const alone = standaloneServer(view);
   if (alone !== null) return planStandalone(view, alone);
-  if (picture.earlier === null || view.meta.kind === "unseen" || view.meta.kind === "electing") {
+  if (picture.earlier === null || view.meta.kind === "unknown" || view.meta.kind === "electing") {
     return [holdStep("look-again", [], view.meta.why)];
   }
   if (view.meta.kind === "down") return planMetaDown(view);
   return planLed(view);
 }
 
-const sightHints: Partial<Record<UnseenReason, string>> = {
+const sightHints: Partial<Record<UnknownReason, string>> = {
   "no-system-credential": "Give a credential of the system account (--system-creds, --system-user, ...).",
   refused: "This credential belongs to another account. Give one of the system account.",
   forbidden: "Allow this user to publish to $SYS.REQ.SERVER.>",
@@ -79,7 +79,7 @@ const sightHints: Partial<Record<UnseenReason, string>> = {
 
 function outlookOf(view: View, steps: readonly PlanStep[]): Outlook {
   if (steps.length === 0) return "whole";
-  if (view.hold.length > 0 || !isSeen(view.request.picture.later.sight.system)) return "hold";
+  if (view.hold.length > 0 || !isKnown(view.request.picture.later.sight.system)) return "hold";
   if (steps.some(({ state, by }) => state === "ready" && by === "relight")) return "act";
   return steps.some(({ state }) => state === "waiting") ? "wait" : "blocked";
 }
@@ -145,7 +145,7 @@ function notesOf(view: View, steps: readonly PlanStep[]): readonly string[] {
   if (unknown.length > 0) {
     notes.push(
       `The backups contain streams that neither the cluster nor the ledger knows: ${shortNameList(unknown)}. ` +
-        `To restore one: ${shellCommand`--restore ${seenOr(view.request.picture.later.sight.account, "ACCOUNT")}/${unknown[0]}`}.`,
+        `To restore one: ${shellCommand`--restore ${knownOr(view.request.picture.later.sight.account, "ACCOUNT")}/${unknown[0]}`}.`,
     );
   }
   notes.push(...unneededRestores(view, steps));

@@ -1,11 +1,11 @@
 import { shellCommand } from "../../shell-command.ts";
 import { nameList } from "../../text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
+import { isKnown, knownOr } from "../state/known.ts";
 import { type LedgerConsumer, streamKey } from "../state/ledger.ts";
 import { quorumOf } from "../state/quorum.ts";
 import { streamIn } from "../state/stream-in.ts";
 import { type ConsumerPicture, laggards } from "../state/stream-picture.ts";
-import { isSeen, seenOr } from "../state/unseen.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { condition, makeStep, verifications } from "./make-step.ts";
 import { ask } from "./simple-steps.ts";
@@ -14,19 +14,19 @@ import type { View } from "./view.ts";
 /** Consumers that only this server has. Their position is lost with it, even if their stream lives on. */
 export function consumersOn(view: View, stream: StreamHealth, server: string): readonly LedgerConsumer[] {
   const remembered = stream.remembered?.consumers ?? [];
-  const seen = stream.seen === null ? [] : seenOr(stream.seen.consumers, []);
+  const seen = stream.seen === null ? [] : knownOr(stream.seen.consumers, []);
   const known = new Map(remembered.map((consumer) => [consumer.name, consumer]));
   for (const consumer of seen) {
     const before = known.get(consumer.name);
-    const peers = seenOr(consumer.peers, []).map(({ name, peer }) => name ?? view.servers.get(peer)?.name ?? peer);
-    const leader = seenOr(consumer.leader, null);
+    const peers = knownOr(consumer.peers, []).map(({ name, peer }) => name ?? view.servers.get(peer)?.name ?? peer);
+    const leader = knownOr(consumer.leader, null);
     known.set(consumer.name, {
       name: consumer.name,
-      durable: seenOr(consumer.durable, before?.durable ?? false),
-      replicas: seenOr(consumer.replicas, before?.replicas ?? 1),
+      durable: knownOr(consumer.durable, before?.durable ?? false),
+      replicas: knownOr(consumer.replicas, before?.replicas ?? 1),
       servers: peers.length > 0 ? peers : leader !== null ? [leader] : (before?.servers ?? []),
-      delivered: seenOr(consumer.delivered, null) ?? before?.delivered ?? null,
-      ackFloor: seenOr(consumer.ackFloor, null) ?? before?.ackFloor ?? null,
+      delivered: knownOr(consumer.delivered, null) ?? before?.delivered ?? null,
+      ackFloor: knownOr(consumer.ackFloor, null) ?? before?.ackFloor ?? null,
     });
   }
   return [...known.values()].filter(({ servers }) => servers.length === 1 && servers[0] === server);
@@ -37,11 +37,11 @@ export function planConsumers(view: View): readonly PlanStep[] {
   const steps: PlanStep[] = [];
   for (const stream of view.streams) {
     if (stream.leader === null || stream.moving || stream.seen === null) continue;
-    for (const consumer of seenOr(stream.seen.consumers, [])) {
-      if (isSeen(consumer.leader) && consumer.leader !== null) steps.push(...planLaggards(view, stream, consumer));
-      if (!isSeen(consumer.leader) || consumer.leader !== null || !leaderlessBefore(view, stream, consumer.name))
+    for (const consumer of knownOr(stream.seen.consumers, [])) {
+      if (isKnown(consumer.leader) && consumer.leader !== null) steps.push(...planLaggards(view, stream, consumer));
+      if (!isKnown(consumer.leader) || consumer.leader !== null || !leaderlessBefore(view, stream, consumer.name))
         continue;
-      const peers = seenOr(consumer.peers, []).map(({ name, peer }) => name ?? peer);
+      const peers = knownOr(consumer.peers, []).map(({ name, peer }) => name ?? peer);
       const alive = peers.filter((name) => view.servers.get(name)?.kind === "alive");
       const target = { account: stream.account, stream: stream.name, consumer: consumer.name };
       const id = `${stream.key} > ${consumer.name}`;
@@ -152,10 +152,10 @@ function planLaggards(view: View, stream: StreamHealth, consumer: ConsumerPictur
 /** Whether the earlier look shows no leader either: after a change a consumer takes some seconds to elect one. */
 function leaderlessBefore(view: View, stream: StreamHealth, name: string): boolean {
   const consumer = consumerBefore(view, stream, name);
-  return consumer !== undefined && isSeen(consumer.leader) && consumer.leader === null;
+  return consumer !== undefined && isKnown(consumer.leader) && consumer.leader === null;
 }
 
 function consumerBefore(view: View, stream: StreamHealth, name: string): ConsumerPicture | undefined {
   const before = streamIn(view.request.picture.earlier, stream.account, stream.name);
-  return before === undefined ? undefined : seenOr(before.consumers, []).find((one) => one.name === name);
+  return before === undefined ? undefined : knownOr(before.consumers, []).find((one) => one.name === name);
 }

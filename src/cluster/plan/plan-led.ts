@@ -1,6 +1,6 @@
 import { keepsUp } from "../../jetstream/keeps-up.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
-import { isSeen } from "../state/unseen.ts";
+import { isKnown } from "../state/known.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { lossBlocker } from "./cover.ts";
 import { isGivenUp } from "./find-losses.ts";
@@ -143,7 +143,7 @@ class RemovalPreparation {
 
 function currentPeers(stream: StreamHealth): number {
   return stream.peers.filter(({ name, standing }) => {
-    return stream.alive.includes(name ?? "") && isSeen(standing) && keepsUp(standing);
+    return stream.alive.includes(name ?? "") && isKnown(standing) && keepsUp(standing);
   }).length;
 }
 

@@ -1,7 +1,7 @@
 import { shortNameList } from "../../text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
+import { isKnown, knownOr } from "../state/known.ts";
 import { streamIn } from "../state/stream-in.ts";
-import { isSeen, seenOr } from "../state/unseen.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { coverOf } from "./cover.ts";
 import { ask } from "./simple-steps.ts";
@@ -26,7 +26,7 @@ export function serversWithoutTheirStreams(view: View): ReadonlyMap<string, read
 function listsTwice({ request: { picture } }: View, server: string): boolean {
   return [picture.earlier, picture.later].every((sample) => {
     const jetstream = sample?.servers.find(({ name }) => name === server)?.jetstream;
-    return jetstream !== undefined && isSeen(jetstream) && isSeen(jetstream.streams);
+    return jetstream !== undefined && isKnown(jetstream) && isKnown(jetstream.streams);
   });
 }
 
@@ -41,7 +41,7 @@ function lacks({ request }: View, stream: StreamHealth, server: string): boolean
   if (Date.parse(request.now) - Date.parse(since) < request.thresholds.electionMs) return false;
   const before = streamIn(request.picture.earlier, account, name);
   return [seen, before].every((one) => {
-    const replicas = one == null ? null : seenOr(one.replicas, null);
+    const replicas = one == null ? null : knownOr(one.replicas, null);
     return replicas?.every((replica) => replica.server !== server) ?? false;
   });
 }

@@ -1,6 +1,6 @@
 import { shellCommand } from "../../shell-command.ts";
+import { isKnown } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
-import { isSeen } from "../state/unseen.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { ask } from "./simple-steps.ts";
 import type { View } from "./view.ts";
@@ -11,7 +11,7 @@ export function planOwedConsumers(view: View): readonly PlanStep[] {
     const key = streamKey(account, stream);
     const health = view.streamsByKey.get(key);
     const there = health?.seen?.consumers;
-    if (health?.leader == null || there === undefined || !isSeen(there)) return [];
+    if (health?.leader == null || there === undefined || !isKnown(there)) return [];
     return owedConsumers
       .filter(({ name }) => !there.some((one) => one.name === name))
       .map(({ name, ackFloor }) =>

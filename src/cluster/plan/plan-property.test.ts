@@ -4,8 +4,8 @@ import fc from "fast-check";
 import { randomRequest } from "../../../test/support/random-situation.ts";
 import { ShippedSchemas } from "../../../test/support/shipped-schemas.ts";
 import { isLong } from "../../../test/support/tested-versions.ts";
+import { isKnown, knownOr } from "../state/known.ts";
 import type { MetaPicture, Sample, StreamPicture } from "../state/picture.ts";
-import { isSeen, seenOr } from "../state/unseen.ts";
 import type { ClusterPlan, PlanStep } from "./cluster-plan.ts";
 import { planCluster } from "./plan-cluster.ts";
 import type { PlanRequest } from "./plan-request.ts";
@@ -17,10 +17,11 @@ const numRuns = isLong ? 100_000 : 3_000;
 
 const samples = ({ picture }: PlanRequest): readonly Sample[] =>
   picture.earlier === null ? [picture.later] : [picture.earlier, picture.later];
-const meta = (sample: Sample): MetaPicture | null => seenOr(sample.meta, null);
+const meta = (sample: Sample): MetaPicture | null => knownOr(sample.meta, null);
 const serves = (sample: Sample, name: string): boolean =>
   sample.servers.some(
-    (server) => server.name === name && server.answers === true && isSeen(server.jetstream) && server.jetstream.enabled,
+    (server) =>
+      server.name === name && server.answers === true && isKnown(server.jetstream) && server.jetstream.enabled,
   );
 const talks = (sample: Sample, name: string): boolean =>
   sample.servers.some((server) => server.name === name && server.answers === true);
@@ -64,9 +65,9 @@ function coveredOrReleased(request: PlanRequest, account: string, name: string):
 /** Where a stream lives: what the servers say, else what is remembered; null: nobody knows. */
 function homeOf(request: PlanRequest, account: string, name: string): readonly string[] | null {
   const stream = streamsOf(request.picture.later).find((one) => one.account === account && one.name === name);
-  const peers = stream === undefined ? [] : seenOr(stream.peers, []);
+  const peers = stream === undefined ? [] : knownOr(stream.peers, []);
   if (peers.length > 0) return peers.map((peer) => peer.name ?? peer.peer);
-  const leader = stream === undefined ? null : seenOr(stream.leader, null);
+  const leader = stream === undefined ? null : knownOr(stream.leader, null);
   if (leader !== null) return [leader];
   const remembered = request.ledger.streams.find((one) => one.account === account && one.name === name)?.servers ?? [];
   return remembered.length > 0 ? remembered : null;
@@ -78,17 +79,17 @@ function checkRemoval(request: PlanRequest, plan: ClusterPlan, removal: PlanStep
   assert.ok(server !== null && meta(later) !== null);
   for (const sample of samples(request)) assert.ok(!talks(sample, server), `${server} answers`);
   const state = meta(later) as MetaPicture;
-  const peers = seenOr(state.peers, []);
+  const peers = knownOr(state.peers, []);
   const living = peers.filter((peer) => peer.name !== null && talks(later, peer.name) && peer.name !== server).length;
   const lacking = living < Math.floor(state.size / 2) + 1;
   assert.ok(!lacking || state.rescue, `the meta group has ${living} of ${state.size}`);
   const flagged = (name: string): boolean =>
-    peers.some((peer) => peer.name === name && isSeen(peer.standing) && peer.standing.offline);
+    peers.some((peer) => peer.name === name && isKnown(peer.standing) && peer.standing.offline);
   const saidGone = (name: string): boolean => request.words.gone.includes(name);
   assert.ok(flagged(server) || saidGone(server), "neither offline nor said to be gone");
 
   for (const { name, inventory } of later.accounts) {
-    assert.ok(isSeen(inventory) || request.words.released.includes(`${name}/*`), "streams may be lost unnoticed");
+    assert.ok(isKnown(inventory) || request.words.released.includes(`${name}/*`), "streams may be lost unnoticed");
   }
   for (const { account, name } of streamsOf(later)) {
     const home = homeOf(request, account, name);
@@ -117,17 +118,17 @@ function checkScaleDown(request: PlanRequest, plan: ClusterPlan, step: PlanStep)
   const home = homeOf(request, account, stream) ?? [];
   const alive = home.filter((peer) => servesFor(request.picture.later, plan, step, peer));
   assert.ok(alive.length > 0, "scaled down without a survivor");
-  const peers = seenOr(meta(request.picture.later)?.peers ?? { unseen: "not-told" }, []);
+  const peers = knownOr(meta(request.picture.later)?.peers ?? { unseen: "not-told" }, []);
   const unflagged = home.filter(
     (name) =>
       !alive.includes(name) &&
-      !peers.some((peer) => peer.name === name && isSeen(peer.standing) && peer.standing.offline),
+      !peers.some((peer) => peer.name === name && isKnown(peer.standing) && peer.standing.offline),
   );
   const waits = closure(plan, step).some(({ id }) => id === `wait:offline:${account}/${stream}`);
   assert.ok(unflagged.length === 0 || waits, `${unflagged.join()} is not flagged offline, and nothing waits for it`);
   const known = request.ledger.streams.find((one) => one.account === account && one.name === stream)?.counters;
   const seen = streamsOf(request.picture.later).find((one) => one.account === account && one.name === stream);
-  const best = Math.max(0, ...seenOr(seen?.replicas ?? [], []).map((replica) => replica.state.lastSeq));
+  const best = Math.max(0, ...knownOr(seen?.replicas ?? [], []).map((replica) => replica.state.lastSeq));
   const enough = known == null || best >= known.lastSeq;
   assert.ok(enough || coveredOrReleased(request, account, stream), "the survivor has less than was known");
 }
@@ -135,7 +136,7 @@ function checkScaleDown(request: PlanRequest, plan: ClusterPlan, step: PlanStep)
 /** Whether a server is in the group of the target's stream; all are in the meta group. */
 function holds(request: PlanRequest, server: string | null, { account, stream }: PlanStep["target"]): boolean {
   const seen = streamsOf(request.picture.later).find((one) => one.account === account && one.name === stream);
-  const peers = seen === undefined ? null : seenOr(seen.peers, null);
+  const peers = seen === undefined ? null : knownOr(seen.peers, null);
   return peers === null || peers.some(({ name }) => name === server);
 }
 

@@ -1,8 +1,8 @@
 import type { ServerHealth } from "../diagnose/server-health.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
+import { isKnown } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
 import type { GivenUpStream } from "../state/owed-restores.ts";
-import { isSeen } from "../state/unseen.ts";
 import { candidates } from "./candidates.ts";
 import type { Blocker, Condition, PlanStep } from "./cluster-plan.ts";
 import { coverOf, givenUp, lossBlocker } from "./cover.ts";
@@ -159,7 +159,7 @@ interface UnlistedAccount {
 function unlistedAccounts({ request, memory }: View): readonly UnlistedAccount[] {
   const { accounts } = request.picture.later;
   const unlisted = accounts.flatMap(({ name, inventory }): readonly UnlistedAccount[] => {
-    if (isSeen(inventory)) return [];
+    if (isKnown(inventory)) return [];
     const beside = inventory.unseen === "not-told" ? (inventory.detail ?? null) : null;
     return [{ account: name, spoken: true, beside }];
   });

@@ -12,9 +12,9 @@ import {
   whole,
   withMeta,
 } from "../../../test/support/sketch-situation.ts";
+import { knownOr } from "../state/known.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
 import type { Sample } from "../state/picture.ts";
-import { seenOr } from "../state/unseen.ts";
 
 /** n4 was removed, answers again, and is no member. */
 const comeBack = (ms: number): Pick<Situation, "ledger" | "later" | "earlier"> => {
@@ -51,9 +51,9 @@ describe("the plan for removed servers that are back", () => {
   it("CP-68: what it brings back does not keep a lost stream from being restored", () => {
     const owed = { since: before(60_000), because: "n4 was removed", ...backup("ONE"), backup: "backups/APP/ONE" };
     const memory = [remembered("ONE", ["n4"], { owed })];
-    const [old = assert.fail()] = seenOr(replicated("ONE", ["+n4"], null).replicas, []);
+    const [old = assert.fail()] = knownOr(replicated("ONE", ["+n4"], null).replicas, []);
     const stub = replicated("ONE", ["+n1"], null, { lastSeq: 0 });
-    const beside = { ...stub, replicas: [...seenOr(stub.replicas, []), old] };
+    const beside = { ...stub, replicas: [...knownOr(stub.replicas, []), old] };
     for (const stream of [beside, replicated("ONE", ["+n4"], null, { lastSeq: 0 })]) {
       const servers = ["n1", "n2", "n3", "n4"];
       const lines = planLines({ servers, streams: [stream], memory, backups: [backup("ONE")], ...comeBack(60_000) });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { checkPlan, type PlanRow, planOf } from "../../../test/support/check-plan.ts";
 import { replicated, three } from "../../../test/support/sketch-situation.ts";
-import { seenOr } from "../state/unseen.ts";
+import { knownOr } from "../state/known.ts";
 
 const rows: readonly PlanRow[] = [
   {
@@ -27,7 +27,7 @@ describe("the plan for peers that were removed, and that a stream still counts",
 
   it("CP-66: removes no peer from a stream whose replicas differ, because the dead one may be the good one", () => {
     const stream = replicated("ORDERS", ["+n1", "+n2", "xn9"], "n1");
-    const replicas = seenOr(stream.replicas, []).map((one) => ({ ...one, lost: one.server === "n2" ? 3 : 0 }));
+    const replicas = knownOr(stream.replicas, []).map((one) => ({ ...one, lost: one.server === "n2" ? 3 : 0 }));
     const { steps } = planOf({ servers: [...three, "n4"], streams: [{ ...stream, replicas }] });
     assert.ok(steps.length > 0);
     assert.deepEqual(

@@ -1,5 +1,5 @@
+import { isKnown } from "../state/known.ts";
 import type { Sample } from "../state/picture.ts";
-import { isSeen } from "../state/unseen.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { ask } from "./simple-steps.ts";
 import type { View } from "./view.ts";
@@ -8,8 +8,8 @@ import type { View } from "./view.ts";
 export function standaloneServer({ request: { picture } }: View): string | null {
   const of = (sample: Sample | null): string | null => {
     const [only] = sample?.servers ?? [];
-    const alone = sample?.servers.length === 1 && only?.answers === true && !isSeen(sample.meta);
-    return alone && isSeen(only.jetstream) && only.jetstream.enabled ? only.name : null;
+    const alone = sample?.servers.length === 1 && only?.answers === true && !isKnown(sample.meta);
+    return alone && isKnown(only.jetstream) && only.jetstream.enabled ? only.name : null;
   };
   const name = of(picture.later);
   return name === of(picture.earlier) ? name : null;

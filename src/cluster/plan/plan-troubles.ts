@@ -4,7 +4,7 @@ import { nameList } from "../../text.ts";
 import { removedHint } from "../diagnose/removed-and-back.ts";
 import type { ServerHealth } from "../diagnose/server-health.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
-import { isSeen, seenOr } from "../state/unseen.ts";
+import { isKnown, knownOr } from "../state/known.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { isGivenUp } from "./find-losses.ts";
 import { condition, makeStep, verifications } from "./make-step.ts";
@@ -19,7 +19,7 @@ import { serversOfKind, type View } from "./view.ts";
 export function planTroubles(view: View): readonly PlanStep[] {
   const steps: PlanStep[] = [];
   for (const { name, peer, seen } of serversOfKind(view, "starting")) {
-    const well = seen !== null && isSeen(seen.health) && seen.health.ok;
+    const well = seen !== null && isKnown(seen.health) && seen.health.ok;
     steps.push(
       makeStep({
         kind: "wait",
@@ -101,7 +101,7 @@ function unplaced(view: View, { key, account, name, movedFrom }: StreamHealth): 
 
 function hasNoStorageLeft(view: View, server: string): boolean {
   const jetstream = view.servers.get(server)?.seen?.jetstream;
-  return jetstream !== undefined && isSeen(jetstream) && jetstream.maxStorage > 0 && jetstream.freeStorage === 0;
+  return jetstream !== undefined && isKnown(jetstream) && jetstream.maxStorage > 0 && jetstream.freeStorage === 0;
 }
 
 function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
@@ -190,7 +190,7 @@ function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
   }
   const behind = stream.peers.filter(({ name, standing }) => {
     const alive = stream.alive.includes(name ?? "");
-    return alive && isSeen(standing) && !keepsUp(standing);
+    return alive && isKnown(standing) && !keepsUp(standing);
   });
   if (behind.length === 0) return [];
   const names = behind.map(({ name }) => name ?? "");
@@ -238,6 +238,6 @@ function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
  */
 function roomOf(view: View, name: string): readonly string[] {
   const seen = view.servers.get(name)?.seen;
-  const jetstream = seen ? seenOr(seen.jetstream, null) : null;
+  const jetstream = seen ? knownOr(seen.jetstream, null) : null;
   return jetstream === null ? [] : [`${name} has room for ${jetstream.freeStorage} more bytes of streams on disk`];
 }

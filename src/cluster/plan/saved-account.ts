@@ -1,7 +1,7 @@
 import { timeText } from "../../text.ts";
+import { isUnknown } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
 import type { GivenUpStream } from "../state/owed-restores.ts";
-import { isUnseen } from "../state/unseen.ts";
 import { coverOf, givenUp } from "./cover.ts";
 import type { BackupCover } from "./plan-request.ts";
 import type { View } from "./view.ts";
@@ -43,7 +43,7 @@ export function savedAccount(view: View, account: string): SavedAccount | null {
  */
 export function isLeftToRepository(view: View, account: string): boolean {
   const inventory = view.request.picture.later.accounts.find(({ name }) => name === account)?.inventory;
-  return isUnseen(inventory) && inventory.unseen === "no-account-credential" && listOf(view, account).length > 0;
+  return isUnknown(inventory) && inventory.unseen === "no-account-credential" && listOf(view, account).length > 0;
 }
 
 const listOf = ({ request }: View, account: string): readonly BackupCover[] =>

@@ -35,7 +35,7 @@ describe("which surviving replicas a stream may go on from", () => {
     assert.deepEqual(codes(below([replica("n1", 500), replica("n2", 500)])), []);
   });
 
-  it("CP-34: refuses unseen replicas, and empty ones without a backup, unless the stream is released", () => {
+  it("CP-34: refuses unknown replicas, and empty ones without a backup, unless the stream is released", () => {
     const backups = [backup("ORDERS")];
     assert.deepEqual(codes(below([])), ["survivor-unseen"]);
     assert.deepEqual(codes(below([], { backups })), ["survivor-unseen"]);

@@ -1,5 +1,5 @@
 import type { StreamHealth } from "../diagnose/stream-health.ts";
-import { isSeen } from "../state/unseen.ts";
+import { isKnown } from "../state/known.ts";
 import type { Blocker } from "./cluster-plan.ts";
 import { coverOf } from "./cover.ts";
 import type { View } from "./view.ts";
@@ -52,7 +52,7 @@ export function survivorBlocker(view: View, stream: StreamHealth, but: StreamHea
 export function isOffline(view: View, stream: StreamHealth, server: string): boolean {
   const health = view.servers.get(server);
   const peer = stream.peers.find((one) => one.name === server || one.peer === health?.peer);
-  return (health?.offline ?? false) || (peer !== undefined && isSeen(peer.standing) && peer.standing.offline);
+  return (health?.offline ?? false) || (peer !== undefined && isKnown(peer.standing) && peer.standing.offline);
 }
 
 /** A proven backup has everything that living peers hold. */

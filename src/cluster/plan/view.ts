@@ -1,10 +1,10 @@
 import { holdReasons, type MetaHealth, metaHealth } from "../diagnose/meta-health.ts";
 import { healthOfServers, type ServerHealth } from "../diagnose/server-health.ts";
 import { healthOfStreams, type StreamHealth } from "../diagnose/stream-health.ts";
+import { isKnown } from "../state/known.ts";
 import { type LedgerStream, streamKey } from "../state/ledger.ts";
 import { localOrigins } from "../state/local-origins.ts";
 import { type Regression, regressions } from "../state/regressions.ts";
-import { isSeen } from "../state/unseen.ts";
 import { type ClusterRules, clusterRules } from "../state/version-hazards.ts";
 import type { BackupCover, PlanRequest } from "./plan-request.ts";
 
@@ -34,7 +34,7 @@ export interface View {
 
 export function viewOf(request: PlanRequest): View {
   const { picture, ledger } = request;
-  const versions = picture.later.servers.flatMap(({ version }) => (isSeen(version) ? [version] : []));
+  const versions = picture.later.servers.flatMap(({ version }) => (isKnown(version) ? [version] : []));
   const rules = clusterRules(versions);
   const servers = healthOfServers(request, rules);
   const meta = metaHealth(picture, servers);
@@ -57,7 +57,7 @@ export function viewOf(request: PlanRequest): View {
     copies: group(led.flatMap((stream) => originsOf(stream).map((origin) => [origin, stream] as const))),
     backups: group(proven.map((one) => [one.stream, one] as const)),
     owners: new Map([...group(owned)].map(([name, accounts]) => [name, new Set(accounts)])),
-    inventoryComplete: picture.later.accounts.every(({ inventory }) => isSeen(inventory)),
+    inventoryComplete: picture.later.accounts.every(({ inventory }) => isKnown(inventory)),
   };
 }
 

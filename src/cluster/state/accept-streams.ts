@@ -1,8 +1,8 @@
 import { RelightError } from "../../errors.ts";
 import { nameList } from "../../text.ts";
+import { isKnown } from "./known.ts";
 import { acceptStream, type Ledger, streamKey } from "./ledger.ts";
 import type { Sample } from "./picture.ts";
-import { isSeen } from "./unseen.ts";
 
 /**
  * Accepts these streams ("ACCOUNT/STREAM") as they are now, because a person deleted, emptied or re-created them on
@@ -21,7 +21,7 @@ export function acceptStreams(
       streams.filter(({ answer }) => answer.kind !== "not-found").map(({ account, name }) => streamKey(account, name)),
     ),
   );
-  const complete = new Set(accounts.filter(({ inventory }) => isSeen(inventory)).map(({ name }) => name));
+  const complete = new Set(accounts.filter(({ inventory }) => isKnown(inventory)).map(({ name }) => name));
   const known = ledger.streams.map(({ account, name }) => streamKey(account, name));
   const isSaved = (key: string): boolean => inBackups.includes(key.slice(key.indexOf("/") + 1));
   const unknown = keys.filter((key) => !known.includes(key) && !there.has(key) && !isSaved(key));

@@ -1,5 +1,5 @@
+import { knownOr } from "./known.ts";
 import type { Sample } from "./picture.ts";
-import { seenOr } from "./unseen.ts";
 
 /** Stands for an account whose name is not known, because its user may not ask for it. */
 export const nameless = "(this account)";
@@ -16,7 +16,7 @@ export function byAccount<Each>(
   const each = [...(account === undefined ? [] : [account]), ...others];
   const found = new Map<string, Each>();
   for (const [index, one] of each.entries()) {
-    const name = seenOr(told[index] ?? { unseen: "not-told" }, nameless);
+    const name = knownOr(told[index] ?? { unseen: "not-told" }, nameless);
     if (!found.has(name)) found.set(name, one);
   }
   return found;

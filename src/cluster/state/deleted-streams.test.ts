@@ -44,8 +44,8 @@ describe("a stream that somebody deleted", () => {
   });
 
   it("is remembered while servers still list it", () => {
-    const unseen = { unseen: "no-answer" } as const;
-    const trace = on("JOB", "n2", { answer: { kind: "not-found" }, created: unseen, leader: unseen, state: unseen });
+    const unknown = { unseen: "no-answer" } as const;
+    const trace = on("JOB", "n2", { answer: { kind: "not-found" }, created: unknown, leader: unknown, state: unknown });
     const gone = look(3, [A, B, C]);
     const ledger = after(look(1, [A, B, C, JOB]), look(2, [A, B, C, trace]), gone);
     const [missed] = regressions(ledger, sketchPicture(gone), ["APP/JOB"]);

@@ -1,7 +1,7 @@
+import { isKnown, knownOr } from "./known.ts";
 import { type Ledger, type LedgerStream, streamKey } from "./ledger.ts";
 import type { Sample } from "./picture.ts";
 import { isSameStream } from "./stream-identity.ts";
-import { isSeen, seenOr } from "./unseen.ts";
 
 /**
  * Keys of streams that somebody deleted or replaced on request, which is no loss. Servers lose streams only when they
@@ -30,7 +30,7 @@ function isNotThere(known: LedgerStream, { accounts }: Sample): boolean {
   const { account, name, created, deletedAt, restoringAt, owed } = known;
   if (deletedAt !== null || restoringAt !== null || owed != null) return false;
   const own = accounts.find((one) => one.name === account);
-  if (own === undefined || !isSeen(own.inventory)) return false;
+  if (own === undefined || !isKnown(own.inventory)) return false;
   const seen = own.streams.find((stream) => stream.name === name);
   if (seen === undefined || seen.answer.kind === "not-found") return true;
   return created !== null && !isSameStream(known, seen);
@@ -40,11 +40,11 @@ function isNotThere(known: LedgerStream, { accounts }: Sample): boolean {
 function wasDeletedOnRequest({ servers }: Ledger, known: LedgerStream, sample: Sample): boolean {
   const { countersAt } = known;
   const since = new Map(servers.map(({ name, process }) => [name, process ?? null]));
-  const answering = sample.servers.filter(({ answers }) => seenOr(answers, false));
+  const answering = sample.servers.filter(({ answers }) => knownOr(answers, false));
   if (countersAt === null) return false;
   const ran = answering.every(({ name, id }) => {
     const process = since.get(name) ?? null;
-    return process !== null && isSeen(id) && process.id === id && process.since <= countersAt;
+    return process !== null && isKnown(id) && process.id === id && process.since <= countersAt;
   });
   return ran && answering.some(({ name }) => known.servers.includes(name));
 }

@@ -1,6 +1,7 @@
 import { isAmong } from "../../jetstream/created-time.ts";
 import { keepsUp } from "../../jetstream/keeps-up.ts";
 import { deletedStreams } from "./deleted-streams.ts";
+import { isKnown, knownOr } from "./known.ts";
 import {
   type Ledger,
   type LedgerConsumer,
@@ -14,7 +15,6 @@ import { isPaid } from "./owed-restores.ts";
 import type { ConsumerPicture, Picture, Sample, ServerPicture, StreamCounters, StreamPicture } from "./picture.ts";
 import { creationTimes, isSameHistory, isSameStream, knownTimes } from "./stream-identity.ts";
 import { laggards } from "./stream-picture.ts";
-import { isSeen, seenOr } from "./unseen.ts";
 
 /** How long a stream that was deleted on request can still be restored by its name, in ms: a week. */
 const forgottenMs = 604_800_000;
@@ -26,7 +26,7 @@ const forgottenMs = 604_800_000;
 export function mergeLedger(ledger: Ledger, picture: Picture): Ledger {
   const sample = picture.later;
   const servers = new Map(ledger.servers.map((server) => [server.name, server]));
-  const members = isSeen(sample.meta) ? seenOr(sample.meta.peers, []).map(({ peer }) => peer) : [];
+  const members = isKnown(sample.meta) ? knownOr(sample.meta.peers, []).map(({ peer }) => peer) : [];
   for (const server of sample.servers) {
     servers.set(server.name, mergeServer(servers.get(server.name), server, members.includes(server.peer), sample));
   }
@@ -45,7 +45,7 @@ export function mergeLedger(ledger: Ledger, picture: Picture): Ledger {
       // Servers still list a deleted stream for a moment. Its entry stays, because a person may want it back.
       if (stream.answer.kind === "not-found" && known?.goneOnRequestAt != null) continue;
       // A removed server that is back serves its old copy for a moment, until it learns that it has to delete it.
-      if (known?.owed != null && servers.get(seenOr(stream.leader, null) ?? "")?.removedAt != null) continue;
+      if (known?.owed != null && servers.get(knownOr(stream.leader, null) ?? "")?.removedAt != null) continue;
       streams.set(key, mergeStream(known, stream, sample));
     }
   }
@@ -66,19 +66,19 @@ function mergeServer(
   member: boolean,
   { takenAt }: Sample,
 ): LedgerServer {
-  const answers = seenOr(seen.answers, false);
+  const answers = knownOr(seen.answers, false);
   const process = known?.process ?? null;
   return {
     name: seen.name,
     peer: seen.peer,
-    cluster: seenOr(seen.cluster, known?.cluster ?? null),
-    tags: seenOr(seen.tags, known?.tags ?? []),
+    cluster: knownOr(seen.cluster, known?.cluster ?? null),
+    tags: knownOr(seen.tags, known?.tags ?? []),
     lastSeen: seen.lastSeen ?? known?.lastSeen ?? null,
     missedAt: answers ? null : (known?.missedAt ?? (seen.answers === false ? takenAt : null)),
     // A removed server counts as back only if it is a member with JetStream on. An answer alone is not enough.
     removedAt:
-      answers && member && isSeen(seen.jetstream) && seen.jetstream.enabled ? null : (known?.removedAt ?? null),
-    process: isSeen(seen.id) && seen.id !== process?.id ? { id: seen.id, since: takenAt } : process,
+      answers && member && isKnown(seen.jetstream) && seen.jetstream.enabled ? null : (known?.removedAt ?? null),
+    process: isKnown(seen.id) && seen.id !== process?.id ? { id: seen.id, since: takenAt } : process,
   };
 }
 
@@ -88,10 +88,10 @@ function mergeStream(before: LedgerStream | undefined, seen: StreamPicture, samp
   // If a deleted stream's name is in use again, that is a new stream, unless its identity shows that it is the old one.
   const isBack = before?.created == null || (times.length > 0 && isSameStream(before, seen));
   const known = before?.goneOnRequestAt != null && !isBack ? undefined : before;
-  const config = isSeen(seen.config) ? seen.config : undefined;
-  const leader = seenOr(seen.leader, null);
-  const state = seenOr(seen.state, null);
-  const created = seenOr(seen.created, null);
+  const config = isKnown(seen.config) ? seen.config : undefined;
+  const leader = knownOr(seen.leader, null);
+  const state = knownOr(seen.state, null);
+  const created = knownOr(seen.created, null);
   const unbroken = known === undefined || isSameStream(known, seen);
   const other = !unbroken && created !== null ? created : null;
   const same = known?.created != null && created !== null && unbroken;
@@ -105,7 +105,7 @@ function mergeStream(before: LedgerStream | undefined, seen: StreamPicture, samp
   const isBackAgain = known?.owed != null && known.restoringAt === null && leader !== null && isPaid(known.owed, state);
   const owed = isBackAgain ? null : (known?.owed ?? null);
   const lacking = known?.owedConsumers?.filter(
-    ({ name }) => !seenOr(seen.consumers, []).some((one) => one.name === name),
+    ({ name }) => !knownOr(seen.consumers, []).some((one) => one.name === name),
   );
   // The stream that took the place of a lost one never sets the baseline.
   const grew =
@@ -114,16 +114,16 @@ function mergeStream(before: LedgerStream | undefined, seen: StreamPicture, samp
     owed === null &&
     state.lastSeq >= (known?.counters?.lastSeq ?? 0) &&
     isSameHistory(known?.counters ?? null, state) !== false;
-  const peers = seenOr(seen.peers, []);
+  const peers = knownOr(seen.peers, []);
   const servers = peers.length > 0 ? peers.map(({ name, peer }) => name ?? peer) : leader === null ? [] : [leader];
   // A stream that no server reports may be on a server that answers but has forgotten it.
   const unheld =
-    !isSeen(seen.leader) &&
-    isSeen(seen.replicas) &&
+    !isKnown(seen.leader) &&
+    isKnown(seen.replicas) &&
     seen.replicas.length === 0 &&
-    sample.servers.some(({ name, answers }) => seenOr(answers, false) && known?.servers.includes(name));
-  const leaderless = (isSeen(seen.leader) && leader === null && servers.length > 0) || unheld;
-  const behind = leader !== null && peers.some(({ standing }) => isSeen(standing) && !keepsUp(standing));
+    sample.servers.some(({ name, answers }) => knownOr(answers, false) && known?.servers.includes(name));
+  const leaderless = (isKnown(seen.leader) && leader === null && servers.length > 0) || unheld;
+  const behind = leader !== null && peers.some(({ standing }) => isKnown(standing) && !keepsUp(standing));
   const moving = seen.desired !== null || (config !== undefined && peers.length > config.replicas);
   const since = (trouble: boolean, before: string | null | undefined): string | null =>
     trouble ? (before ?? at) : null;
@@ -132,7 +132,7 @@ function mergeStream(before: LedgerStream | undefined, seen: StreamPicture, samp
     name: seen.name,
     created: unbroken ? (created ?? known?.created ?? null) : known.created,
     createdToo: unbroken ? [...new Set([...(known ? knownTimes(known) : []), ...times])] : (known.createdToo ?? []),
-    raftGroup: seenOr(seen.raftGroup, null) ?? known?.raftGroup ?? null,
+    raftGroup: knownOr(seen.raftGroup, null) ?? known?.raftGroup ?? null,
     replicas: config?.replicas ?? known?.replicas ?? null,
     storage: config?.storage ?? known?.storage ?? null,
     servers: leader !== null && servers.length > 0 ? servers : (known?.servers ?? servers),
@@ -141,7 +141,9 @@ function mergeStream(before: LedgerStream | undefined, seen: StreamPicture, samp
     countersAt: grew ? at : (known?.countersAt ?? null),
     seenAt: at,
     consumers:
-      grew && isSeen(seen.consumers) ? seen.consumers.map((one) => remember(one, known, at)) : (known?.consumers ?? []),
+      grew && isKnown(seen.consumers)
+        ? seen.consumers.map((one) => remember(one, known, at))
+        : (known?.consumers ?? []),
     leaderlessSince: since(leaderless, known?.leaderlessSince),
     behindSince: since(behind, known?.behindSince),
     movingSince: since(moving, known?.movingSince),
@@ -160,8 +162,8 @@ function mergeStream(before: LedgerStream | undefined, seen: StreamPicture, samp
 
 /** Whether the stream has all the replicas that it had before it was scaled down. */
 function hasReplicas({ leader, config, peers }: StreamPicture, wanted: number | null | undefined): boolean {
-  if (!wanted || seenOr(leader, null) === null || !isSeen(config) || !isSeen(peers)) return false;
-  const current = peers.filter(({ standing }) => isSeen(standing) && keepsUp(standing));
+  if (!wanted || knownOr(leader, null) === null || !isKnown(config) || !isKnown(peers)) return false;
+  const current = peers.filter(({ standing }) => isKnown(standing) && keepsUp(standing));
   return config.replicas >= wanted && current.length >= wanted;
 }
 
@@ -180,15 +182,15 @@ function remember(consumer: ConsumerPicture, stream: LedgerStream | undefined, a
   const known = stream?.consumers.find(({ name }) => name === consumer.name);
   const further = (seen: number | null, before: number | null | undefined): number | null =>
     seen === null ? (before ?? null) : Math.max(seen, before ?? 0);
-  const peers = seenOr(consumer.peers, []).map(({ name, peer }) => name ?? peer);
-  const leader = seenOr(consumer.leader, null);
+  const peers = knownOr(consumer.peers, []).map(({ name, peer }) => name ?? peer);
+  const leader = knownOr(consumer.leader, null);
   return {
     name: consumer.name,
-    durable: seenOr(consumer.durable, known?.durable ?? false),
-    replicas: seenOr(consumer.replicas, known?.replicas ?? 1),
+    durable: knownOr(consumer.durable, known?.durable ?? false),
+    replicas: knownOr(consumer.replicas, known?.replicas ?? 1),
     servers: peers.length > 0 ? peers : leader === null ? (known?.servers ?? []) : [leader],
-    delivered: further(seenOr(consumer.delivered, null), known?.delivered),
-    ackFloor: further(seenOr(consumer.ackFloor, null), known?.ackFloor),
+    delivered: further(knownOr(consumer.delivered, null), known?.delivered),
+    ackFloor: further(knownOr(consumer.ackFloor, null), known?.ackFloor),
     stepDownAt: (leader === null && known?.stepDownAt) || undefined,
     behindSince: leader !== null && laggards(consumer).length > 0 ? (known?.behindSince ?? at) : undefined,
   };

@@ -1,10 +1,10 @@
+import type { Known } from "./known.ts";
 import type { MetaPicture, ServerPicture } from "./server-picture.ts";
 import type { StreamPicture } from "./stream-picture.ts";
-import type { Known } from "./unseen.ts";
 
+export type * from "./known.ts";
 export type * from "./server-picture.ts";
 export type * from "./stream-picture.ts";
-export type * from "./unseen.ts";
 
 /**
  * What Relight saw of a cluster: plain JSON data. Diagnosis and plan are pure functions of it.
@@ -12,7 +12,7 @@ export type * from "./unseen.ts";
  * A picture has two looks, because one can mislead: a leader that was cut off claims to lead for up to 24 s, replicas
  * lag for a moment, and moving streams pass through odd states. Act only on what both looks show.
  *
- * `null` means that there is none. An `Unseen` means that it could not be seen, and says why. No key is ever left out.
+ * `null` means that there is none. An `Unknown` means that it could not be seen, and says why. No key is ever left out.
  * Times are RFC 3339 by Relight's clock, spans are in ms, sizes in bytes.
  */
 export interface Picture {
@@ -40,7 +40,7 @@ export interface Sight {
   /** The servers' own answers (PING, JSZ), which only the system account may ask for. */
   readonly system: Known<"answers">;
   /**
-   * Whether every known server answered. Only then is a stream that none of them holds on no living server. Unseen
+   * Whether every known server answered. Only then is a stream that none of them holds on no living server. Unknown
    * without a system credential, or if the number of servers is not known.
    */
   readonly allServersAnswered: Known<boolean>;
@@ -49,7 +49,7 @@ export interface Sight {
    * credential.
    */
   readonly standalone?: true;
-  /** The account of the ordinary credential; unseen where none was given or it did not answer. */
+  /** The account of the ordinary credential; unknown where none was given or it did not answer. */
   readonly account: Known<string>;
   /** The accounts of further credentials, in their order. */
   readonly others: readonly Known<string>[];
@@ -58,7 +58,7 @@ export interface Sight {
 export interface AccountPicture {
   readonly name: string;
   /**
-   * "complete": the meta group listed all streams (STREAM.NAMES), even dead ones. Unseen: `streams` has only those on
+   * "complete": the meta group listed all streams (STREAM.NAMES), even dead ones. Unknown: `streams` has only those on
    * living servers, so it does not show a lost R1 stream.
    */
   readonly inventory: Known<"complete">;

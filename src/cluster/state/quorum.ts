@@ -1,5 +1,5 @@
+import { isKnown } from "./known.ts";
 import type { PeerPicture } from "./server-picture.ts";
-import { isSeen } from "./unseen.ts";
 
 /** How many members a Raft group needs to elect a leader and store messages: more than half, counting the dead ones. */
 export function quorumOf(size: number): number {
@@ -16,7 +16,7 @@ const contactLostMs = 10_000;
 
 /** Whether the leader has heard from a member lately, even if it is behind; undefined: not known. */
 export function inContact({ standing }: PeerPicture): boolean | undefined {
-  if (!isSeen(standing)) return undefined;
+  if (!isKnown(standing)) return undefined;
   if (standing.offline) return false;
   // A member that is behind is not "current" but still votes. A new leader has not heard every member yet.
   return standing.current || (standing.activeMs !== null && standing.activeMs < contactLostMs);

@@ -8,8 +8,8 @@ import {
   sketchRequest,
   unanswered,
 } from "../../../test/support/sketch-situation.ts";
+import { isKnown } from "./known.ts";
 import { type Regression, regressions } from "./regressions.ts";
-import { isSeen } from "./unseen.ts";
 
 const three = ["n1", "n2", "n3"];
 const found = (situation: Situation): readonly Regression[] => {
@@ -91,7 +91,7 @@ describe("signs that something was lost", () => {
   it("RG-06: a purge is no loss: sequences go on", () => {
     const state = { messages: 0, bytes: 0, firstSeq: 501, lastSeq: 500, deleted: 0 };
     const stream = { ...replicated("ONE", ["+n1"], "n1"), state };
-    assert.ok(isSeen(stream.state));
+    assert.ok(isKnown(stream.state));
     assert.deepEqual(kinds({ servers: three, memory, streams: [stream] }), []);
   });
 });

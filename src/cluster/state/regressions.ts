@@ -1,8 +1,8 @@
+import { isKnown, knownOr } from "./known.ts";
 import { type Ledger, type LedgerStream, streamKey } from "./ledger.ts";
 import { isPaid, owedText } from "./owed-restores.ts";
 import type { Picture, Sample, StreamCounters, StreamPicture } from "./picture.ts";
 import { isSameHistory, isSameStream } from "./stream-identity.ts";
-import { isSeen, seenOr } from "./unseen.ts";
 
 /** A sign that something is lost that the ledger remembers. */
 export interface Regression {
@@ -59,7 +59,7 @@ export function regressions(
 
 function inSample(ledger: Ledger, sample: Sample): readonly Regression[] {
   const found: Regression[] = [];
-  const complete = new Set(sample.accounts.filter(({ inventory }) => isSeen(inventory)).map(({ name }) => name));
+  const complete = new Set(sample.accounts.filter(({ inventory }) => isKnown(inventory)).map(({ name }) => name));
   const streams = new Map(
     sample.accounts.flatMap((account) =>
       account.streams.map((stream) => [streamKey(account.name, stream.name), stream]),
@@ -94,15 +94,15 @@ function compare(
   sign: (kind: Regression["kind"], text: string, certain: boolean, consumer?: string) => void,
 ): void {
   const name = streamKey(known.account, known.name);
-  const state = seenOr(seen.state, null);
-  const led = seenOr(seen.leader, null) !== null;
-  const created = seenOr(seen.created, null);
+  const state = knownOr(seen.state, null);
+  const led = knownOr(seen.leader, null) !== null;
+  const created = knownOr(seen.created, null);
   // The stream that had the name last, if it is not the one that the ledger mainly describes.
   const last = known.anew != null && created !== null && isSameStream(known.anew, seen) ? known.anew : null;
   const { counters: baseline, countersAt } = last ?? known;
   // Without a leader, or while a living replica holds more, the stream may not really be empty.
-  const more = seenOr(seen.replicas, []).some((replica) => replica.state.lastSeq > (state?.lastSeq ?? 0));
-  const certain = led && isSeen(seen.replicas) && !more;
+  const more = knownOr(seen.replicas, []).some((replica) => replica.state.lastSeq > (state?.lastSeq ?? 0));
+  const certain = led && isKnown(seen.replicas) && !more;
   if (known.owed != null) {
     if (state === null || isPaid(known.owed, state)) return;
     sign(state.messages === 0 ? "emptied" : "went-back", owedText(known, known.owed), certain);
@@ -127,11 +127,11 @@ function compare(
     sign("went-back", `${text}; it was emptied since, and holds only later messages`, certain);
     return;
   }
-  for (const consumer of seenOr(seen.consumers, [])) {
-    const floor = seenOr(consumer.ackFloor, null);
+  for (const consumer of knownOr(seen.consumers, [])) {
+    const floor = knownOr(consumer.ackFloor, null);
     const before = known.consumers.find((one) => one.name === consumer.name)?.ackFloor ?? null;
     if (floor === null || before === null || floor >= before) continue;
     const consumerText = `consumer ${name} > ${consumer.name} had acknowledged up to ${before}, but is at ${floor} now`;
-    sign("consumer-reset", consumerText, seenOr(consumer.leader, null) !== null, consumer.name);
+    sign("consumer-reset", consumerText, knownOr(consumer.leader, null) !== null, consumer.name);
   }
 }

@@ -1,5 +1,5 @@
 import type { PeerHealth } from "../../jetstream/keeps-up.ts";
-import type { Known } from "./unseen.ts";
+import type { Known } from "./known.ts";
 
 /**
  * A server that answers, or that is only known from others: as a member of the meta group, a stream's peer, or from the
@@ -12,7 +12,7 @@ export interface ServerPicture {
    * is not.
    */
   readonly peer: string;
-  /** Whether it answered the PING of this look. Unseen: Relight could not ask, which says nothing about the server. */
+  /** Whether it answered the PING of this look. Unknown: Relight could not ask, which says nothing about the server. */
   readonly answers: Known<boolean>;
   /** When it last answered in either sample; null: in neither. RFC 3339, by Relight's clock. */
   readonly lastSeen: string | null;
@@ -44,7 +44,7 @@ export interface JetStreamPicture {
    */
   readonly freeStorage: number;
   readonly haAssets: number;
-  /** How many streams it has a replica of. Unseen: it did not list them, so nobody knows what it holds. */
+  /** How many streams it has a replica of. Unknown: it did not list them, so nobody knows what it holds. */
   readonly streams: Known<number>;
   readonly consumers: number;
   /** How long acknowledged messages may be only in memory, in ms; 0: every write is synced. Not known before 2.10. */

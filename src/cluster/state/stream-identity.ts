@@ -1,17 +1,17 @@
 import { isAmong, sameMomentMs } from "../../jetstream/created-time.ts";
+import { knownOr } from "./known.ts";
 import type { LedgerHistory, LedgerStream } from "./ledger.ts";
 import type { StreamCounters, StreamPicture } from "./picture.ts";
-import { seenOr } from "./unseen.ts";
 
 /**
  * All creation times that are reported for a stream, the leader's first. After a restore to several replicas each has
  * its own time, so another time does not always mean another stream.
  */
 export function creationTimes(seen: StreamPicture): readonly string[] {
-  const leader = seenOr(seen.leader, null);
-  const created = seenOr(seen.created, null);
+  const leader = knownOr(seen.leader, null);
+  const created = knownOr(seen.created, null);
   // A server that comes back may first report an older stream of this name. Such a replica does not follow the leader.
-  const group = seenOr(seen.replicas, []).filter((replica) => leader !== null && replica.leader === leader);
+  const group = knownOr(seen.replicas, []).filter((replica) => leader !== null && replica.leader === leader);
   const told = group.flatMap((replica) => replica.created ?? []);
   return [...new Set([...(created === null ? [] : [created]), ...told])];
 }
@@ -43,7 +43,7 @@ export function isSameStream(
   const now = creationTimes(seen);
   // Right after a restore the ledger has no time of the new stream yet.
   if (own.length === 0 || now.length === 0 || now.some((time) => isAmong(time, times))) return true;
-  const history = isSameHistory(known.counters, seenOr(seen.state, null));
+  const history = isSameHistory(known.counters, knownOr(seen.state, null));
   if (history !== null) return history;
   // A replica that existed when the stream was last seen belongs to it, even if its time was never reported before.
   const replicated = "replicas" in known && (known.replicas ?? 1) > 1;

@@ -1,7 +1,7 @@
 import type { Placement } from "../../jetstream/api-types.ts";
 import { keepsUp } from "../../jetstream/keeps-up.ts";
+import { isKnown, type Known, knownOr } from "./known.ts";
 import type { PeerPicture } from "./server-picture.ts";
-import { isSeen, type Known, seenOr } from "./unseen.ts";
 
 /** A stream in one look, from its own account (STREAM.INFO), from the servers with a replica (JSZ), or both. */
 export interface StreamPicture {
@@ -25,7 +25,7 @@ export interface StreamPicture {
    * loss.
    */
   readonly peers: Known<readonly PeerPicture[]>;
-  /** As the leader reports. Unseen without a leader: a follower that reports no messages proves nothing. */
+  /** As the leader reports. Unknown without a leader: a follower that reports no messages proves nothing. */
   readonly state: Known<StreamCounters>;
   /**
    * Replicas that servers reported themselves. If all servers answered and this is empty, no living server has the
@@ -109,7 +109,7 @@ export interface DesiredPicture {
 
 export interface ConsumerPicture {
   readonly name: string;
-  /** This and other settings are unseen if only the name of the consumer is known. */
+  /** This and other settings are unknown if only the name of the consumer is known. */
   readonly durable: Known<boolean>;
   /** The configured number of replicas; if none is configured, that of the stream. */
   readonly replicas: Known<number>;
@@ -126,4 +126,4 @@ export interface ConsumerPicture {
 
 /** Living replicas of a stream or consumer that are behind its leader. */
 export const laggards = ({ peers }: Pick<ConsumerPicture, "peers">): readonly PeerPicture[] =>
-  seenOr(peers, []).filter(({ standing }) => isSeen(standing) && !standing.offline && !keepsUp(standing));
+  knownOr(peers, []).filter(({ standing }) => isKnown(standing) && !standing.offline && !keepsUp(standing));

@@ -1,7 +1,7 @@
 import { observersOf } from "../apply/cluster-session.ts";
 import { takePicture } from "../observe/take-picture.ts";
+import { isKnown } from "../state/known.ts";
 import type { Picture } from "../state/picture.ts";
-import { isSeen } from "../state/unseen.ts";
 import {
   chosenStreams,
   type VerifiedCluster,
@@ -31,7 +31,7 @@ export async function compareReplicas(request: CompareRequest): Promise<Compared
       // Throws for an unknown name, before the wait.
       const chosen = chosenStreams(first, options.streams);
       // Only counters that are compared have to settle.
-      return options.deep || chosen.every(({ peers }) => isSeen(peers) && peers.length === 1);
+      return options.deep || chosen.every(({ peers }) => isKnown(peers) && peers.length === 1);
     },
     onWait,
     signal: options.signal,

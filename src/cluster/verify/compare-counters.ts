@@ -6,9 +6,9 @@ import {
   replicaDifferences,
   replicaOn,
 } from "../diagnose/replica-differences.ts";
+import { isKnown, knownOr } from "../state/known.ts";
 import type { Picture, Sample, StreamPicture } from "../state/picture.ts";
 import { streamIn } from "../state/stream-in.ts";
-import { isSeen, seenOr } from "../state/unseen.ts";
 import { type VerifiedReplica, type VerifiedStream, worstOf } from "./verified-stream.ts";
 
 /**
@@ -19,8 +19,10 @@ export function compareCounters(picture: Picture, seen: StreamPicture): Verified
   const stream = withOnlyReplica(seen);
   const { account, name } = stream;
   const before = streamIn(picture.earlier, account, name);
-  const leader = seenOr(stream.leader, null);
-  const servers = [...new Set([...peersOf(stream), ...seenOr(stream.replicas, []).map(({ server }) => server)])].sort();
+  const leader = knownOr(stream.leader, null);
+  const servers = [
+    ...new Set([...peersOf(stream), ...knownOr(stream.replicas, []).map(({ server }) => server)]),
+  ].sort();
   const replicas = servers.map((server) => judgeReplica(server, stream, before, picture.later));
   const result = { account, stream: name, leader, content: null, replicas };
   const faults = replicas.flatMap(({ server, counters }) => counters.map((text) => `${server} ${text}`));
@@ -40,15 +42,15 @@ export function compareCounters(picture: Picture, seen: StreamPicture): Verified
  */
 function withOnlyReplica(stream: StreamPicture): StreamPicture {
   const { peers, leader, state, replicas } = stream;
-  if (isSeen(replicas) || !isSeen(peers) || peers.length !== 1 || !isSeen(state)) return stream;
-  if (!isSeen(leader) || leader === null) return stream;
+  if (isKnown(replicas) || !isKnown(peers) || peers.length !== 1 || !isKnown(state)) return stream;
+  if (!isKnown(leader) || leader === null) return stream;
   return { ...stream, replicas: [{ server: leader, state, lost: 0, leader }] };
 }
 
 function whyUnproven(stream: StreamPicture, replicas: readonly VerifiedReplica[]): string | null {
   if (stream.claimants.length > 1) return `${stream.claimants.join(" and ")} both claim to lead it`;
-  if (seenOr(stream.leader, null) === null) return "it has no leader";
-  if (!isSeen(stream.replicas)) return "only the system account can see the counters of each replica";
+  if (knownOr(stream.leader, null) === null) return "it has no leader";
+  if (!isKnown(stream.replicas)) return "only the system account can see the counters of each replica";
   const mute = replicas.filter(({ counted }) => counted === null).map(({ server }) => server);
   if (mute.length > 0) return `${mute.join(", ")} did not report its replica`;
   const unsettled = replicas.filter(({ verdict }) => verdict === "unproven").map(({ server }) => server);
@@ -87,8 +89,8 @@ function judgeReplica(
 }
 
 function peersOf({ peers, leader }: StreamPicture): readonly string[] {
-  const named = seenOr(peers, []).flatMap(({ name, peer }) => [name ?? `the unknown peer ${peer}`]);
-  const led = seenOr(leader, null);
+  const named = knownOr(peers, []).flatMap(({ name, peer }) => [name ?? `the unknown peer ${peer}`]);
+  const led = knownOr(leader, null);
   return named.length > 0 || led === null ? named : [led];
 }
 
@@ -98,6 +100,6 @@ function answers(sample: Sample, server: string): boolean {
 
 /** Whether a follower has everything that its leader has, except messages in flight. True if that is not known. */
 function isAbreast({ peers }: StreamPicture, server: string): boolean {
-  const health = seenOr(peers, []).find(({ name }) => name === server)?.standing;
-  return health === undefined || !isSeen(health) || keepsUp(health);
+  const health = knownOr(peers, []).find(({ name }) => name === server)?.standing;
+  return health === undefined || !isKnown(health) || keepsUp(health);
 }

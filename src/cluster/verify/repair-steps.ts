@@ -3,11 +3,11 @@ import { nameList } from "../../text.ts";
 import { candidates } from "../plan/candidates.ts";
 import { defaultThresholds, noWords } from "../plan/plan-request.ts";
 import { viewOf } from "../plan/view.ts";
+import { isKnown, knownOr } from "../state/known.ts";
 import { emptyLedger, streamKey } from "../state/ledger.ts";
 import type { Picture, Sample, StreamPicture } from "../state/picture.ts";
 import { quorumOf } from "../state/quorum.ts";
 import { streamIn } from "../state/stream-in.ts";
-import { isSeen, seenOr } from "../state/unseen.ts";
 import { clusterRules } from "../state/version-hazards.ts";
 import type { VerifiedStream } from "./verified-stream.ts";
 
@@ -52,7 +52,7 @@ export function repairSteps(verified: VerifiedStream, { later }: Picture): reado
   const steps: string[] = [];
   if (leader === null || !whole.includes(leader)) {
     const { preferredLeader } = clusterRules(
-      later.servers.map(({ version }) => seenOr(version, "")).filter((one) => one !== ""),
+      later.servers.map(({ version }) => knownOr(version, "")).filter((one) => one !== ""),
     );
     const stepDown = shellCommand`relight stream cluster step-down ${stream} --preferred ${preferredLeader ? whole[0] : undefined}`;
     steps.push(`Make a whole replica lead: ${stepDown}${preferredLeader ? "" : `, until ${nameList(whole)} leads`}`);
@@ -78,7 +78,7 @@ function takerOf({ account, stream }: VerifiedStream, later: Sample): string | n
   const request = { ledger: emptyLedger, backups: [], words: noWords, thresholds: defaultThresholds };
   const view = viewOf({ ...request, picture, now: later.takenAt });
   const health = view.streamsByKey.get(streamKey(account, stream));
-  if (!health || !isSeen(later.sight.system)) return null;
+  if (!health || !isKnown(later.sight.system)) return null;
   return candidates(view, health, health.group ?? []).names[0] ?? null;
 }
 
@@ -87,10 +87,10 @@ function repair(
   { account, stream }: VerifiedStream,
   seen: StreamPicture | undefined,
 ): readonly string[] {
-  if (seen && isSeen(seen.config) && seen.config.storage === "memory") {
+  if (seen && isKnown(seen.config) && seen.config.storage === "memory") {
     return [`Restart the nats-server of ${server}: its replica is only in memory, and is then copied again.`];
   }
-  const group = (seen ? seenOr(seen.raftGroup, null) : null) ?? "S-… (the raft_group of the stream)";
+  const group = (seen ? knownOr(seen.raftGroup, null) : null) ?? "S-… (the raft_group of the stream)";
   return [
     `Stop the nats-server of ${server}, and only that one.`,
     `Move two directories of its <store_dir>/jetstream away: ${account}/streams/${stream}/msgs and */_js_/${group}`,

@@ -2,9 +2,9 @@ import { isRelightError, RelightError } from "../../errors.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { byAccount } from "../state/by-account.ts";
+import { isKnown, knownOr } from "../state/known.ts";
 import type { Picture, Sample, StreamPicture } from "../state/picture.ts";
 import { allStreams } from "../state/picture.ts";
-import { isSeen, seenOr } from "../state/unseen.ts";
 import { compareCounters } from "./compare-counters.ts";
 import { Pace } from "./pace.ts";
 import { type Verdict, type VerifiedStream, worstOf } from "./verified-stream.ts";
@@ -57,8 +57,8 @@ export async function verifyCluster(options: VerifyClusterOptions): Promise<Veri
     onEvent?.({ type: "stream", result });
   }
   // If an account did not list its streams, some may be missing here, so the cluster is not proven.
-  const unseen = picture.later.accounts.some(({ inventory }) => !isSeen(inventory)) && options.streams.length === 0;
-  const verdict = worstOf([...streams.map((stream) => stream.verdict), ...(unseen ? ["unproven" as const] : [])]);
+  const isPartial = picture.later.accounts.some(({ inventory }) => !isKnown(inventory)) && options.streams.length === 0;
+  const verdict = worstOf([...streams.map((stream) => stream.verdict), ...(isPartial ? ["unproven" as const] : [])]);
   return { verdict, deep, streams };
 }
 
@@ -101,7 +101,7 @@ async function readContent(
       `only one copy exists, and reading it can lose the messages after a damaged place. To check it, back it up (${shellCommand`relight stream backup ${stream.name} <dir>`}), or read it with ${shellCommand`--stream ${stream.name}`}`,
     );
   }
-  const state = seenOr(stream.state, null);
+  const state = knownOr(stream.state, null);
   const total = (state?.bytes ?? 0) * counted.replicas.length;
   let bytes = 0;
   try {

@@ -1,5 +1,5 @@
+import { isKnown } from "../state/known.ts";
 import type { Sample } from "../state/picture.ts";
-import { isSeen } from "../state/unseen.ts";
 
 /**
  * What this watch itself saw of the servers. To act unasked, it needs more than the ledger, which knows when a server
@@ -29,7 +29,7 @@ export const blindMs = 60_000;
  */
 export function noteSightings(sightings: Sightings, sample: Sample): Sightings {
   const { takenAt, sight } = sample;
-  if (!isSeen(sight.system)) {
+  if (!isKnown(sight.system)) {
     const servers = [...sightings.servers].map(([name, one]) => [name, { ...one, silentSince: null }] as const);
     return { ...sightings, servers: new Map(servers) };
   }
@@ -37,7 +37,7 @@ export function noteSightings(sightings: Sightings, sample: Sample): Sightings {
   const servers = new Map(sightings.servers);
   for (const { name, answers } of sample.servers) {
     const known = servers.get(name);
-    const answered = isSeen(answers) && answers;
+    const answered = isKnown(answers) && answers;
     const since = blind ? null : (known?.silentSince ?? null);
     servers.set(name, {
       answeredAt: answered ? takenAt : (known?.answeredAt ?? null),

@@ -4,8 +4,8 @@ import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import { consumersOn } from "../plan/plan-consumers.ts";
 import type { View } from "../plan/view.ts";
+import { isKnown, knownOr } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
-import { isSeen, seenOr } from "../state/unseen.ts";
 import type { Sightings } from "./sightings.ts";
 
 /** Everything needed to decide whether a plan may be carried out without asking a person. */
@@ -123,7 +123,7 @@ function stepReservations(step: PlanStep, { request }: View): readonly Reservati
   if (blockers.length > 0) return blockers.map(({ text }) => ({ code: "person", text }));
   if (by === "operator") return [{ code: "person", text: why }];
   if (kind === "wait") return [];
-  const own = seenOr(request.picture.later.sight.account, null);
+  const own = knownOr(request.picture.later.sight.account, null);
   const foreign = target.stream !== null && target.account !== own;
   if (foreign) return [{ code: "account", text: `${id} needs a credential of account ${target.account}` }];
   return safe && kinds.has(kind) ? [] : [{ code: "step-not-safe", text: `${id} needs the consent of a person` }];
@@ -132,7 +132,7 @@ function stepReservations(step: PlanStep, { request }: View): readonly Reservati
 function clusterReservations({ meta, inventoryComplete, request }: View): readonly Reservation[] {
   const found: Reservation[] = [];
   const earlier = request.picture.earlier?.accounts ?? [];
-  if (!inventoryComplete || !earlier.every(({ inventory }) => isSeen(inventory))) {
+  if (!inventoryComplete || !earlier.every(({ inventory }) => isKnown(inventory))) {
     found.push({ code: "inventory", text: "Relight does not know all streams of every account" });
   }
   if (meta.kind !== "led") found.push({ code: "meta-group", text: meta.why });
@@ -175,7 +175,7 @@ function troubles({ view, begun }: UnaskedQuestion, dead: ServerHealth | null): 
     if (kind === "lost" && stream.group.length === 1) continue;
     if (kind !== "degraded" || stream.dead.length !== 1) say(`${key} is ${words[kind]}`);
     for (const { name, standing } of stream.peers) {
-      if (name !== dead.name && isSeen(standing) && !keepsUp(standing)) say(`${name} of ${key} is behind`);
+      if (name !== dead.name && isKnown(standing) && !keepsUp(standing)) say(`${name} of ${key} is behind`);
     }
     for (const consumer of consumersAtRisk(view, stream, dead.name)) {
       say(`the removal may reset the position of consumer ${key} > ${consumer}`);
@@ -206,8 +206,8 @@ const words: Readonly<Record<StreamHealth["kind"], string>> = {
 function consumersAtRisk(view: View, stream: StreamHealth, server: string): readonly string[] {
   const names = new Set(consumersOn(view, stream, server).map(({ name }) => name));
   if (view.rules.resetsSmallerConsumers && stream.seen !== null) {
-    for (const { name, replicas } of seenOr(stream.seen.consumers, [])) {
-      if (seenOr(replicas, 0) < (stream.wanted ?? 1)) names.add(name);
+    for (const { name, replicas } of knownOr(stream.seen.consumers, [])) {
+      if (knownOr(replicas, 0) < (stream.wanted ?? 1)) names.add(name);
     }
   }
   return [...names];

@@ -7,10 +7,10 @@ import { observeCluster } from "../observe/observe-cluster.ts";
 import { SampleTrail } from "../observe/sample-trail.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
 import { defaultThresholds, noWords, type PlanRequest } from "../plan/plan-request.ts";
+import { isKnown, isUnknown } from "../state/known.ts";
 import { emptyLedger, type Ledger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
 import type { Picture, Sample } from "../state/picture.ts";
-import { isSeen, isUnseen } from "../state/unseen.ts";
 import { proposalSignature } from "./proposal-signature.ts";
 import { Replacements } from "./replacements.ts";
 import { noSightings, noteSightings } from "./sightings.ts";
@@ -121,7 +121,7 @@ class Watch implements AsyncDisposable {
     this.#sightings = noteSightings(this.#sightings, sample);
     if (isSilent(sample, connections)) {
       const { system: seen } = sample.sight;
-      this.#lost(isUnseen(seen) && system ? (seen.detail ?? "no server answers") : "JetStream does not answer");
+      this.#lost(isUnknown(seen) && system ? (seen.detail ?? "no server answers") : "JetStream does not answer");
       return false;
     }
     this.#found();
@@ -236,6 +236,6 @@ function isClosed({ system, account }: WatchConnections): boolean {
 
 /** True if nobody answers on these connections. Either the connection is lost or the cluster is. */
 function isSilent({ sight, accounts }: Sample, { system }: WatchConnections): boolean {
-  if (system) return !isSeen(sight.system);
-  return accounts.every(({ inventory }) => !isSeen(inventory));
+  if (system) return !isKnown(sight.system);
+  return accounts.every(({ inventory }) => !isKnown(inventory));
 }

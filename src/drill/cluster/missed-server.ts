@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type ObserveOptions, observeCluster } from "../../cluster/observe/observe-cluster.ts";
+import { isKnown, knownOr } from "../../cluster/state/known.ts";
 import type { Sample } from "../../cluster/state/picture.ts";
-import { isSeen, seenOr } from "../../cluster/state/unseen.ts";
 import { RelightError } from "../../errors.ts";
 
 const patienceMs = 60_000;
@@ -27,9 +27,9 @@ export async function lookUntilMissed(options: ObserveOptions, server: string, s
 }
 
 function misses({ servers, meta }: Sample, server: string): boolean {
-  const silent = servers.some(({ name, answers }) => name === server && seenOr(answers, true) === false);
-  if (!silent || !isSeen(meta) || meta.leader === null || meta.leader === server) return false;
-  const member = seenOr(meta.peers, []).find(({ name }) => name === server);
-  const standing = member === undefined ? undefined : seenOr(member.standing, undefined);
+  const silent = servers.some(({ name, answers }) => name === server && knownOr(answers, true) === false);
+  if (!silent || !isKnown(meta) || meta.leader === null || meta.leader === server) return false;
+  const member = knownOr(meta.peers, []).find(({ name }) => name === server);
+  const standing = member === undefined ? undefined : knownOr(member.standing, undefined);
   return standing !== undefined && !standing.current;
 }

@@ -15,8 +15,8 @@ import { takePicture } from "../../../src/cluster/observe/take-picture.ts";
 import type { ClusterPlan } from "../../../src/cluster/plan/cluster-plan.ts";
 import { planCluster } from "../../../src/cluster/plan/plan-cluster.ts";
 import { defaultThresholds, noWords, type OperatorWords } from "../../../src/cluster/plan/plan-request.ts";
+import { isKnown, knownOr } from "../../../src/cluster/state/known.ts";
 import type { Sample } from "../../../src/cluster/state/picture.ts";
-import { isSeen, seenOr } from "../../../src/cluster/state/unseen.ts";
 import { LocalCluster, type LocalClusterOptions } from "../../../src/drill/servers/local-cluster.ts";
 import type { Tolerances } from "../compare-streams.ts";
 import { eventually } from "../eventually.ts";
@@ -154,11 +154,11 @@ export class RecoveryScene implements AsyncDisposable {
   async missed(...names: readonly string[]): Promise<Sample> {
     return await this.sample(({ meta, servers }) => {
       const silent = names.every((name) => servers.some((one) => one.name === name && one.answers === false));
-      if (!silent || !isSeen(meta) || meta.leader === null) return false;
-      const peers = seenOr(meta.peers, []);
+      if (!silent || !isKnown(meta) || meta.leader === null) return false;
+      const peers = knownOr(meta.peers, []);
       return names.every((name) => {
         const standing = peers.find((peer) => peer.name === name)?.standing;
-        return standing !== undefined && isSeen(standing) && (standing.offline || !standing.current);
+        return standing !== undefined && isKnown(standing) && (standing.offline || !standing.current);
       });
     });
   }

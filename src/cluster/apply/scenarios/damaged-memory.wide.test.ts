@@ -9,7 +9,7 @@ import { RecoveryScene } from "../../../../test/support/cluster-harness/recovery
 import { jsRequest } from "../../../../test/support/js-request.ts";
 import type { LocalServer } from "../../../drill/servers/local-server.ts";
 import { isRelightError } from "../../../errors.ts";
-import { isSeen } from "../../state/unseen.ts";
+import { isKnown } from "../../state/known.ts";
 
 /** Does what the plan advises. */
 async function removeSnapshot(server: LocalServer): Promise<void> {
@@ -24,8 +24,8 @@ async function damage(scene: RecoveryScene): Promise<LocalServer> {
   const server = scene.cluster.node(await scene.loadThreeAndOne());
   const admin = await scene.administer();
   const leads = async (): Promise<boolean> => {
-    const { meta } = await scene.sample(({ meta: seen }) => isSeen(seen) && seen.leader !== null);
-    return isSeen(meta) && meta.leader === server.name;
+    const { meta } = await scene.sample(({ meta: seen }) => isKnown(seen) && seen.leader !== null);
+    return isKnown(meta) && meta.leader === server.name;
   };
   // A new leader would send its own snapshot to every server.
   while (await leads()) {

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { assertRecovered, stepsDone } from "../../../../test/support/cluster-harness/recovery-outcome.ts";
 import { RecoveryScene } from "../../../../test/support/cluster-harness/recovery-scene.ts";
-import { isSeen } from "../../state/unseen.ts";
+import { isKnown } from "../../state/known.ts";
 
 for (const version of ["2.12", "2.14", "2.15"]) {
   describe(`a cluster of ${version} with one lost node and one that came back empty`, () => {
@@ -32,8 +32,8 @@ describe("a cluster of 2.15 with a lost meta leader and a member that came back 
     await scene.cluster.add();
     await scene.cluster.ready();
     await scene.remember();
-    const { meta } = await scene.sample(({ meta: seen }) => isSeen(seen) && seen.leader !== null);
-    const dead = (isSeen(meta) ? meta.leader : null) ?? "";
+    const { meta } = await scene.sample(({ meta: seen }) => isKnown(seen) && seen.leader !== null);
+    const dead = (isKnown(meta) ? meta.leader : null) ?? "";
     const wiped = dead === "n1" ? "n2" : "n1";
     await Promise.all([scene.cluster.node(dead).terminate("SIGTERM"), scene.cluster.wipe(wiped)]);
     await scene.cluster.node(wiped).launch();

@@ -7,19 +7,19 @@ import { describe, it } from "node:test";
 import { assertRecovered, stepsDone } from "../../../../test/support/cluster-harness/recovery-outcome.ts";
 import { RecoveryScene } from "../../../../test/support/cluster-harness/recovery-scene.ts";
 import { jsRequest } from "../../../../test/support/js-request.ts";
-import { isSeen } from "../../state/unseen.ts";
+import { isKnown } from "../../state/known.ts";
 
 /** Removes the meta leader, like an administrator who does not know that it leads. */
 async function removeLeader(scene: RecoveryScene): Promise<string> {
-  const { meta } = await scene.sample(({ meta: seen }) => isSeen(seen) && seen.leader !== null);
-  const leader = isSeen(meta) ? (meta.leader ?? "") : "";
+  const { meta } = await scene.sample(({ meta: seen }) => isKnown(seen) && seen.leader !== null);
+  const leader = isKnown(meta) ? (meta.leader ?? "") : "";
   const rest = scene.cluster.servers.map(({ name }) => name).filter((name) => name !== leader);
   // From 2.11 on, the leader that decided a removal answers it. This one is no longer the leader, so only the state
   // shows the result.
   await jsRequest(await scene.administer(...rest), "SERVER.REMOVE", { peer: leader }).catch(() => undefined);
   await scene.sample(
     ({ meta: seen }) => {
-      if (!isSeen(seen) || seen.leader === null || seen.leader === leader || !isSeen(seen.peers)) return false;
+      if (!isKnown(seen) || seen.leader === null || seen.leader === leader || !isKnown(seen.peers)) return false;
       return seen.peers.every(({ name }) => name !== leader);
     },
     ...rest,

@@ -13,7 +13,7 @@ import { fetchMessages } from "../../../../test/support/pull.ts";
 import type { StreamFacts } from "../../../../test/support/stream-info.ts";
 import { createConsumer } from "../../../../test/support/stream-setup.ts";
 import { defaultThresholds } from "../../plan/plan-request.ts";
-import { isSeen, seenOr } from "../../state/unseen.ts";
+import { isKnown, knownOr } from "../../state/known.ts";
 
 interface ConsumerFacts {
   readonly config: Readonly<Record<string, unknown>>;
@@ -29,7 +29,7 @@ const thresholds = { ...defaultThresholds, electionMs: 8_000 };
 async function sever(scene: RecoveryScene, names: readonly string[]): Promise<readonly string[]> {
   const others = scene.cluster.servers.map(({ name }) => name).filter((name) => !names.includes(name));
   scene.proxies?.sever(...names);
-  await scene.sample(({ meta }) => isSeen(meta) && others.includes(meta.leader ?? ""), ...others);
+  await scene.sample(({ meta }) => isKnown(meta) && others.includes(meta.leader ?? ""), ...others);
   return others;
 }
 
@@ -80,7 +80,7 @@ for (const version of ["2.10", "2.15"]) {
       await scene.sample(
         ({ accounts }) => {
           const stream = accounts.flatMap(({ streams }) => streams).find(({ name }) => name === "FIVE");
-          const consumers = stream === undefined ? [] : seenOr(stream.consumers, []);
+          const consumers = stream === undefined ? [] : knownOr(stream.consumers, []);
           return consumers.some(({ name, leader }) => name === "work" && leader === null);
         },
         ...from,

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError, RelightError } from "../../../errors.ts";
 import { ApiErrorCode } from "../../../jetstream/api-error-codes.ts";
 import { pingServers } from "../../observe/ask-servers.ts";
-import { isUnseen } from "../../state/unseen.ts";
+import { isUnknown } from "../../state/known.ts";
 import {
   accountOf,
   ask,
@@ -27,7 +27,7 @@ export async function removeServer(context: StepContext): Promise<CarriedOut> {
   const { server, peer } = context.step.target;
   if (server === null || peer === null) throw new RelightError("INTERNAL", `${context.step.id} names no server`);
   const answers = await pingServers(context.system, { longestMs: pingMs });
-  if (isUnseen(answers)) throw planOutdated("the servers no longer answer on the system account");
+  if (isUnknown(answers)) throw planOutdated("the servers no longer answer on the system account");
   if (answers.some((answer) => answer.server.name === server))
     throw planOutdated(`${server} answers, so it is not gone`);
   const body = context.view.rules.removesByPeerId ? { peer: "", peer_id: peer } : { peer: server };

@@ -3,10 +3,10 @@ import { clusterStatus } from "../../../cluster/diagnose/cluster-status.ts";
 import { examine } from "../../../cluster/doctor/examine.ts";
 import type { Severity } from "../../../cluster/doctor/finding.ts";
 import type { ClusterPlan, PlanStep, StepKind } from "../../../cluster/plan/cluster-plan.ts";
+import { isKnown } from "../../../cluster/state/known.ts";
 import type { Ledger } from "../../../cluster/state/ledger.ts";
 import type { Light } from "../../../cluster/state/light.ts";
 import type { Picture } from "../../../cluster/state/picture.ts";
-import { isSeen } from "../../../cluster/state/unseen.ts";
 import { timeText } from "../../../text.ts";
 import type { ClusterDocument, ClusterStep, PageState } from "../api.ts";
 
@@ -35,7 +35,7 @@ export function clusterDocument(
     summary: plan.summary,
     servers: servers.map(({ server, light, reason }) => {
       const version = picture.later.servers.find(({ name }) => name === server)?.version;
-      const told = version !== undefined && isSeen(version) ? version : "";
+      const told = version !== undefined && isKnown(version) ? version : "";
       return { name: server, state: lights[light], version: told, text: reason };
     }),
     findings: findings.map(({ severity, title, evidence, cure }) => {

@@ -1,18 +1,18 @@
+import { isKnown, isUnknown, type Unknown, type UnknownReason } from "./known.ts";
 import type { Sample, StreamPicture } from "./picture.ts";
-import { isSeen, isUnseen, type Unseen, type UnseenReason } from "./unseen.ts";
 
 /** A part of the cluster that Relight could not see. */
 export interface BlindSpot {
   /** What is not seen, and what that means. */
   readonly what: string;
-  readonly why: UnseenReason;
+  readonly why: UnknownReason;
   /** What the server or the client said; null: nothing. */
   readonly detail: string | null;
   /** How to see it. */
   readonly cure: string;
 }
 
-const hints: Readonly<Record<UnseenReason, string>> = {
+const hints: Readonly<Record<UnknownReason, string>> = {
   "no-system-credential": "give a credential of the system account: --system-creds, --system-user or --system-context",
   "no-account-credential": "also give a credential of that account: --account-context or --account-creds",
   "no-answer": "look again in half a minute",
@@ -22,42 +22,44 @@ const hints: Readonly<Record<UnseenReason, string>> = {
 };
 
 /** Why the user may not see a stream's consumers; empty: it may. */
-function hiddenConsumers(consumers: StreamPicture["consumers"]): readonly Unseen[] {
-  const known = isUnseen(consumers) ? [consumers] : consumers.map(({ leader }) => leader);
+function hiddenConsumers(consumers: StreamPicture["consumers"]): readonly Unknown[] {
+  const known = isUnknown(consumers) ? [consumers] : consumers.map(({ leader }) => leader);
   return known
-    .filter((one) => isUnseen(one))
+    .filter((one) => isUnknown(one))
     .filter(({ unseen }) => unseen === "forbidden")
     .slice(0, 1);
 }
 
 /** Everything that a look could not see, so that nobody takes the missing parts for healthy. */
-export function whatIsUnseen({ sight, meta, servers, accounts }: Sample): readonly BlindSpot[] {
+export function blindSpots({ sight, meta, servers, accounts }: Sample): readonly BlindSpot[] {
   const spots: BlindSpot[] = [];
   // Some facts only the leader of the meta group knows. Looking again does not help while there is none.
   const headless =
-    isSeen(meta) && meta.leader === null ? "bring enough servers back for the meta group to elect a leader" : undefined;
-  const add = (what: string, { unseen, detail }: Unseen, hint = hints[unseen]): void => {
+    isKnown(meta) && meta.leader === null
+      ? "bring enough servers back for the meta group to elect a leader"
+      : undefined;
+  const add = (what: string, { unseen, detail }: Unknown, hint = hints[unseen]): void => {
     spots.push({ what, why: unseen, detail: detail ?? null, cure: hint });
   };
-  if (isUnseen(sight.system)) {
-    const unseen = sight.standalone
+  if (isUnknown(sight.system)) {
+    const what = sight.standalone
       ? "other accounts, and the server's own state: its version, storage and health"
       : "servers, meta group, other accounts and each replica's own state";
-    add(unseen, sight.system);
-  } else if (isUnseen(meta) && servers.length > 1) {
+    add(what, sight.system);
+  } else if (isUnknown(meta) && servers.length > 1) {
     add("the meta group", meta);
-  } else if (isSeen(meta) && isUnseen(meta.peers)) {
+  } else if (isKnown(meta) && isUnknown(meta.peers)) {
     add("the members of the meta group: the list of servers may lack a dead one", meta.peers, headless);
   }
-  const silent = servers.filter(({ jetstream, answers }) => answers === true && isUnseen(jetstream));
-  for (const { name, jetstream } of silent) if (isUnseen(jetstream)) add(`JetStream on ${name}`, jetstream);
+  const silent = servers.filter(({ jetstream, answers }) => answers === true && isUnknown(jetstream));
+  for (const { name, jetstream } of silent) if (isUnknown(jetstream)) add(`JetStream on ${name}`, jetstream);
   for (const { name, jetstream, answers } of servers) {
-    if (answers === true && isSeen(jetstream) && jetstream.enabled && isUnseen(jetstream.streams)) {
+    if (answers === true && isKnown(jetstream) && jetstream.enabled && isUnknown(jetstream.streams)) {
       add(`the replicas on ${name}`, jetstream.streams);
     }
   }
   const others = accounts.filter(
-    ({ inventory }) => isUnseen(inventory) && inventory.unseen === "no-account-credential",
+    ({ inventory }) => isUnknown(inventory) && inventory.unseen === "no-account-credential",
   );
   if (others.length > 0) {
     add(
@@ -66,7 +68,7 @@ export function whatIsUnseen({ sight, meta, servers, accounts }: Sample): readon
     );
   }
   for (const { name, inventory } of accounts) {
-    if (isUnseen(inventory) && inventory.unseen !== "no-account-credential") {
+    if (isUnknown(inventory) && inventory.unseen !== "no-account-credential") {
       const later = inventory.unseen === "refused" ? hints["no-answer"] : hints[inventory.unseen];
       // A list is "not-told" only if a server outside this cluster may have given it.
       const hint =
@@ -80,7 +82,7 @@ export function whatIsUnseen({ sight, meta, servers, accounts }: Sample): readon
   }
   const hidden = accounts.flatMap(({ streams }) => streams.flatMap(({ consumers }) => hiddenConsumers(consumers)));
   if (hidden[0]) add(`the consumers of ${hidden.length === 1 ? "a stream" : `${hidden.length} streams`}`, hidden[0]);
-  if (isUnseen(sight.account) && sight.account.unseen !== "no-account-credential") {
+  if (isUnknown(sight.account) && sight.account.unseen !== "no-account-credential") {
     add("the name of this account", sight.account, "allow this user to publish to $SYS.REQ.USER.INFO");
   }
   return spots;

@@ -1,7 +1,7 @@
 /**
  * Why something is not in a picture. It is a value of its own, so that "not known" is never taken for "there is none".
  */
-export type UnseenReason =
+export type UnknownReason =
   /** No system-account credential was given, and only that account may ask for it. */
   | "no-system-credential"
   /** No credential of this account was given, and only the account itself may ask for it. */
@@ -15,24 +15,24 @@ export type UnseenReason =
   /** The server answered with an error; `detail` is its text. */
   | "refused";
 
-export interface Unseen {
-  readonly unseen: UnseenReason;
+export interface Unknown {
+  readonly unseen: UnknownReason;
   /** More about it, for a person: "n3 does not answer", an error of the server. */
   readonly detail?: string;
 }
 
 /** A value that was seen, or why it was not. Values are never objects with a key `unseen`. */
-export type Known<T> = T | Unseen;
+export type Known<T> = T | Unknown;
 
-export function isUnseen<T>(known: Known<T>): known is Unseen {
+export function isUnknown<T>(known: Known<T>): known is Unknown {
   return typeof known === "object" && known !== null && "unseen" in known;
 }
 
-export function isSeen<T>(known: Known<T>): known is T {
-  return !isUnseen(known);
+export function isKnown<T>(known: Known<T>): known is T {
+  return !isUnknown(known);
 }
 
 /** The value, or `otherwise` if it was not seen. */
-export function seenOr<T, Other>(known: Known<T>, otherwise: Other): T | Other {
-  return isSeen(known) ? known : otherwise;
+export function knownOr<T, Other>(known: Known<T>, otherwise: Other): T | Other {
+  return isKnown(known) ? known : otherwise;
 }
