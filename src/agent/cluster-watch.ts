@@ -1,7 +1,7 @@
 import { findLedgerPath } from "../cluster/ledger/find-ledger-path.ts";
 import { mergeLedgerFile } from "../cluster/ledger/ledger-file.ts";
 import { shareLedger, takeOverLedger } from "../cluster/ledger/shared-ledger.ts";
-import type { Picture } from "../cluster/state/picture.ts";
+import type { ClusterState } from "../cluster/state/cluster-state.ts";
 import { watchCluster } from "../cluster/watch/watch-cluster.ts";
 import type { WatchConnections } from "../cluster/watch/watch-request.ts";
 import { watchedThings } from "../cluster/watch/watched-things.ts";
@@ -56,7 +56,8 @@ export class ClusterWatch {
           onEvent: (event) => {
             if (event.kind === "looked") {
               this.#alarms.see(watchedThings(event.status));
-              if (cluster) this.#remembering = this.#remembering.then(() => this.#remember(cluster, event.picture));
+              if (cluster)
+                this.#remembering = this.#remembering.then(() => this.#remember(cluster, event.clusterState));
             }
             if (event.kind === "lost") this.#alarms.loseSight(event.reason);
           },
@@ -70,13 +71,13 @@ export class ClusterWatch {
   }
 
   /** Notes what each server has, where `relight cluster status` does, too: a dead server cannot tell. */
-  async #remember(cluster: string, picture: Picture): Promise<void> {
+  async #remember(cluster: string, clusterState: ClusterState): Promise<void> {
     const { repository, report } = this.#context;
     try {
       const path = await findLedgerPath(cluster);
       // Until now the agent of another host may have watched.
       if (this.#sharedAt === undefined) await takeOverLedger(repository, cluster, path);
-      const ledger = await mergeLedgerFile(path, picture);
+      const ledger = await mergeLedgerFile(path, clusterState);
       if (performance.now() - (this.#sharedAt ?? Number.NEGATIVE_INFINITY) > shareEveryMs) {
         await shareLedger(repository, ledger);
         this.#sharedAt = performance.now();

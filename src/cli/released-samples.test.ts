@@ -71,7 +71,7 @@ describe("what earlier versions of Relight wrote", () => {
   it("a ledger tells the planner which streams a cluster has lost", async () => {
     const ledger = (await readLedgerFile(releasedSample("ledger"))) ?? assert.fail("no ledger");
     const request = sketchRequest({ servers: three });
-    const { steps } = planCluster({ ...request, ledger: mergeLedger(ledger, request.picture) });
+    const { steps } = planCluster({ ...request, ledger: mergeLedger(ledger, request.clusterState) });
     const said = JSON.stringify(steps);
     assert.match(said, /APP\/AUDIT[^"]* up to 12/);
     assert.match(said, /APP\/ORDERS[^"]* up to 20/);

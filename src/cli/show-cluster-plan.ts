@@ -14,7 +14,7 @@ export async function showClusterPlan(command: Command, flags: RecoveryFlags): P
     const { planRecovery } = await import("../cluster/apply/plan-recovery.ts");
     const { openClusterSession } = await import("./open-cluster-session.ts");
     const { tellNewLedger } = await import("../cluster/status/cluster-memory.ts");
-    const { plan, picture, ledger, file } = await planRecovery({
+    const { plan, clusterState, ledger, file } = await planRecovery({
       connect: () => openClusterSession(command, signal),
       ledger: flags.ledger,
       ...(await openBackupSources(flags)),
@@ -32,11 +32,11 @@ export async function showClusterPlan(command: Command, flags: RecoveryFlags): P
       const { situationLine } = await import("./output/situation-line.ts");
       printText(
         renderClusterPlan(plan, {
-          situation: situationLine({ plan, picture, ledger }),
-          notSeen: blindSpots(picture.later),
+          situation: situationLine({ plan, clusterState, ledger }),
+          notSeen: blindSpots(clusterState.later),
           ledger: file.path,
           color: useColor(),
-          looks: picture.earlier === null ? 1 : 2,
+          looks: clusterState.earlier === null ? 1 : 2,
         }),
       );
     }

@@ -1,6 +1,6 @@
 import { backupAccount } from "../backup/account/backup-account.ts";
 import { mergeLedgerFile } from "../cluster/ledger/ledger-file.ts";
-import { takePicture } from "../cluster/observe/take-picture.ts";
+import { readClusterState } from "../cluster/observe/read-cluster-state.ts";
 import { RelightError } from "../errors.ts";
 import type { JetStreamApi } from "../jetstream/jetstream-api.ts";
 import type { DrillEvent } from "./cluster/drill-report.ts";
@@ -85,8 +85,8 @@ async function remember(
   system: DrillSessions["system"],
   signal: AbortSignal,
 ): Promise<void> {
-  const picture = await takePicture({ account: api, system, gapMs: 0, signal });
-  const { streams } = await mergeLedgerFile(path, picture);
+  const clusterState = await readClusterState({ account: api, system, gapMs: 0, signal });
+  const { streams } = await mergeLedgerFile(path, clusterState);
   if (streams.every(({ counters }) => counters !== null)) return;
   throw new RelightError("SERVER_START_FAILED", "the drill's cluster was not whole before a server was killed");
 }

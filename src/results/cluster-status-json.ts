@@ -1,8 +1,8 @@
 import type { ClusterStatus } from "../cluster/diagnose/cluster-status.ts";
-import type { Picture } from "../cluster/state/picture.ts";
+import type { ClusterState } from "../cluster/state/cluster-state.ts";
 
-/** The state of a cluster, with the picture that it was judged from. */
-export function clusterStatusJson(status: ClusterStatus, picture: Picture): object {
+/** The state of a cluster, with the cluster state that it was judged from. */
+export function clusterStatusJson(status: ClusterStatus, picture: ClusterState): object {
   const { light, meta, servers, streams, returned, notSeen } = status;
   return {
     light,

@@ -1,16 +1,16 @@
 import { blindSpots } from "../cluster/state/blind-spots.ts";
-import type { Picture } from "../cluster/state/picture.ts";
+import type { ClusterState } from "../cluster/state/cluster-state.ts";
 import { repairSteps } from "../cluster/verify/repair-steps.ts";
 import type { VerifiedStream } from "../cluster/verify/verified-stream.ts";
 import type { VerifiedCluster } from "../cluster/verify/verify-cluster.ts";
 
 /** What a comparison of the replicas found, with a hint for each stream that needs one. */
-export function verifiedClusterJson({ verdict, deep, streams }: VerifiedCluster, picture: Picture): object {
+export function verifiedClusterJson({ verdict, deep, streams }: VerifiedCluster, clusterState: ClusterState): object {
   return {
     verdict,
     deep,
-    streams: streams.map((stream) => ({ ...streamJson(stream), cure: repairSteps(stream, picture) })),
-    not_seen: blindSpots(picture.later),
+    streams: streams.map((stream) => ({ ...streamJson(stream), cure: repairSteps(stream, clusterState) })),
+    not_seen: blindSpots(clusterState.later),
   };
 }
 

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import type { BackupCover, PlanRequest } from "../../src/cluster/plan/plan-request.ts";
+import type { ObservedStream, Sample } from "../../src/cluster/state/cluster-state.ts";
 import type { LedgerStream } from "../../src/cluster/state/ledger.ts";
-import type { Sample, StreamPicture } from "../../src/cluster/state/picture.ts";
 import type { PeerSketch } from "./sketch-cluster.ts";
 import { backup, before, remembered, replicated, sketchRequest, unanswered } from "./sketch-situation.ts";
 
@@ -62,7 +62,7 @@ export const randomRequest: fc.Arbitrary<PlanRequest> = fc
     const silent = servers.filter((name) => draft.silent.includes(name));
     const offline = silent.filter((name) => draft.flagged.includes(name));
     const living = servers.filter((name) => !silent.includes(name));
-    const streams: StreamPicture[] = [];
+    const streams: ObservedStream[] = [];
     const memory: LedgerStream[] = [];
     const backups: BackupCover[] = [];
     const released: string[] = [];
@@ -79,18 +79,18 @@ export const randomRequest: fc.Arbitrary<PlanRequest> = fc
       });
       const changes = { lastSeq, allowDirect, wanted: stream.wanted ?? peers.length };
       const leader = led ? (alive[0] ?? null) : null;
-      let picture =
+      let observed =
         peers.length === 1 && alive.length === 0 ? unanswered(name) : replicated(name, sketches, leader, changes);
-      if (stream.rivals === 0) picture = { ...picture, claimants: peers.slice(0, 2) };
-      if (stream.created === 0) picture = { ...picture, created: "2026-01-01T11:00:00Z" };
-      if (stream.uneven === 0 && Array.isArray(picture.replicas)) {
-        const [first, ...rest] = picture.replicas as readonly { readonly state: { readonly lastSeq: number } }[];
+      if (stream.rivals === 0) observed = { ...observed, claimants: peers.slice(0, 2) };
+      if (stream.created === 0) observed = { ...observed, created: "2026-01-01T11:00:00Z" };
+      if (stream.uneven === 0 && Array.isArray(observed.replicas)) {
+        const [first, ...rest] = observed.replicas as readonly { readonly state: { readonly lastSeq: number } }[];
         if (first) {
           const more = { ...first, state: { ...first.state, lastSeq: first.state.lastSeq + 1 } };
-          picture = { ...picture, replicas: [more, ...rest] as unknown as StreamPicture["replicas"] };
+          observed = { ...observed, replicas: [more, ...rest] as unknown as ObservedStream["replicas"] };
         }
       }
-      streams.push(picture);
+      streams.push(observed);
       if (stream.remembers > 2) {
         const troubles = {
           leaderlessSince: stream.leaderlessMs === null ? null : before(stream.leaderlessMs),

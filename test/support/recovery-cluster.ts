@@ -8,7 +8,7 @@ import type { RecoveryOptions, RecoveryOutcome, RecoveryRequest } from "../../sr
 import { mergeLedgerFile } from "../../src/cluster/ledger/ledger-file.ts";
 import { observeCluster } from "../../src/cluster/observe/observe-cluster.ts";
 import { noWords, type OperatorWords } from "../../src/cluster/plan/plan-request.ts";
-import type { Picture, Sample } from "../../src/cluster/state/picture.ts";
+import type { ClusterState, Sample } from "../../src/cluster/state/cluster-state.ts";
 import { LocalCluster, type LocalClusterOptions } from "../../src/drill/servers/local-cluster.ts";
 import { connect } from "../../src/jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../../src/jetstream/connection/resolve-connection-settings.ts";
@@ -136,8 +136,8 @@ export class RecoveryCluster implements AsyncDisposable {
     const { results } = await backupAccount(this.session, { directory: this.at(name), tool: "test" });
     for (const result of results) if (result.status === "failed") throw result.error;
     const later = await this.look();
-    const picture: Picture = { format: "relight-cluster-picture", formatVersion: 1, earlier: null, later };
-    await mergeLedgerFile(this.at("ledger.json"), picture);
+    const clusterState: ClusterState = { format: "relight-cluster-picture", formatVersion: 1, earlier: null, later };
+    await mergeLedgerFile(this.at("ledger.json"), clusterState);
   }
 
   contents(...streams: readonly string[]): Promise<readonly StreamContents[]> {

@@ -2,12 +2,12 @@ import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import type { Sample } from "../../src/cluster/state/picture.ts";
+import type { Sample } from "../../src/cluster/state/cluster-state.ts";
 import type { KilledRecovery } from "./killed-recovery.ts";
 import type { RecoveryCluster } from "./recovery-cluster.ts";
 
 const entry = fileURLToPath(new URL("killed-recovery.ts", import.meta.url));
-/** The age that a look needs to be the older one of a picture, in ms. */
+/** The age that a look needs to be the older one of a cluster state, in ms. */
 const oldEnoughMs = 12_500;
 
 /** Keeps observing a cluster, so that every new run has an older look at once. */

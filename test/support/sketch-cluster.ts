@@ -1,13 +1,13 @@
+import type {
+  ClusterState,
+  ObservedAccount,
+  ObservedPeer,
+  ObservedServer,
+  ObservedStream,
+  Sample,
+} from "../../src/cluster/state/cluster-state.ts";
 import type { Known } from "../../src/cluster/state/known.ts";
 import { peerIdOf } from "../../src/cluster/state/peer-id.ts";
-import type {
-  AccountPicture,
-  PeerPicture,
-  Picture,
-  Sample,
-  ServerPicture,
-  StreamPicture,
-} from "../../src/cluster/state/picture.ts";
 
 /**
  * The state of a peer in a sketched group: "+" current, "~" behind, "-" silent for 25 s, "x" offline according to the
@@ -15,7 +15,7 @@ import type {
  */
 export type PeerSketch = `${"+" | "~" | "-" | "x"}${string}`;
 
-export function sketchPeer(sketch: PeerSketch): PeerPicture {
+export function sketchPeer(sketch: PeerSketch): ObservedPeer {
   const name = sketch.slice(1);
   const [mark] = sketch;
   const heard = mark === "+" || mark === "~";
@@ -32,7 +32,7 @@ export function sketchPeer(sketch: PeerSketch): PeerPicture {
 }
 
 /** A server that answers ("n1") or does not answer ("!n1"). */
-export function sketchServer(sketch: string, changes: Partial<ServerPicture> = {}): ServerPicture {
+export function sketchServer(sketch: string, changes: Partial<ObservedServer> = {}): ObservedServer {
   const answers = !sketch.startsWith("!");
   const name = sketch.replace("!", "");
   const known = <T>(value: T): Known<T> => (answers ? value : { unseen: "no-answer" });
@@ -70,8 +70,8 @@ export function sketchServer(sketch: string, changes: Partial<ServerPicture> = {
 export function sketchStream(
   name: string,
   { peers = [], leader = null, replicas = peers.length }: StreamSketch = {},
-  changes: Partial<StreamPicture> = {},
-): StreamPicture {
+  changes: Partial<ObservedStream> = {},
+): ObservedStream {
   return {
     account: "APP",
     name,
@@ -109,24 +109,24 @@ export interface StreamSketch {
 /** A sample with one account, APP, made with the credentials of both accounts. */
 export function sketchSample(
   servers: readonly string[],
-  streams: readonly StreamPicture[],
+  streams: readonly ObservedStream[],
   changes: Partial<Sample> = {},
 ): Sample {
-  const account: AccountPicture = { name: "APP", inventory: "complete", streams };
-  const pictures = servers.map((server) => sketchServer(server));
-  const living = pictures.filter(({ answers }) => answers === true);
+  const account: ObservedAccount = { name: "APP", inventory: "complete", streams };
+  const observed = servers.map((server) => sketchServer(server));
+  const living = observed.filter(({ answers }) => answers === true);
   return {
     takenAt: "2026-01-01T00:00:00Z",
     tookMs: 100,
-    sight: { system: "answers", allServersAnswered: living.length === pictures.length, account: "APP", others: [] },
-    servers: pictures,
+    sight: { system: "answers", allServersAnswered: living.length === observed.length, account: "APP", others: [] },
+    servers: observed,
     meta: {
       leader: living[0]?.name ?? null,
       whyNoLeader: null,
-      claims: living.map(({ name }) => ({ server: name, leader: living[0]?.name ?? null, size: pictures.length })),
-      size: pictures.length,
-      quorumNeeded: Math.floor(pictures.length / 2) + 1,
-      peers: pictures.map(({ name, answers }) => sketchPeer(`${answers === true ? "+" : "-"}${name}`)),
+      claims: living.map(({ name }) => ({ server: name, leader: living[0]?.name ?? null, size: observed.length })),
+      size: observed.length,
+      quorumNeeded: Math.floor(observed.length / 2) + 1,
+      peers: observed.map(({ name, answers }) => sketchPeer(`${answers === true ? "+" : "-"}${name}`)),
       rescue: false,
       pending: { unseen: "not-told" },
     },
@@ -135,6 +135,6 @@ export function sketchSample(
   };
 }
 
-export function sketchPicture(later: Sample, earlier: Sample | null = later): Picture {
+export function sketchClusterState(later: Sample, earlier: Sample | null = later): ClusterState {
   return { format: "relight-cluster-picture", formatVersion: 1, earlier, later };
 }

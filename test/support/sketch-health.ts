@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import type { BackupCover } from "../../src/cluster/plan/plan-request.ts";
+import type {
+  ObservedConsumer,
+  ObservedMeta,
+  ObservedReplica,
+  ObservedStream,
+  Sample,
+} from "../../src/cluster/state/cluster-state.ts";
 import { isKnown } from "../../src/cluster/state/known.ts";
 import { emptyLedger, type Ledger, type LedgerServer } from "../../src/cluster/state/ledger.ts";
 import { mergeLedger } from "../../src/cluster/state/merge-ledger.ts";
-import type {
-  ConsumerPicture,
-  MetaPicture,
-  ReplicaPicture,
-  Sample,
-  StreamPicture,
-} from "../../src/cluster/state/picture.ts";
 import type { VerifiedStream } from "../../src/cluster/verify/verified-stream.ts";
-import { sketchPicture, sketchSample, type sketchServer, sketchStream } from "./sketch-cluster.ts";
+import { sketchClusterState, sketchSample, type sketchServer, sketchStream } from "./sketch-cluster.ts";
 
 // A healthy cluster and its possible problems, for the checks of `relight cluster doctor`.
 
@@ -23,7 +23,7 @@ export const replica = (
   messages = lastSeq,
   lost = 0,
   bytes = 100 * messages,
-): ReplicaPicture => ({
+): ObservedReplica => ({
   server,
   state: { messages, bytes, firstSeq: 1, lastSeq, deleted: 0 },
   lost,
@@ -32,12 +32,12 @@ export const replica = (
 export const good = sketchStream("S", whole, { replicas: three.map((name) => replica(name, 10)) });
 export const plain = sketchSample(three, [good]);
 export const healthy: Sample = { ...plain, servers: plain.servers.map((server) => ({ ...server, version: "2.15.1" })) };
-export const withStream = (changes: Partial<StreamPicture>): Sample => sketchSample(three, [{ ...good, ...changes }]);
+export const withStream = (changes: Partial<ObservedStream>): Sample => sketchSample(three, [{ ...good, ...changes }]);
 export const withServers = (changes: Parameters<typeof sketchServer>[1], from = healthy): Sample => ({
   ...from,
   servers: from.servers.map((server, index) => (index === 0 ? { ...server, ...changes } : server)),
 });
-export function withMeta(changes: Partial<MetaPicture>): Sample {
+export function withMeta(changes: Partial<ObservedMeta>): Sample {
   assert.ok(isKnown(healthy.meta));
   return { ...healthy, meta: { ...healthy.meta, ...changes } };
 }
@@ -74,16 +74,16 @@ export const verified: VerifiedStream = {
 };
 /** The ledger's record of the healthy cluster, and of n3. */
 export function remembered(n3: Partial<LedgerServer>): Ledger {
-  const ledger = mergeLedger(emptyLedger, sketchPicture(healthy));
+  const ledger = mergeLedger(emptyLedger, sketchClusterState(healthy));
   return { ...ledger, servers: ledger.servers.map((server) => (server.name === "n3" ? { ...server, ...n3 } : server)) };
 }
 
 export const inMemory = sketchStream("TMP", { peers: ["+n1"], leader: "n1" });
-export const memoryOnly: StreamPicture = {
+export const memoryOnly: ObservedStream = {
   ...inMemory,
   config: isKnown(inMemory.config) ? { ...inMemory.config, storage: "memory" } : inMemory.config,
 };
-export const consumer: ConsumerPicture = {
+export const consumer: ObservedConsumer = {
   name: "billing",
   durable: true,
   replicas: 1,

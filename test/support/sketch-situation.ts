@@ -5,9 +5,9 @@ import {
   type OperatorWords,
   type PlanRequest,
 } from "../../src/cluster/plan/plan-request.ts";
+import type { ObservedMeta, ObservedServer, ObservedStream, Sample } from "../../src/cluster/state/cluster-state.ts";
 import { emptyLedger, type Ledger, type LedgerServer, type LedgerStream } from "../../src/cluster/state/ledger.ts";
 import { peerIdOf } from "../../src/cluster/state/peer-id.ts";
-import type { MetaPicture, Sample, ServerPicture, StreamPicture } from "../../src/cluster/state/picture.ts";
 import { type PeerSketch, sketchPeer, sketchSample, sketchServer, sketchStream } from "./sketch-cluster.ts";
 
 export const now = "2026-01-01T12:00:00.000Z";
@@ -30,12 +30,12 @@ export interface Situation {
   readonly staleLeader?: boolean;
   /** How long the silent servers have been silent. */
   readonly silentMs?: number;
-  readonly streams?: readonly StreamPicture[];
+  readonly streams?: readonly ObservedStream[];
   readonly memory?: readonly LedgerStream[];
   readonly backups?: readonly BackupCover[];
   readonly words?: Partial<OperatorWords>;
-  readonly meta?: Partial<MetaPicture>;
-  readonly server?: Readonly<Record<string, Partial<ServerPicture>>>;
+  readonly meta?: Partial<ObservedMeta>;
+  readonly server?: Readonly<Record<string, Partial<ObservedServer>>>;
   /** Changes the earlier sample. */
   readonly earlier?: (sample: Sample) => Sample | null;
   readonly later?: (sample: Sample) => Sample;
@@ -47,7 +47,7 @@ export function sketchRequest(situation: Situation): PlanRequest {
   const earlier = { ...later, takenAt: before(12_000) };
   const ledger: Ledger = { ...emptyLedger, updatedAt: before(12_000), streams: situation.memory ?? [] };
   return {
-    picture: {
+    clusterState: {
       format: "relight-cluster-picture",
       formatVersion: 1,
       earlier: situation.earlier ? situation.earlier(earlier) : earlier,
@@ -69,7 +69,7 @@ function sampleOf(situation: Situation): Sample {
   const led = answering * 2 > servers.length || (situation.staleLeader ?? false);
   // Servers from 2.9 to 2.15 answer this if the meta group has no leader.
   const leaderless = { ok: false, errors: ["JetStream has not established contact with a meta leader"] };
-  const pictures = servers.map((sketch) => {
+  const observed = servers.map((sketch) => {
     const name = sketch.replace("!", "");
     return sketchServer(sketch, {
       ...(silent.has(name)
@@ -82,13 +82,13 @@ function sampleOf(situation: Situation): Sample {
       ...situation.server?.[name],
     });
   });
-  const living = pictures.filter(({ answers }) => answers === true).map(({ name }) => name);
+  const living = observed.filter(({ answers }) => answers === true).map(({ name }) => name);
   const leader = led ? (living[0] ?? null) : null;
-  const size = pictures.length;
+  const size = observed.length;
   return {
     ...sample,
     takenAt: before(1_000),
-    servers: pictures,
+    servers: observed,
     meta: {
       leader,
       whyNoLeader: led ? null : "nobody hears from a quorum",
@@ -96,7 +96,7 @@ function sampleOf(situation: Situation): Sample {
       size,
       quorumNeeded: Math.floor(size / 2) + 1,
       peers: led
-        ? pictures.map(({ name }) => {
+        ? observed.map(({ name }) => {
             const mark = !silent.has(name) ? "+" : offline.includes(name) ? "x" : "-";
             const peer = sketchPeer(`${mark}${name}`);
             const activeMs = silent.has(name) ? silentMs : 400;
@@ -118,12 +118,12 @@ export function replicated(
   name: string,
   peers: readonly PeerSketch[],
   leader: string | null,
-  changes: Partial<StreamPicture> & {
+  changes: Partial<ObservedStream> & {
     readonly lastSeq?: number;
     readonly allowDirect?: boolean;
     readonly wanted?: number;
   } = {},
-): StreamPicture {
+): ObservedStream {
   const { lastSeq = 500, allowDirect = false, wanted = peers.length, ...rest } = changes;
   const living = peers.filter((peer) => peer.startsWith("+") || peer.startsWith("~")).map((peer) => peer.slice(1));
   const state = { messages: lastSeq, bytes: lastSeq * 100, firstSeq: lastSeq === 0 ? 0 : 1, lastSeq, deleted: 0 };
@@ -145,13 +145,13 @@ export function replicated(
 }
 
 /** A healthy stream with three replicas. */
-export const whole = (name = "ORDERS"): StreamPicture => replicated(name, ["+n1", "+n2", "+n3"], "n1");
+export const whole = (name = "ORDERS"): ObservedStream => replicated(name, ["+n1", "+n2", "+n3"], "n1");
 
 /** A stream whose replica on n3 is dead. */
-export const shortOfN3 = (): StreamPicture => replicated("ORDERS", ["+n1", "+n2", "xn3"], "n1");
+export const shortOfN3 = (): ObservedStream => replicated("ORDERS", ["+n1", "+n2", "xn3"], "n1");
 
 /** Makes a stream the mirror of another one of its account. */
-export function mirrorOf(origin: string, stream: StreamPicture): StreamPicture {
+export function mirrorOf(origin: string, stream: ObservedStream): ObservedStream {
   if (!("replicas" in stream.config)) throw new Error(`the configuration of ${stream.name} is not seen`);
   return { ...stream, config: { ...stream.config, mirror: { name: origin, external: null } } };
 }
@@ -163,7 +163,7 @@ export const withMeta = (sample: Sample, change: object): Sample => ({
 });
 
 /** A stream whose only replica is on a server that does not answer. */
-export function unanswered(name: string, changes: Partial<StreamPicture> = {}): StreamPicture {
+export function unanswered(name: string, changes: Partial<ObservedStream> = {}): ObservedStream {
   const unseen = { unseen: "no-answer" } as const;
   return {
     ...sketchStream(name),
@@ -250,6 +250,6 @@ export function backup(stream: string, lastSeq = 500, changes: Partial<BackupCov
 }
 
 /** A peer of the meta group of which only the id is known. */
-export const ghost = (name: string, silentMs: number): MetaPicture["peers"] => [
+export const ghost = (name: string, silentMs: number): ObservedMeta["peers"] => [
   { name: null, peer: peerIdOf(name), standing: { current: false, offline: true, activeMs: silentMs, lag: 0 } },
 ];

@@ -53,7 +53,7 @@ export function registerClusterDoctor(parent: Command): void {
       const { examineCluster } = await import("../../cluster/status/examine-cluster.ts");
       const { blindSpots } = await import("../../cluster/state/blind-spots.ts");
       const { backups, repository } = await openBackupSources(flags);
-      const { examination, picture } = await examineCluster({
+      const { examination, clusterState } = await examineCluster({
         connect: () => openClusterSession(command, signal),
         ledger: flags.ledger,
         once: flags.once ?? false,
@@ -67,8 +67,8 @@ export function registerClusterDoctor(parent: Command): void {
         onSample: (messages) =>
           printMessage(`Reading up to ${groupDigits(messages)} messages of each stream on every replica.\n`),
       });
-      const notSeen = blindSpots(picture.later);
-      if (flags.json) printJson({ ...examination, not_seen: notSeen, picture });
+      const notSeen = blindSpots(clusterState.later);
+      if (flags.json) printJson({ ...examination, not_seen: notSeen, picture: clusterState });
       else {
         const { renderFindings } = await import("../output/cluster-findings.ts");
         printText(renderFindings(examination, notSeen, useColor()));

@@ -30,7 +30,7 @@ export function registerClusterStatus(parent: Command): void {
     )
     .option("--once", "look only once, even when something is wrong")
     .option("--all", "list healthy streams however many there are")
-    .option("--json", "one JSON document on stdout, with the whole picture")
+    .option("--json", "one JSON document on stdout, with the whole cluster state")
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -46,7 +46,7 @@ export function registerClusterStatus(parent: Command): void {
     await runCommand(command, {}, async ({ signal }) => {
       const { openClusterSession } = await import("../open-cluster-session.ts");
       const { readClusterStatus } = await import("../../cluster/status/read-cluster-status.ts");
-      const { status, picture } = await readClusterStatus({
+      const { status, clusterState } = await readClusterStatus({
         connect: () => openClusterSession(command, signal),
         ledger: flags.ledger,
         once: flags.once ?? false,
@@ -55,10 +55,10 @@ export function registerClusterStatus(parent: Command): void {
           printMessage(`Something is wrong; looking again in ${Math.ceil(ms / 1000)} s (not with --once).\n`),
         onNotice: printNotice,
       });
-      if (flags.json) printJson(clusterStatusJson(status, picture));
+      if (flags.json) printJson(clusterStatusJson(status, clusterState));
       else {
         const { renderClusterStatus } = await import("../output/cluster-status.ts");
-        printText(renderClusterStatus(status, picture, { all: flags.all ?? false, color: useColor() }));
+        printText(renderClusterStatus(status, clusterState, { all: flags.all ?? false, color: useColor() }));
       }
       return status.light === "green" ? ExitCode.ok : ExitCode.incomplete;
     });

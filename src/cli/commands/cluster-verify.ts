@@ -62,7 +62,7 @@ export function registerClusterVerify(parent: Command): void {
       const { openClusterSession } = await import("../open-cluster-session.ts");
       const { compareReplicas } = await import("../../cluster/status/compare-replicas.ts");
       using progress = new ProgressLine(process.stderr, { progress: flags.progress && !flags.json });
-      const { result, picture, isEmpty } = await compareReplicas({
+      const { result, clusterState, isEmpty } = await compareReplicas({
         connect: () => openClusterSession(command, signal),
         ...{ deep, streams, sample, bytesPerSecond, signal },
         onWait: (ms) => {
@@ -80,10 +80,10 @@ export function registerClusterVerify(parent: Command): void {
         },
       });
       progress.clear();
-      if (flags.json) printJson(verifiedClusterJson(result, picture));
+      if (flags.json) printJson(verifiedClusterJson(result, clusterState));
       else {
         const { renderVerified } = await import("../output/cluster-verified.ts");
-        printText(renderVerified(result, picture, { all: flags.all ?? false, color: useColor() }));
+        printText(renderVerified(result, clusterState, { all: flags.all ?? false, color: useColor() }));
       }
       return isEmpty && !flags.allowEmpty ? ExitCode.incomplete : exitCodes[result.verdict];
     });

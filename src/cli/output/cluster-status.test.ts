@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { sketchPicture, sketchSample } from "../../../test/support/sketch-cluster.ts";
+import { sketchClusterState, sketchSample } from "../../../test/support/sketch-cluster.ts";
 import { clusterStatus } from "../../cluster/diagnose/cluster-status.ts";
 import { renderClusterStatus } from "./cluster-status.ts";
 
@@ -9,8 +9,8 @@ describe("the state of a cluster as text", () => {
   const headline = (clusters: readonly string[]): string | undefined => {
     const sample = sketchSample(["n1", "n2", "n3"], []);
     const servers = sample.servers.map((server, index) => ({ ...server, cluster: clusters[index] ?? "" }));
-    const picture = sketchPicture({ ...sample, servers });
-    return renderClusterStatus(clusterStatus(picture), picture, { all: false, color: false }).split("\n")[0];
+    const clusterState = sketchClusterState({ ...sample, servers });
+    return renderClusterStatus(clusterStatus(clusterState), clusterState, { all: false, color: false }).split("\n")[0];
   };
 
   it("names the cluster, or all clusters that gateways join", () => {

@@ -1,8 +1,8 @@
 import type { ClusterStatus, StreamStatus } from "../../cluster/diagnose/cluster-status.ts";
 import { removedHint } from "../../cluster/diagnose/removed-and-back.ts";
+import type { ClusterState, Sample } from "../../cluster/state/cluster-state.ts";
 import { isKnown, knownOr } from "../../cluster/state/known.ts";
 import type { Light } from "../../cluster/state/light.ts";
-import type { Picture, Sample } from "../../cluster/state/picture.ts";
 import { formatSeconds } from "../../duration.ts";
 import { countText, formatBytes, groupDigits, nameList } from "../../text.ts";
 import type { Column } from "./fit-columns.ts";
@@ -50,17 +50,17 @@ const markWidth = 4;
 const colors = { green: "green", yellow: "yellow", red: "red", unknown: "gray" } as const;
 
 /** The state of a cluster as text: problems first, and last what could not be seen. */
-export function renderClusterStatus(status: ClusterStatus, picture: Picture, view: StatusView): string {
+export function renderClusterStatus(status: ClusterStatus, clusterState: ClusterState, view: StatusView): string {
   const parts = [
-    headline(status, picture, view),
-    servers(status, picture, view),
-    ...streams(status, picture, view),
-    notes(status, picture),
+    headline(status, clusterState, view),
+    servers(status, clusterState, view),
+    ...streams(status, clusterState, view),
+    notes(status, clusterState),
   ];
   return shortIds(parts.filter((part) => part !== "").join("\n"));
 }
 
-function headline(status: ClusterStatus, { later }: Picture, view: StatusView): string {
+function headline(status: ClusterStatus, { later }: ClusterState, view: StatusView): string {
   // A stream with healthy replicas can have other trouble: it was emptied, or its consumers deliver nothing.
   const stateOf = ({ state, light }: StreamStatus): keyof typeof words =>
     state === "healthy" && light !== "green" ? "other" : state;
@@ -100,7 +100,7 @@ const words: Readonly<Record<StreamStatus["state"] | "other", string>> = {
   healthy: "healthy",
 };
 
-function servers(status: ClusterStatus, { later }: Picture, view: StatusView): string {
+function servers(status: ClusterStatus, { later }: ClusterState, view: StatusView): string {
   const rows = later.servers.map((server, index): MarkedRow => {
     const { light, reason } = status.servers[index] ?? { light: "unknown", reason: "" };
     const free = isKnown(server.jetstream) && server.jetstream.enabled ? server.jetstream.freeStorage : undefined;
@@ -114,7 +114,7 @@ function servers(status: ClusterStatus, { later }: Picture, view: StatusView): s
   return markedTable(serverColumns, rows, view);
 }
 
-function streams(status: ClusterStatus, { later }: Picture, view: StatusView): string[] {
+function streams(status: ClusterStatus, { later }: ClusterState, view: StatusView): string[] {
   const listed =
     view.all || status.streams.length <= shortList
       ? status.streams
@@ -147,7 +147,7 @@ function sentence({ state, reason, settled }: StreamStatus): string {
 }
 
 /** Warnings against harmful steps, what was not seen, and what to do next. */
-function notes(status: ClusterStatus, { earlier, later }: Picture): string {
+function notes(status: ClusterStatus, { earlier, later }: ClusterState): string {
   const lines: string[] = [];
   const silent = later.servers.filter(({ answers }) => answers === false).map(({ name }) => name);
   if (status.streams.some(({ state }) => state === "gone") && silent.length === 0) {

@@ -1,5 +1,5 @@
 import { blindSpots } from "../../cluster/state/blind-spots.ts";
-import type { Picture } from "../../cluster/state/picture.ts";
+import type { ClusterState } from "../../cluster/state/cluster-state.ts";
 import { repairSteps } from "../../cluster/verify/repair-steps.ts";
 import {
   type SequenceRun,
@@ -32,7 +32,7 @@ const rank: Readonly<Record<Verdict, number>> = { damaged: 0, unproven: 1, prove
 /** The result of a verification as text: damaged streams first, then how to repair them. */
 export function renderVerified(
   { verdict, deep, streams }: VerifiedCluster,
-  picture: Picture,
+  clusterState: ClusterState,
   view: VerifiedView,
 ): string {
   const lines: string[] = [];
@@ -44,13 +44,13 @@ export function renderVerified(
     lines.push(`and ${countText(hidden, "stream")} more ${hidden === 1 ? "is" : "are"} healthy (--all lists them)`);
   if (lines.length > 0) lines.push("");
   for (const stream of streams) {
-    const steps = repairSteps(stream, picture);
+    const steps = repairSteps(stream, clusterState);
     if (steps.length === 0) continue;
     lines.push(`What to do about ${stream.account} > ${stream.stream}:`);
     lines.push(...steps.map((step, index) => `  ${index + 1}. ${step}`), "");
   }
   lines.push(conclusion(verdict, deep, streams));
-  lines.push(...notSeenLines(blindSpots(picture.later)));
+  lines.push(...notSeenLines(blindSpots(clusterState.later)));
   return `${lines.join("\n")}\n`;
 }
 

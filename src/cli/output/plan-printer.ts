@@ -1,6 +1,6 @@
 import type { ApplyStart } from "../../cluster/apply/apply-recovery.ts";
 import type { ClusterPlan } from "../../cluster/plan/cluster-plan.ts";
-import type { Picture } from "../../cluster/state/picture.ts";
+import type { ClusterState } from "../../cluster/state/cluster-state.ts";
 import { renderClusterPlan } from "./cluster-plan.ts";
 import { printText } from "./print-text.ts";
 import { situationLine } from "./situation-line.ts";
@@ -13,11 +13,16 @@ export function planPrinter(
   { sample, ledger }: ApplyStart,
   color: boolean,
 ): (plan: ClusterPlan, missing?: readonly string[]) => void {
-  const picture: Picture = { format: "relight-cluster-picture", formatVersion: 1, earlier: null, later: sample };
+  const clusterState: ClusterState = {
+    format: "relight-cluster-picture",
+    formatVersion: 1,
+    earlier: null,
+    later: sample,
+  };
   let started = false;
   let printed = false;
   return (plan, missing) => {
-    const situation = started ? null : situationLine({ plan, picture, ledger, missing, applied: true });
+    const situation = started ? null : situationLine({ plan, clusterState, ledger, missing, applied: true });
     started = true;
     const inFull = !printed && plan.outlook !== "wait" && plan.steps.length > 0;
     printed ||= plan.outlook !== "wait";

@@ -18,7 +18,12 @@ import { situationLine } from "./situation-line.ts";
 
 function lineOf(situation: Situation, applied = false): string | null {
   const request = sketchRequest(situation);
-  return situationLine({ plan: planCluster(request), picture: request.picture, ledger: request.ledger, applied });
+  return situationLine({
+    plan: planCluster(request),
+    clusterState: request.clusterState,
+    ledger: request.ledger,
+    applied,
+  });
 }
 
 const lost: Situation = {

@@ -1,13 +1,13 @@
 import { type ClusterStatus, clusterStatus } from "../../cluster/diagnose/cluster-status.ts";
 import type { StreamState } from "../../cluster/diagnose/diagnose-stream.ts";
 import type { ClusterPlan, PlanStep, StepKind } from "../../cluster/plan/cluster-plan.ts";
+import type { ClusterState } from "../../cluster/state/cluster-state.ts";
 import { findStream, type Ledger, streamKey } from "../../cluster/state/ledger.ts";
-import type { Picture } from "../../cluster/state/picture.ts";
 import { countText, nameList, shortNameList } from "../../text.ts";
 
 export interface SituationView {
   readonly plan: ClusterPlan;
-  readonly picture: Picture;
+  readonly clusterState: ClusterState;
   readonly ledger: Ledger | undefined;
   /** Streams that hold less than they should. A plan may have no step for them. */
   readonly missing?: readonly string[] | undefined;
@@ -19,10 +19,16 @@ export interface SituationView {
  * The situation in one line: what is wrong, what Relight would do, and what would be lost. null when too little is
  * known; the plan's summary says so then.
  */
-export function situationLine({ plan, picture, ledger, missing = [], applied = false }: SituationView): string | null {
+export function situationLine({
+  plan,
+  clusterState,
+  ledger,
+  missing = [],
+  applied = false,
+}: SituationView): string | null {
   if (plan.outlook === "hold") return null;
-  const status = clusterStatus(picture, ledger);
-  const problem = problemText(status, picture);
+  const status = clusterStatus(clusterState, ledger);
+  const problem = problemText(status, clusterState);
   const lack = missing.length > 0 ? `Messages of ${shortNameList(missing, 3)} are missing` : null;
   if (plan.steps.length === 0) return `${problem ?? lack ?? healthyText(status)}.`;
   const parts = [problem, actionText(plan, applied), lossText(plan, status, ledger)];
@@ -41,7 +47,7 @@ const effects: readonly (readonly [StreamState, one: string, many: string])[] = 
 ];
 
 /** "n3 is down: 4 streams are gone, 10 are short of a replica"; null when all is well. */
-function problemText({ meta, servers, streams, light }: ClusterStatus, { later }: Picture): string | null {
+function problemText({ meta, servers, streams, light }: ClusterStatus, { later }: ClusterState): string | null {
   const down = later.servers.filter(({ answers }) => answers === false).map(({ name }) => name);
   const causes = [
     ...(down.length > 0 ? [`${shortNameList(down)} ${down.length === 1 ? "is" : "are"} down`] : []),

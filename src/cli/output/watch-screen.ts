@@ -63,13 +63,13 @@ export class WatchScreen implements Disposable {
   }
 
   #frameOf(
-    { status, picture, proposal }: Extract<WatchEvent, { kind: "looked" }>,
+    { status, clusterState, proposal }: Extract<WatchEvent, { kind: "looked" }>,
     view: ProposalView,
     width: number,
   ): Frame {
     const { color, intervalMs } = this.#options;
-    const state = renderClusterStatus(status, picture, { all: false, color, width }).trimEnd().split("\n");
-    const { system, standalone } = picture.later.sight;
+    const state = renderClusterStatus(status, clusterState, { all: false, color, width }).trimEnd().split("\n");
+    const { system, standalone } = clusterState.later.sight;
     const lines = proposal === null ? [] : proposalLines(proposal, view);
     const none = !isKnown(system)
       ? "Proposed: nothing, as a plan needs the system account."

@@ -1,8 +1,8 @@
 import { RelightError } from "../../errors.ts";
 import { checkLedger, type LedgerChoice, openLedger } from "../ledger/open-ledger.ts";
 import { observeCluster } from "../observe/observe-cluster.ts";
+import type { Sample } from "../state/cluster-state.ts";
 import type { Ledger } from "../state/ledger.ts";
-import type { Sample } from "../state/picture.ts";
 import { checkNames } from "./check-names.ts";
 import { type ClusterSession, observersOf } from "./cluster-session.ts";
 import { coversOfCluster } from "./covers-of-cluster.ts";

@@ -50,8 +50,8 @@ export async function awaitEffect({
   for (let row = 0; ; ) {
     await sleep(Math.min(pollMs, 500), undefined, { signal });
     const later = await observer.look();
-    const picture = { ...request.picture, earlier, later };
-    const view = viewOf({ ...request, picture, now: later.takenAt });
+    const clusterState = { ...request.clusterState, earlier, later };
+    const view = viewOf({ ...request, clusterState, now: later.takenAt });
     const { lacks, looks: needed, copying } = judgeStep(step, before, view);
     earlier = later;
     row = lacks.length === 0 ? row + 1 : 0;
@@ -63,7 +63,7 @@ export async function awaitEffect({
       if (now !== "") onLack(now);
     }
     const stuckMs = Date.now() - lackedAt;
-    const struck = whatChanged(before.request.picture.later, later).length > 0;
+    const struck = whatChanged(before.request.clusterState.later, later).length > 0;
     const isMemberAgain = isBack(step, later) && view.servers.get(step.target.server ?? "")?.member;
     const patience = Math.min(giveUpMs, isMemberAgain ? backMs : struck ? struckMs : giveUpMs);
     // Effects that come and go for this long are not progress. Copying a large stream may take hours, though.

@@ -44,7 +44,7 @@ await story.backUp();
 async function removal() {
   const gone = { servers: withSpare, ...n3Gone, streams: [unanswered("ONE")] };
   const atHand = new BackupsAtHand(await readBackupCovers([], repository), new Set(), fetched);
-  const situation = async () => ({ ...gone, backups: await atHand.covers(sketchRequest(gone).picture.later, {}) });
+  const situation = async () => ({ ...gone, backups: await atHand.covers(sketchRequest(gone).clusterState.later, {}) });
   const first = await situation();
   const request = sketchRequest(first);
   const { spoiled } = await atHand.secure(stepOf(first, "peer-remove:n3"), planCluster(request), request, {});
@@ -76,7 +76,7 @@ describe("the backups of a recovery", () => {
 
   it("CP-116: show that a stream was created again and backed up since, until a person accepts that", async () => {
     const found = await readBackupCovers([], repository);
-    const { covers: backups } = coversOfCluster(found, sketchRequest(emptied).picture.later);
+    const { covers: backups } = coversOfCluster(found, sketchRequest(emptied).clusterState.later);
     const times = { "APP/ONE": "2999-01-01T00:00:00.000Z" };
     const steps = (changes: Partial<Situation>): readonly string[] =>
       planWithDoubts(sketchRequest({ ...emptied, backups, ...changes })).steps.map(({ id }) => id);
@@ -89,7 +89,7 @@ describe("the backups of a recovery", () => {
 
   it("count only in their own domain", async () => {
     const found = await readBackupCovers([], repository);
-    const { later } = sketchRequest(emptied).picture;
+    const { later } = sketchRequest(emptied).clusterState;
     const inHub = { ...later, servers: later.servers.map((one) => ({ ...one, domain: "hub" })) };
     const inRepository = found.inRepository?.map((one) => ({ ...one, entry: { ...one.entry, account: "@hub" } })) ?? [];
     assert.equal(coversOfCluster(found, inHub).covers.length, 0);

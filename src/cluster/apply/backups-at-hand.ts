@@ -5,7 +5,7 @@ import { lessThanBackups } from "../plan/less-than-backup.ts";
 import type { MissingStream } from "../plan/missing-streams.ts";
 import type { BackupCover, PlanRequest } from "../plan/plan-request.ts";
 import { type View, viewOf } from "../plan/view.ts";
-import type { Sample } from "../state/picture.ts";
+import type { Sample } from "../state/cluster-state.ts";
 import { coversOfCluster } from "./covers-of-cluster.ts";
 import { fetchCover } from "./fetch-cover.ts";
 import { needsConfirmation } from "./next-step.ts";
@@ -73,7 +73,7 @@ export class BackupsAtHand {
       this.#dropped.add(cover);
       options.onEvent?.({ kind: "progress", step, text: `reading ${cover.path}`, seconds: 0 });
       try {
-        await this.#fetch(one, planned.picture.later, options.signal);
+        await this.#fetch(one, planned.clusterState.later, options.signal);
       } catch (error) {
         options.signal?.throwIfAborted();
         spoiled.push({ cover, error: asRelightError(error) });
@@ -105,7 +105,7 @@ export class BackupsAtHand {
   /** Streams that hold less than a backup that cannot be restored. Such a backup still shows that something is lost. */
   missedWithoutBackup({ request }: View): readonly MissingStream[] {
     const counted = new Set(request.backups.map(({ stream }) => stream));
-    const clusters = request.picture.later.servers.map(({ cluster }) => cluster);
+    const clusters = request.clusterState.later.servers.map(({ cluster }) => cluster);
     const backups = this.#found.covers
       .filter(({ cover, cluster }) => !counted.has(cover.stream) && (cluster === null || clusters.includes(cluster)))
       .map(({ cover }) => ({ ...cover, proven: true }));

@@ -1,10 +1,10 @@
 import { RelightError } from "../../errors.ts";
 import { nameList } from "../../text.ts";
 import type { OperatorWords } from "../plan/plan-request.ts";
+import type { Sample } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { type Ledger, streamKey } from "../state/ledger.ts";
 import { isMeant } from "../state/peer-id.ts";
-import type { Sample } from "../state/picture.ts";
 
 /** The facts that names are checked against. */
 export interface KnownNames {

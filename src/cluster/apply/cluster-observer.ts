@@ -2,9 +2,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/nats-core";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { observeCluster } from "../observe/observe-cluster.ts";
+import { defaultGapMs } from "../observe/read-cluster-state.ts";
 import { SampleTrail } from "../observe/sample-trail.ts";
-import { defaultGapMs } from "../observe/take-picture.ts";
-import type { Picture, Sample } from "../state/picture.ts";
+import type { ClusterState, Sample } from "../state/cluster-state.ts";
 
 /**
  * The gap between two samples after a change that the meta leader committed, in ms. The usual gap is 12 s, because a
@@ -24,7 +24,7 @@ export interface ClusterObserverOptions {
   readonly onWait: (ms: number) => void;
 }
 
-/** Takes the samples of a recovery, one after the other. A picture consists of the newest sample and an older one. */
+/** Takes the samples of a recovery, one after the other. A cluster state consists of the newest sample and an older one. */
 export class ClusterObserver {
   readonly #options: ClusterObserverOptions;
   readonly #trail = new SampleTrail();
@@ -76,13 +76,13 @@ export class ClusterObserver {
    * A new sample together with one that is at least `gapMs` old. Waits if there is none yet. The older sample is as
    * recent as the gap allows, because older ones may show a state that was changed on purpose.
    */
-  async picture(gapMs = defaultGapMs): Promise<Picture> {
+  async clusterState(gapMs = defaultGapMs): Promise<ClusterState> {
     const first = this.#trail.first ?? (await this.look());
     const wait = Date.parse(first.takenAt) + gapMs - Date.now();
     if (wait > 0) {
       this.#options.onWait(wait);
       await sleep(wait, undefined, { signal: this.#options.signal });
     }
-    return this.#trail.picture(await this.look(), gapMs);
+    return this.#trail.clusterState(await this.look(), gapMs);
   }
 }

@@ -3,8 +3,8 @@ import type { Manifest } from "../../formats/directory/manifest.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
 import { neverRestorable } from "../../restore/plan/never-restorable.ts";
 import type { BackupCover } from "../plan/plan-request.ts";
+import type { Sample } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
-import type { Sample } from "../state/picture.ts";
 import type { BackupCovers, FoundCover } from "./read-backup-covers.ts";
 
 /**

@@ -80,7 +80,7 @@ function find(step: PlanStep, { streams }: View): StreamHealth | undefined {
 
 /** Only a complete list proves that the stream is gone. */
 function goneLacks(step: PlanStep, now: View): readonly string[] {
-  const account = now.request.picture.later.accounts.find(({ name }) => name === step.target.account);
+  const account = now.request.clusterState.later.accounts.find(({ name }) => name === step.target.account);
   if (account === undefined || !isKnown(account.inventory))
     return [`account ${step.target.account} does not list its streams`];
   return find(step, now) === undefined ? [] : [`${keyOf(step)} is still there`];

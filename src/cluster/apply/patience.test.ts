@@ -2,16 +2,16 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { replicated, type Situation, sketchRequest, whole, withMeta } from "../../../test/support/sketch-situation.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
-import type { Sample } from "../state/picture.ts";
+import type { Sample } from "../state/cluster-state.ts";
 import { Patience, patienceMs } from "./patience.ts";
 import { whatChanged } from "./what-changed.ts";
 
 /** Judges a situation at a time in ms. */
 const judge = (patience: Patience, situation: Situation, atMs: number): ReturnType<Patience["judge"]> => {
   const request = sketchRequest(situation);
-  return patience.judge(planCluster(request), request.picture.later, atMs);
+  return patience.judge(planCluster(request), request.clusterState.later, atMs);
 };
-const sample = (situation: Situation): Sample => sketchRequest(situation).picture.later;
+const sample = (situation: Situation): Sample => sketchRequest(situation).clusterState.later;
 
 const three: Situation = { servers: ["n1", "n2", "n3"], streams: [whole()] };
 /** n3 was just killed, and its leader heard from it a moment ago. */

@@ -1,6 +1,6 @@
 import type { ClusterPlan } from "../plan/cluster-plan.ts";
+import type { Sample } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
-import type { Sample } from "../state/picture.ts";
 import type { LeftOver } from "./recovery-request.ts";
 import { unheardAccounts, whatChanged } from "./what-changed.ts";
 

@@ -3,7 +3,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { mergeLedgerFile } from "../ledger/ledger-file.ts";
 import { checkLedger, type LedgerChoice, type OpenedLedger, openLedger } from "../ledger/open-ledger.ts";
 import { recoveryPlaces } from "../ledger/recovery-places.ts";
-import { takePicture } from "../observe/take-picture.ts";
+import { readClusterState } from "../observe/read-cluster-state.ts";
 import type { ClusterPlan } from "../plan/cluster-plan.ts";
 import { lessThanBackups } from "../plan/less-than-backup.ts";
 import { missingHint } from "../plan/missing-streams.ts";
@@ -11,11 +11,11 @@ import { planCluster } from "../plan/plan-cluster.ts";
 import { defaultThresholds, type OperatorWords, type PlanRequest } from "../plan/plan-request.ts";
 import { ask } from "../plan/simple-steps.ts";
 import { viewOf } from "../plan/view.ts";
+import type { ClusterState } from "../state/cluster-state.ts";
 import type { Ledger } from "../state/ledger.ts";
 import { emptyLedger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
 import { unsettledStreams } from "../state/owed-restores.ts";
-import type { Picture } from "../state/picture.ts";
 import { checkNames } from "./check-names.ts";
 import { type ClusterSession, observersOf } from "./cluster-session.ts";
 import { coversOfCluster } from "./covers-of-cluster.ts";
@@ -42,7 +42,7 @@ export interface PlanningRequest {
 
 export interface PlannedRecovery {
   readonly plan: ClusterPlan;
-  readonly picture: Picture;
+  readonly clusterState: ClusterState;
   readonly ledger: Ledger;
   /** The ledger's file before this run. Nothing is added to it without the system account. */
   readonly file: OpenedLedger;
@@ -67,7 +67,7 @@ export async function planRecovery(request: PlanningRequest): Promise<PlannedRec
   const found =
     known.path === null ? given : await withEarlierBackups(given, known.before, recoveryPlaces(known.path).newBackups);
   const inBackups = savedStreams(found);
-  const picture = await takePicture({
+  const clusterState = await readClusterState({
     ...observersOf(session),
     enough: (sample) => {
       checkNames(words, { sample, ledger: known.before, inBackups });
@@ -80,14 +80,14 @@ export async function planRecovery(request: PlanningRequest): Promise<PlannedRec
   const file = session.system ? known : { ...known, path: null };
   const ledger =
     file.path === null
-      ? mergeLedger(emptyLedger, picture)
-      : await mergeLedgerFile(file.path, picture, accept, inBackups);
+      ? mergeLedger(emptyLedger, clusterState)
+      : await mergeLedgerFile(file.path, clusterState, accept, inBackups);
   const needed = unsettledStreams(known.before, words.restore);
-  const proven = await proveCovers(found, picture.later, { needed, signal, onReading });
-  const { covers: backups, refused } = coversOfCluster(proven, picture.later);
+  const proven = await proveCovers(found, clusterState.later, { needed, signal, onReading });
+  const { covers: backups, refused } = coversOfCluster(proven, clusterState.later);
   const now = new Date().toISOString();
-  const plan = planWithDoubts({ picture, ledger, backups, words, thresholds: defaultThresholds, now });
-  return { plan: withNotes(plan, known.path !== null, refused), picture, ledger, file };
+  const plan = planWithDoubts({ clusterState, ledger, backups, words, thresholds: defaultThresholds, now });
+  return { plan: withNotes(plan, known.path !== null, refused), clusterState, ledger, file };
 }
 
 /** A stream with less than its backup has no step if a person may have created it again. Then that person decides. */

@@ -1,8 +1,8 @@
 import { openArchive } from "../../archive/open-archive.ts";
 import { proveArchive } from "../../archive/prove-archive.ts";
 import { asRelightError } from "../../errors.ts";
+import type { Sample } from "../state/cluster-state.ts";
 import { knownOr } from "../state/known.ts";
-import type { Sample } from "../state/picture.ts";
 import { reusesSequences } from "../state/stream-identity.ts";
 import { type BackupCovers, coverFromFacts, type FoundCover } from "./read-backup-covers.ts";
 

@@ -5,7 +5,7 @@ import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { isDirectory } from "../../system/files/is-directory.ts";
-import { settingsOf } from "../observe/picture-stream.ts";
+import { settingsOf } from "../observe/describe-stream.ts";
 import type { BackedUpConsumer, BackupCover } from "../plan/plan-request.ts";
 import { type RepositoryCover, readRepositoryCovers } from "./repository-covers.ts";
 

@@ -3,7 +3,7 @@ import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import type { OperatorWords, PlanRequest, Thresholds } from "../plan/plan-request.ts";
-import type { Sample } from "../state/picture.ts";
+import type { Sample } from "../state/cluster-state.ts";
 
 /** What a recovery works with. Durations are in ms. */
 export interface RecoveryRequest {

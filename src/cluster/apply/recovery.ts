@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { RelightError } from "../../errors.ts";
 import type { SharedRecovery } from "../ledger/shared-recovery.ts";
-import { defaultGapMs } from "../observe/take-picture.ts";
+import { defaultGapMs } from "../observe/read-cluster-state.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import { fewerReplicas } from "../plan/fewer-replicas.ts";
 import { type MissingStream, missingStreams } from "../plan/missing-streams.ts";
@@ -102,14 +102,17 @@ export class Recovery {
       this.#options.signal?.throwIfAborted();
       const { plan, planned } = await this.#replan();
       const { step, together, isOverdue, wait, waits, left } = nextStep(plan, this.#allowances(planned));
-      const verdict = this.#patience.judge(plan, planned.picture.later);
+      const verdict = this.#patience.judge(plan, planned.clusterState.later);
       if (verdict === "over" || (verdict === "wait" && Date.now() >= waitUntil)) {
-        return this.#outcome("left", [...this.#patience.left(planned.picture.later, this.#steps.at(-1)?.id), ...left]);
+        return this.#outcome("left", [
+          ...this.#patience.left(planned.clusterState.later, this.#steps.at(-1)?.id),
+          ...left,
+        ]);
       }
       if (verdict === "wait") {
         this.#gapMs = defaultGapMs;
         const hold = plan.outlook === "hold" ? plan.steps[0] : undefined;
-        const what = hold ?? this.#patience.changes(planned.picture.later);
+        const what = hold ?? this.#patience.changes(planned.clusterState.later);
         waited = await this.#wait(what, waited, Math.min(patienceMs, waitUntil - Date.now()));
         continue;
       }
@@ -150,12 +153,12 @@ export class Recovery {
     }
   }
 
-  #allowances({ picture, ledger }: PlanRequest): Allowances {
+  #allowances({ clusterState, ledger }: PlanRequest): Allowances {
     const { done, failed } = this.#tally;
     const deleted = ledger.streams.flatMap(({ account, name, deletedAt }) =>
       deletedAt ? [streamKey(account, name)] : [],
     );
-    const accounts = sessionsByAccount(picture.later, this.#request);
+    const accounts = sessionsByAccount(clusterState.later, this.#request);
     const { declined } = this.#consent;
     return { accounts, only: this.#request.only, done, failed, declined, deleted: new Set(deleted) };
   }
@@ -177,11 +180,11 @@ export class Recovery {
   }
 
   /** Whether the recovery continues after this step failed. */
-  async #continuesAfter(step: PlanStep, error: RelightError, { picture }: PlanRequest): Promise<boolean> {
+  async #continuesAfter(step: PlanStep, error: RelightError, { clusterState }: PlanRequest): Promise<boolean> {
     const now = await this.#observer.look();
     // If it was back before the request was sent, nothing has happened that is worth another look.
     const back = error.code === "STEP_UNVERIFIED" && isBack(step, now) ? [`${step.target.server} answers again`] : [];
-    const changes = [...back, ...whatChanged(picture.later, now)];
+    const changes = [...back, ...whatChanged(clusterState.later, now)];
     const verdict = this.#tally.fail(step, error, changes.length > 0);
     // The step may have taken effect after all. The next plan shows it.
     if (verdict === "look-again") {
@@ -212,12 +215,12 @@ export class Recovery {
 
   /** Makes a new plan. Returns it with the request that it was made from. */
   async #replan(): Promise<{ readonly plan: ClusterPlan; readonly planned: PlanRequest }> {
-    const picture = await this.#observer.picture(this.#gapMs);
-    const backups = await this.#backups.covers(picture.later, {
+    const clusterState = await this.#observer.clusterState(this.#gapMs);
+    const backups = await this.#backups.covers(clusterState.later, {
       signal: this.#options.signal,
       onReading: (count, bytes) => this.#options.onEvent?.({ kind: "reading-backups", count, bytes }),
     });
-    const { ledger, settled } = await rememberLook(this.#request.ledger, picture, {
+    const { ledger, settled } = await rememberLook(this.#request.ledger, clusterState, {
       covers: backups,
       saved: this.#backups.streams,
       // `accept` refers to the streams as the first look found them, so it applies only once.
@@ -225,7 +228,7 @@ export class Recovery {
     });
     this.#ask(settled);
     const planned: PlanRequest = {
-      picture,
+      clusterState,
       ledger,
       backups,
       words: this.#request.words,
@@ -256,7 +259,7 @@ export class Recovery {
     planned: PlanRequest,
     targetOf: TargetOf,
   ): Promise<RelightError | null> {
-    const account = sessionOf(step, planned.picture.later, this.#request);
+    const account = sessionOf(step, planned.clusterState.later, this.#request);
     const { record, covers, error } = await performStep(step, {
       request: { ...this.#request, account },
       target: account && (() => targetOf(account)),

@@ -1,9 +1,9 @@
 import { changeLedgerFile, refuseForeignLedger } from "../ledger/ledger-file.ts";
 import type { BackupCover } from "../plan/plan-request.ts";
 import { acceptStreams } from "../state/accept-streams.ts";
+import type { ClusterState } from "../state/cluster-state.ts";
 import type { Ledger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
-import type { Picture } from "../state/picture.ts";
 import type { LeftOver } from "./recovery-request.ts";
 import { settleRestored } from "./settle-restored.ts";
 
@@ -26,20 +26,23 @@ export interface RememberedLook {
  */
 export async function rememberLook(
   path: string,
-  picture: Picture,
+  clusterState: ClusterState,
   { covers, saved, accept }: LookContext,
 ): Promise<RememberedLook> {
   let settled: readonly LeftOver[] = [];
   const ledger = await changeLedgerFile(path, (known) => {
-    refuseForeignLedger(path, known, picture);
-    const restored = settleRestored(known, picture.later, covers);
+    refuseForeignLedger(path, known, clusterState);
+    const restored = settleRestored(known, clusterState.later, covers);
     settled = restored.settled.map((key) => ({
       step: `restore:${key}`,
       text: `${key} was restored by a run that was interrupted, and has received messages since`,
       cure: "Check that all its consumers exist.",
     }));
     const { ledger: before } = restored;
-    return mergeLedger(accept.length === 0 ? before : acceptStreams(before, accept, picture.later, saved), picture);
+    return mergeLedger(
+      accept.length === 0 ? before : acceptStreams(before, accept, clusterState.later, saved),
+      clusterState,
+    );
   });
   return { ledger, settled };
 }

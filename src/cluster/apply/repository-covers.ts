@@ -5,7 +5,7 @@ import { isDamage } from "../../repository/read-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
-import { settingsOf } from "../observe/picture-stream.ts";
+import { settingsOf } from "../observe/describe-stream.ts";
 import type { BackupCover } from "../plan/plan-request.ts";
 
 /** A backup that is in a repository. Its record says all that a plan needs, so no message was read. */

@@ -1,7 +1,7 @@
 import type { Session } from "../../jetstream/session.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import { byAccount, nameless } from "../state/by-account.ts";
-import type { Sample } from "../state/picture.ts";
+import type { Sample } from "../state/cluster-state.ts";
 import type { RecoveryRequest } from "./recovery-request.ts";
 
 type Sessions = Pick<RecoveryRequest, "account" | "others">;

@@ -24,8 +24,8 @@ function settle(
     streams: [{ ...stream, state }],
     memory: [remembered("ONE", ["n3"], { deletedAt: before(70_000), restoringAt: before(60_000) })],
   };
-  const { ledger, picture } = sketchRequest(situation);
-  const { ledger: changed, settled } = settleRestored(ledger, picture.later, [backup("ONE")]);
+  const { ledger, clusterState } = sketchRequest(situation);
+  const { ledger: changed, settled } = settleRestored(ledger, clusterState.later, [backup("ONE")]);
   return { settled, restoring: findStream(changed, "APP", "ONE")?.restoringAt ?? null };
 }
 

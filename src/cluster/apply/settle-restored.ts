@@ -1,10 +1,10 @@
 import { forDebt } from "../plan/best-backup.ts";
 import { noteDone } from "../plan/note-done.ts";
 import type { BackupCover } from "../plan/plan-request.ts";
+import type { Sample } from "../state/cluster-state.ts";
 import { knownOr } from "../state/known.ts";
 import { type Ledger, streamKey, withStream } from "../state/ledger.ts";
 import { restoredUpTo } from "../state/owed-restores.ts";
-import type { Sample } from "../state/picture.ts";
 import { reusesSequences } from "../state/stream-identity.ts";
 
 /**

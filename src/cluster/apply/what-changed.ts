@@ -1,7 +1,7 @@
 import type { PlanStep } from "../plan/cluster-plan.ts";
+import type { Sample } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
-import type { Sample } from "../state/picture.ts";
 
 /** The most streams that are named. */
 const shown = 3;

@@ -8,12 +8,12 @@ import type { RecoveryEvent, RecoveryRequest, StepRecord } from "../apply/recove
 import { livingPeers } from "../diagnose/living-peers.ts";
 import { mergeLedgerFile, readLedgerFile } from "../ledger/ledger-file.ts";
 import { recoveryPlaces } from "../ledger/recovery-places.ts";
-import { defaultGapMs } from "../observe/take-picture.ts";
+import { defaultGapMs } from "../observe/read-cluster-state.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import { defaultThresholds, noWords, type PlanRequest } from "../plan/plan-request.ts";
+import type { ObservedStream, Sample } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { emptyLedger } from "../state/ledger.ts";
-import type { Sample, StreamPicture } from "../state/picture.ts";
 import { type ChangeOutcome, changeFormat } from "./change-outcome.ts";
 import { planChange } from "./plan-change.ts";
 import type { ChangePlan, StreamChange } from "./stream-change.ts";
@@ -128,15 +128,15 @@ async function plan(
     earlier: null,
     later: await observer.look(),
   } as const;
-  planChange({ ...asked, picture: first, ledger: emptyLedger, now: first.later.takenAt }, change);
-  const picture = await observer.picture(gapMs ?? (change.verb === "step-down" ? lightGapMs : defaultGapMs));
-  // Without the system account, the picture is incomplete and must not be added to the ledger.
-  const known = system ? await mergeLedgerFile(ledger, picture) : ((await readLedgerFile(ledger)) ?? emptyLedger);
-  return { ...asked, picture, ledger: known, now: new Date().toISOString() };
+  planChange({ ...asked, clusterState: first, ledger: emptyLedger, now: first.later.takenAt }, change);
+  const clusterState = await observer.clusterState(gapMs ?? (change.verb === "step-down" ? lightGapMs : defaultGapMs));
+  // Without the system account, the cluster state is incomplete and must not be added to the ledger.
+  const known = system ? await mergeLedgerFile(ledger, clusterState) : ((await readLedgerFile(ledger)) ?? emptyLedger);
+  return { ...asked, clusterState, ledger: known, now: new Date().toISOString() };
 }
 
 /** The step's stream in a look. */
-function streamIn(look: Sample | undefined, { target }: PlanStep): StreamPicture | undefined {
+function streamIn(look: Sample | undefined, { target }: PlanStep): ObservedStream | undefined {
   const account = look?.accounts.find(({ name }) => name === target.account);
   return account?.streams.find(({ name }) => name === target.stream);
 }
@@ -161,9 +161,9 @@ function missingReplicas({ last }: ClusterObserver, step: PlanStep): readonly st
 }
 
 /** Why a step-down did not lead to the intended leader. Null if it did. */
-function missedLeader(step: PlanStep, leader: string | null, { picture }: PlanRequest): string | null {
+function missedLeader(step: PlanStep, leader: string | null, { clusterState }: PlanRequest): string | null {
   if (step.kind !== "step-down") return null;
-  const before = streamIn(picture.later, step);
+  const before = streamIn(clusterState.later, step);
   const { preferred } = step.arguments;
   if (preferred !== null)
     return leader === preferred ? null : `${leader ?? "No server"} is the leader now, not ${preferred}.`;

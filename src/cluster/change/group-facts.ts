@@ -20,7 +20,7 @@ export const block = (code: string, text: string, hint: string): Blocker => ({ c
 
 /** Why no other server can take a replica; empty: one can, or the servers could not be asked. */
 export function noCandidate(view: View, stream: StreamHealth, drops = ""): readonly Blocker[] {
-  if (!isKnown(view.request.picture.later.sight.system)) return [];
+  if (!isKnown(view.request.clusterState.later.sight.system)) return [];
   const { names, refusals, need } = candidates(view, stream, stream.group ?? []);
   if (names.length > 0) return [];
   const why = refusals.length > 0 ? ` (${refusals.join("; ")})` : "";
@@ -58,7 +58,7 @@ export function memberOf(
  * leader's report counts.
  */
 export function keepingUp(view: View, { peers, alive, leader, group }: StreamHealth): readonly string[] {
-  const asked = isKnown(view.request.picture.later.sight.system);
+  const asked = isKnown(view.request.clusterState.later.sight.system);
   const answers = (name: string): boolean => !asked || alive.includes(name);
   if (peers.length === 0) return (group ?? []).filter(answers);
   return peers.flatMap(({ name, standing }) => {

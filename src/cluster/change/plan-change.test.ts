@@ -1,10 +1,15 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { type PeerSketch, sketchPicture, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
+import {
+  type PeerSketch,
+  sketchClusterState,
+  sketchSample,
+  sketchStream,
+} from "../../../test/support/sketch-cluster.ts";
 import { isRelightError } from "../../errors.ts";
 import { defaultThresholds, noWords, type PlanRequest } from "../plan/plan-request.ts";
+import type { ObservedStream, Sample } from "../state/cluster-state.ts";
 import { emptyLedger } from "../state/ledger.ts";
-import type { Sample, StreamPicture } from "../state/picture.ts";
 import { planChange } from "./plan-change.ts";
 import type { ChangePlan, StreamChange } from "./stream-change.ts";
 
@@ -12,7 +17,7 @@ interface Situation {
   readonly servers?: readonly string[];
   readonly peers?: readonly PeerSketch[];
   readonly version?: string;
-  readonly stream?: Partial<StreamPicture>;
+  readonly stream?: Partial<ObservedStream>;
   readonly sample?: Partial<Sample>;
 }
 
@@ -32,7 +37,7 @@ function requestOf({
     servers: plain.servers.map((server) => (server.answers === true ? { ...server, version } : server)),
   };
   return {
-    picture: sketchPicture(look),
+    clusterState: sketchClusterState(look),
     ledger: emptyLedger,
     backups: [],
     words: noWords,

@@ -36,7 +36,7 @@ const verbs: { readonly [Verb in StreamChange["verb"]]: PlanVerb<Verb> } = {
 
 /** Finds the stream in the account of the credential. Other accounts may have one of the same name. */
 function findStream(view: View, name: string): StreamHealth {
-  const { later } = view.request.picture;
+  const { later } = view.request.clusterState;
   const own = isKnown(later.sight.account) ? later.sight.account : null;
   const named = view.streams.filter((stream) => stream.name === name && stream.seen !== null);
   const found =
@@ -68,7 +68,7 @@ function generalBlockers(view: View, stream: StreamHealth, change: StreamChange)
     );
   }
   if (change.verb === "step-down") return found;
-  if (!isKnown(view.request.picture.later.sight.system)) {
+  if (!isKnown(view.request.clusterState.later.sight.system)) {
     const hint =
       "Give a credential of the system account: --system-context, --system-creds, --system-nkey or --system-user.";
     found.push(

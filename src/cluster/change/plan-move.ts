@@ -8,7 +8,7 @@ import { block, memberOf, noCandidate, type PlanVerb, placesOf, possibleServers 
 export const planMove: PlanVerb<"move"> = (view, stream, change, blockers) => {
   const { key, group, account, name, alive, wanted } = stream;
   const { server, peer } = memberOf(view, stream, change.server);
-  if (!alive.includes(server) && isKnown(view.request.picture.later.sight.system)) {
+  if (!alive.includes(server) && isKnown(view.request.clusterState.later.sight.system)) {
     const hint = `A silent server cannot hand over its data. To replace the replica: ${shellCommand`relight stream cluster peer-remove ${name} ${server}`}`;
     blockers.push(
       block("silent", `${server} does not answer`, (group?.length ?? 0) > 1 ? hint : "Bring it back with its disk."),

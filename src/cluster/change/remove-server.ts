@@ -14,13 +14,13 @@ import type { RecoveryRequest } from "../apply/recovery-request.ts";
 import { openSharedRecovery } from "../apply/share-recovery.ts";
 import { mergeLedgerFile, readLedgerFile } from "../ledger/ledger-file.ts";
 import { recoveryPlaces } from "../ledger/recovery-places.ts";
-import { defaultGapMs } from "../observe/take-picture.ts";
+import { defaultGapMs } from "../observe/read-cluster-state.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
 import { defaultThresholds, type OperatorWords, type PlanRequest } from "../plan/plan-request.ts";
+import type { ClusterState, Sample } from "../state/cluster-state.ts";
 import { isUnknown, type UnknownReason } from "../state/known.ts";
 import { emptyLedger } from "../state/ledger.ts";
-import type { Picture, Sample } from "../state/picture.ts";
 import { type ChangeOutcome, changeFormat } from "./change-outcome.ts";
 import type { ChangeOptions } from "./change-stream.ts";
 import { judgeServerRemoval, type ServerRemoval } from "./server-removal.ts";
@@ -109,7 +109,7 @@ export async function removeServer(request: RemoveServerRequest, options: Change
       left: error === null ? leftOf(plan, null, step, request) : [],
     });
   }
-  const { earlier } = planned.picture;
+  const { earlier } = planned.clusterState;
   const { force: _, dryRun: _dry, gapMs: _gap, confirm: _confirm, server: _server, ...rest } = request;
   // Makes a new plan, because the cluster may have changed while the operator decided.
   const recovered = await recoverCluster(
@@ -168,27 +168,28 @@ async function judge(
   const known = (await readLedgerFile(path)) ?? emptyLedger;
   const once: PlanRequest = {
     ...asked,
-    picture: { format: "relight-cluster-picture", formatVersion: 1, earlier: null, later: first },
+    clusterState: { format: "relight-cluster-picture", formatVersion: 1, earlier: null, later: first },
     ledger: known,
     backups: [],
     now: first.takenAt,
   };
   if (judgeServerRemoval(word, once, planCluster(once)).server === null) throw unknown(word, once);
-  let picture = await observer.picture(gapMs);
+  let clusterState = await observer.clusterState(gapMs);
   // Servers on a busy machine may answer too late for a look.
-  for (let looks = 0; looks < 3 && isMetaSilent(picture); looks++) picture = await observer.picture(gapMs);
-  const ledger = await mergeLedgerFile(path, picture);
-  const { covers } = coversOfCluster(await proveCovers(found, picture.later), picture.later);
-  const planned: PlanRequest = { ...asked, picture, ledger, backups: covers, now: new Date().toISOString() };
+  for (let looks = 0; looks < 3 && isMetaSilent(clusterState); looks++)
+    clusterState = await observer.clusterState(gapMs);
+  const ledger = await mergeLedgerFile(path, clusterState);
+  const { covers } = coversOfCluster(await proveCovers(found, clusterState.later), clusterState.later);
+  const planned: PlanRequest = { ...asked, clusterState, ledger, backups: covers, now: new Date().toISOString() };
   return { planned, plan: planCluster(planned) };
 }
 
 const passing: ReadonlySet<UnknownReason> = new Set(["no-answer", "not-told"]);
-const isMetaSilent = ({ earlier, later }: Picture): boolean =>
+const isMetaSilent = ({ earlier, later }: ClusterState): boolean =>
   [earlier, later].some((sample) => sample !== null && isUnknown(sample.meta) && passing.has(sample.meta.unseen));
 
-function unknown(word: string, { picture, ledger }: PlanRequest): RelightError {
-  const names = [...new Set([...picture.later.servers, ...ledger.servers].map(({ name }) => name))].sort();
+function unknown(word: string, { clusterState, ledger }: PlanRequest): RelightError {
+  const names = [...new Set([...clusterState.later.servers, ...ledger.servers].map(({ name }) => name))].sort();
   return new RelightError("USAGE", `no server ${word} is known in this cluster`, {
     hint: `Known servers: ${names.join(", ")}.`,
   });

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { sketchPeer, sketchPicture, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
+import { sketchClusterState, sketchPeer, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
 import { remembered } from "../../../test/support/sketch-situation.ts";
 import { examine } from "../doctor/examine.ts";
+import type { ObservedConsumer, Sample } from "../state/cluster-state.ts";
 import { isKnown, type Unknown } from "../state/known.ts";
 import { emptyLedger, type Ledger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
-import type { ConsumerPicture, Sample } from "../state/picture.ts";
 import { clusterStatus, isPlainlyHealthy } from "./cluster-status.ts";
 
 const three = ["n1", "n2", "n3"];
@@ -14,7 +14,7 @@ const good = sketchStream("GOOD", { peers: ["+n1", "+n2", "+n3"], leader: "n1" }
 const healthy = sketchSample(three, [good]);
 const blind: Unknown = { unseen: "no-system-credential" };
 
-const consumer = (name: string, leader: string | null): ConsumerPicture => ({
+const consumer = (name: string, leader: string | null): ObservedConsumer => ({
   name,
   durable: true,
   replicas: 3,
@@ -29,7 +29,7 @@ const consumer = (name: string, leader: string | null): ConsumerPicture => ({
 
 describe("clusterStatus", () => {
   it("is green if all is well", () => {
-    const status = clusterStatus(sketchPicture(healthy));
+    const status = clusterStatus(sketchClusterState(healthy));
     assert.equal(status.light, "green");
     assert.equal(status.meta.reason, "n1 leads; 3 of 3 members answer, 2 are needed");
     assert.equal(status.meta.slack, 1);
@@ -44,14 +44,14 @@ describe("clusterStatus", () => {
     const sample = sketchSample(three, [good, one]);
     const ledger = { ...emptyLedger, streams: [remembered("ONE", ["n2"])] };
     assert.ok(isPlainlyHealthy(sample) && !isPlainlyHealthy(sample, ledger));
-    const [emptied, other] = clusterStatus(sketchPicture(sample), ledger).streams;
+    const [emptied, other] = clusterStatus(sketchClusterState(sample), ledger).streams;
     assert.deepEqual([emptied?.stream, emptied?.light, other?.light], ["ONE", "red", "green"]);
     assert.match(
       emptied?.reason ?? "",
       /held sequences up to 500 on .*, but is empty now, with the same creation time/,
     );
     // One look alone may see it while it passes.
-    assert.equal(clusterStatus(sketchPicture(sample, null), ledger).streams[0]?.light, "yellow");
+    assert.equal(clusterStatus(sketchClusterState(sample, null), ledger).streams[0]?.light, "yellow");
   });
 
   it("puts the worst first, with the servers' own reports", () => {
@@ -60,7 +60,7 @@ describe("clusterStatus", () => {
     const sample = sketchSample(["n1", "n2", "!n3"], [short, lost]);
     assert.ok(isKnown(sample.meta));
     const peers = [sketchPeer("+n1"), sketchPeer("+n2"), sketchPeer("xn3")];
-    const status = clusterStatus(sketchPicture({ ...sample, meta: { ...sample.meta, peers } }));
+    const status = clusterStatus(sketchClusterState({ ...sample, meta: { ...sample.meta, peers } }));
     assert.deepEqual(
       status.streams.map(({ stream, light }) => [stream, light]),
       [
@@ -76,15 +76,15 @@ describe("clusterStatus", () => {
   it("reports a removed server that is back, even if it says that it is healthy; so does the doctor", () => {
     assert.ok(isKnown(healthy.meta));
     const without = { ...healthy, meta: { ...healthy.meta, size: 2, peers: [sketchPeer("+n1"), sketchPeer("+n2")] } };
-    const ledger = mergeLedger(emptyLedger, sketchPicture(healthy));
+    const ledger = mergeLedger(emptyLedger, sketchClusterState(healthy));
     const removed: Ledger = {
       ...ledger,
       servers: ledger.servers.map((one) => (one.name === "n3" ? { ...one, removedAt: "2025-12-31T00:00:00Z" } : one)),
     };
     const told = (sample: Sample, known?: Ledger): readonly unknown[] => {
-      const status = clusterStatus(sketchPicture(sample), known);
+      const status = clusterStatus(sketchClusterState(sample), known);
       const n3 = status.servers.find(({ server }) => server === "n3");
-      const { findings } = examine(sketchPicture(sample), { now: sample.takenAt, ledger: known });
+      const { findings } = examine(sketchClusterState(sample), { now: sample.takenAt, ledger: known });
       const about = findings
         .filter(({ id }) => id === "D6" || id === "D14")
         .filter(({ evidence }) => evidence.some((line) => /^n3\b/.test(line)));
@@ -102,7 +102,7 @@ describe("clusterStatus", () => {
 
   it("is red if a stream works but one of its consumers does not", () => {
     const stream = { ...good, consumers: [consumer("billing", null), consumer("mail", "n2")] };
-    const [status] = clusterStatus(sketchPicture(sketchSample(three, [stream]))).streams;
+    const [status] = clusterStatus(sketchClusterState(sketchSample(three, [stream]))).streams;
     assert.equal(status?.light, "red");
     assert.deepEqual(status?.leaderlessConsumers, ["billing"]);
     assert.match(status?.reason ?? "", /1 of its consumers has no leader$/);
@@ -114,7 +114,7 @@ describe("clusterStatus", () => {
       sight: { system: blind, allServersAnswered: blind, account: "APP", others: [] },
       meta: blind,
     };
-    const status = clusterStatus(sketchPicture(sample, null));
+    const status = clusterStatus(sketchClusterState(sample, null));
     assert.deepEqual([status.light, status.meta.light], ["green", "unknown"]);
     assert.match(status.notSeen[0]?.cure ?? "", /--system-creds/);
   });
@@ -122,7 +122,7 @@ describe("clusterStatus", () => {
   it("knows a standalone server", () => {
     const alone = sketchStream("ONE", { peers: ["+n1"], leader: "n1" });
     const status = clusterStatus(
-      sketchPicture({ ...sketchSample(["n1"], [alone]), meta: { unseen: "not-told" } }, null),
+      sketchClusterState({ ...sketchSample(["n1"], [alone]), meta: { unseen: "not-told" } }, null),
     );
     assert.deepEqual([status.light, status.meta.reason], ["green", "none, this is a standalone server"]);
   });
@@ -131,7 +131,7 @@ describe("clusterStatus", () => {
     assert.ok(isKnown(healthy.meta));
     const meta = { ...healthy.meta, leader: null, whyNoLeader: "no server that answers knows a leader" };
     const accounts = [{ name: "APP", inventory: { unseen: "no-answer" } as const, streams: [good] }];
-    const status = clusterStatus(sketchPicture({ ...healthy, meta, accounts }));
+    const status = clusterStatus(sketchClusterState({ ...healthy, meta, accounts }));
     assert.equal(status.meta.light, "red");
     assert.match(status.notSeen[0]?.what ?? "", /^the list of streams of account APP/);
     assert.match(status.notSeen[0]?.cure ?? "", /for the meta group to elect a leader$/);

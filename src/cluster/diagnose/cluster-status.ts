@@ -1,8 +1,8 @@
 import { type BlindSpot, blindSpots } from "../state/blind-spots.ts";
+import type { ClusterState, Sample } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { emptyLedger, type Ledger } from "../state/ledger.ts";
 import { byLight, type Light, worstLight } from "../state/light.ts";
-import type { Picture, Sample } from "../state/picture.ts";
 import { type Regression, regressions } from "../state/regressions.ts";
 import { streamIn } from "../state/stream-in.ts";
 import { diagnoseMeta, type MetaVerdict } from "./diagnose-meta.ts";
@@ -45,16 +45,16 @@ const lights: Readonly<Record<StreamState, Light>> = {
 };
 
 /**
- * The traffic lights for a picture. The ledger tells which servers were removed, and which streams hold less than
+ * The traffic lights for a cluster state. The ledger tells which servers were removed, and which streams hold less than
  * before.
  */
-export function clusterStatus(picture: Picture, ledger: Ledger = emptyLedger): ClusterStatus {
-  const { later } = picture;
-  const less = regressions(ledger, picture);
+export function clusterStatus(clusterState: ClusterState, ledger: Ledger = emptyLedger): ClusterStatus {
+  const { later } = clusterState;
+  const less = regressions(ledger, clusterState);
   const meta = diagnoseMeta(later);
   const servers = later.servers.map((server) => diagnoseServer(server, later, ledger));
-  const streams = diagnoseStreams(picture).map((verdict) => worseFor(streamStatus(verdict, picture), less));
-  // A stable sort: within one light they stay in the picture's order.
+  const streams = diagnoseStreams(clusterState).map((verdict) => worseFor(streamStatus(verdict, clusterState), less));
+  // A stable sort: within one light they stay in the cluster state's order.
   streams.sort((a, b) => byLight(a.light, b.light));
   // Without a system credential Relight knows nothing about the servers. `notSeen` says so.
   const blind = !isKnown(later.sight.system);
@@ -76,7 +76,7 @@ function worseFor(status: StreamStatus, less: readonly Regression[]): StreamStat
   return { ...status, light: sign.certain ? "red" : "yellow", reason: `${sign.text}; ${status.reason}` };
 }
 
-function streamStatus(verdict: StreamVerdict, { earlier, later }: Picture): StreamStatus {
+function streamStatus(verdict: StreamVerdict, { earlier, later }: ClusterState): StreamStatus {
   const stream = streamIn(later, verdict.account, verdict.stream);
   const state = stream && isKnown(stream.state) ? stream.state : undefined;
   const leaderless = stream ? silentConsumers(stream, streamIn(earlier, verdict.account, verdict.stream)) : [];
@@ -104,6 +104,11 @@ function streamStatus(verdict: StreamVerdict, { earlier, later }: Picture): Stre
 
 /** Whether one look already shows that all is well, so that a second one is not needed. */
 export function isPlainlyHealthy(sample: Sample, ledger?: Ledger): boolean {
-  const picture: Picture = { format: "relight-cluster-picture", formatVersion: 1, earlier: null, later: sample };
-  return clusterStatus(picture, ledger).light === "green";
+  const clusterState: ClusterState = {
+    format: "relight-cluster-picture",
+    formatVersion: 1,
+    earlier: null,
+    later: sample,
+  };
+  return clusterStatus(clusterState, ledger).light === "green";
 }

@@ -1,7 +1,7 @@
 import { nameList } from "../../text.ts";
+import type { Sample } from "../state/cluster-state.ts";
 import { isKnown, isUnknown } from "../state/known.ts";
 import type { Light } from "../state/light.ts";
-import type { Sample } from "../state/picture.ts";
 import { slackOf } from "../state/quorum.ts";
 import { claimants } from "./meta-health.ts";
 

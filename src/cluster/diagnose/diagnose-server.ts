@@ -1,8 +1,8 @@
+import type { Sample } from "../state/cluster-state.ts";
 import { isKnown, isUnknown } from "../state/known.ts";
 import type { Ledger } from "../state/ledger.ts";
 import type { Light } from "../state/light.ts";
-import type { Sample } from "../state/picture.ts";
-import type { ServerPicture } from "../state/server-picture.ts";
+import type { ObservedServer } from "../state/observed-server.ts";
 import { removedAndBack } from "./removed-and-back.ts";
 
 export type ServerCondition =
@@ -41,7 +41,7 @@ const lights: Readonly<Record<ServerCondition, Light>> = {
 };
 
 /** The condition of one server. `ledger` tells which servers were removed. */
-export function diagnoseServer(server: ServerPicture, sample: Sample, ledger?: Ledger): ServerVerdict {
+export function diagnoseServer(server: ObservedServer, sample: Sample, ledger?: Ledger): ServerVerdict {
   const { meta, servers } = sample;
   const verdict = (condition: ServerCondition, reason: string): ServerVerdict => {
     return { server: server.name, light: lights[condition], condition, reason };

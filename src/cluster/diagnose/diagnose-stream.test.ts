@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { sketchPeer, sketchPicture, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
+import { sketchClusterState, sketchPeer, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
 import type { PeerHealth } from "../../jetstream/keeps-up.ts";
+import type { ObservedReplica, ObservedStream, Sight } from "../state/cluster-state.ts";
 import { isKnown, type Unknown } from "../state/known.ts";
-import type { ReplicaPicture, Sight, StreamPicture } from "../state/picture.ts";
 import { diagnoseStream, diagnoseStreams, type StreamState } from "./diagnose-stream.ts";
 
 const three = ["n1", "n2", "n3"];
@@ -12,7 +12,7 @@ const twoDown = ["n1", "!n2", "!n3"];
 const whole = { peers: ["+n1", "+n2", "+n3"], leader: "n1" } as const;
 const unseen: Unknown = { unseen: "no-answer" };
 /** A stream whose INFO was not answered. */
-const dead: Partial<StreamPicture> = {
+const dead: Partial<ObservedStream> = {
   answer: { kind: "timeout" },
   config: unseen,
   leader: unseen,
@@ -21,7 +21,7 @@ const dead: Partial<StreamPicture> = {
   state: unseen,
 };
 const settings = sketchStream("S", whole).config;
-const replica = (server: string): ReplicaPicture => ({
+const replica = (server: string): ObservedReplica => ({
   server,
   state: { messages: 10, bytes: 100, firstSeq: 1, lastSeq: 10, deleted: 0 },
   lost: 0,
@@ -37,7 +37,7 @@ const blind: Sight = {
 interface Case {
   readonly title: string;
   readonly servers?: readonly string[];
-  readonly stream: StreamPicture;
+  readonly stream: ObservedStream;
   readonly sight?: Sight;
   readonly state: StreamState;
   readonly reason: RegExp;
@@ -204,8 +204,8 @@ describe("diagnoseStreams", () => {
   it("says whether both samples agree", () => {
     const good = sketchSample(three, [sketchStream("S", whole)]);
     const bad = sketchSample(oneDown, [sketchStream("S", whole)]);
-    const settled = [sketchPicture(bad), sketchPicture(bad, good), sketchPicture(bad, null)].map(
-      (picture) => diagnoseStreams(picture)[0]?.settled,
+    const settled = [sketchClusterState(bad), sketchClusterState(bad, good), sketchClusterState(bad, null)].map(
+      (clusterState) => diagnoseStreams(clusterState)[0]?.settled,
     );
     assert.deepEqual(settled, [true, false, null]);
   });

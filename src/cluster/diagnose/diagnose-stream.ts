@@ -1,8 +1,8 @@
 import { nameList } from "../../text.ts";
+import type { ClusterState, Sample } from "../state/cluster-state.ts";
 import { isKnown, isUnknown, knownOr } from "../state/known.ts";
-import type { Picture, Sample } from "../state/picture.ts";
+import type { ObservedStream } from "../state/observed-stream.ts";
 import { quorumOf, slackOf } from "../state/quorum.ts";
-import type { StreamPicture } from "../state/stream-picture.ts";
 import { livingPeers } from "./living-peers.ts";
 import { streamCondition, votersOf } from "./stream-condition.ts";
 
@@ -35,8 +35,8 @@ export interface StreamVerdict {
 }
 
 /** The state of every stream in the later look, in its order. */
-export function diagnoseStreams(picture: Picture): readonly StreamVerdict[] {
-  const { earlier, later } = picture;
+export function diagnoseStreams(clusterState: ClusterState): readonly StreamVerdict[] {
+  const { earlier, later } = clusterState;
   return later.accounts.flatMap(({ name, streams }) => {
     const before = earlier?.accounts.find((account) => account.name === name)?.streams ?? [];
     return streams.map((stream): StreamVerdict => {
@@ -52,7 +52,7 @@ export function diagnoseStreams(picture: Picture): readonly StreamVerdict[] {
 type Verdict = Omit<StreamVerdict, "settled">;
 
 /** The state of one stream in one look. */
-export function diagnoseStream(stream: StreamPicture, sample: Sample): Verdict {
+export function diagnoseStream(stream: ObservedStream, sample: Sample): Verdict {
   const { down, behind, alive } = livingPeers(stream, sample);
   const verdict = (state: StreamState, reason: string): Verdict => {
     return { account: stream.account, stream: stream.name, state, reason, down, behind };
@@ -101,7 +101,7 @@ interface Led {
 }
 
 /** Describes a stream with a leader, which can be read and written. */
-function describeLed(stream: StreamPicture, { down, behind, wanted, peers }: Led): readonly [StreamState, string] {
+function describeLed(stream: ObservedStream, { down, behind, wanted, peers }: Led): readonly [StreamState, string] {
   const faults: string[] = [];
   if (down.length > 0) {
     const last = peers !== undefined && slackOf(peers, peers - down.length) === 0 ? ", one more loss stops it" : "";
@@ -124,7 +124,7 @@ function describeLed(stream: StreamPicture, { down, behind, wanted, peers }: Led
 }
 
 /** Describes a stream without a leader that no living server is known to hold. */
-function describeUnheld(stream: StreamPicture, { sight, servers }: Sample): readonly [StreamState, string] {
+function describeUnheld(stream: ObservedStream, { sight, servers }: Sample): readonly [StreamState, string] {
   const { answer, replicas } = stream;
   if (answer.kind === "offline") {
     return ["gone", "every server that holds it is offline"];

@@ -1,9 +1,9 @@
 import { keepsUp } from "../../jetstream/keeps-up.ts";
+import type { Sample } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
-import type { Sample } from "../state/picture.ts";
+import type { ObservedPeer } from "../state/observed-server.ts";
+import type { ObservedStream } from "../state/observed-stream.ts";
 import { inContact } from "../state/quorum.ts";
-import type { PeerPicture } from "../state/server-picture.ts";
-import type { StreamPicture } from "../state/stream-picture.ts";
 
 export interface LivingPeers {
   /** Names of the peers that are up. A peer without a known name is given by its id. */
@@ -18,10 +18,10 @@ export interface LivingPeers {
  * notices a missing follower only after 10 s, and calls it offline after minutes. If servers cannot be asked, the
  * leader's report decides.
  */
-export function livingPeers(stream: StreamPicture, sample: Sample): LivingPeers {
+export function livingPeers(stream: ObservedStream, sample: Sample): LivingPeers {
   const replicas = knownOr(stream.replicas, []);
   const answers = new Map(sample.servers.map((server) => [server.name, server.answers]));
-  const lives = (peer: PeerPicture): boolean => {
+  const lives = (peer: ObservedPeer): boolean => {
     const { name } = peer;
     if (name === null) return false;
     if (replicas.some(({ server }) => server === name)) return true;
@@ -31,7 +31,7 @@ export function livingPeers(stream: StreamPicture, sample: Sample): LivingPeers 
     return inContact(peer) ?? false;
   };
   if (!isKnown(stream.peers)) return { alive: replicas.map(({ server }) => server), down: [], behind: [] };
-  const label = ({ name, peer }: PeerPicture): string => name ?? `an unknown peer (${peer})`;
+  const label = ({ name, peer }: ObservedPeer): string => name ?? `an unknown peer (${peer})`;
   const alive = stream.peers.filter(lives);
   // Only a leader knows which followers are behind.
   const led = knownOr(stream.leader, null) !== null;

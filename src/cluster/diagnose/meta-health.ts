@@ -1,7 +1,7 @@
 import { nameList } from "../../text.ts";
+import type { ClusterState, ObservedMeta, Sample } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
-import type { MetaPicture, Picture, Sample } from "../state/picture.ts";
 import { quorumOf } from "../state/quorum.ts";
 import type { ServerHealth } from "./server-health.ts";
 
@@ -28,9 +28,10 @@ export interface MetaHealth {
   readonly changing: boolean;
 }
 
-export function metaHealth(picture: Picture, servers: ReadonlyMap<string, ServerHealth>): MetaHealth {
-  const later = isKnown(picture.later.meta) ? picture.later.meta : null;
-  const earlier = picture.earlier !== null && isKnown(picture.earlier.meta) ? picture.earlier.meta : null;
+export function metaHealth(clusterState: ClusterState, servers: ReadonlyMap<string, ServerHealth>): MetaHealth {
+  const later = isKnown(clusterState.later.meta) ? clusterState.later.meta : null;
+  const earlier =
+    clusterState.earlier !== null && isKnown(clusterState.earlier.meta) ? clusterState.earlier.meta : null;
   const all = [...servers.values()];
   const answers = all.filter(({ kind }) => kind === "alive" || kind === "starting");
   // Only a leader lists the members. Without one, all servers that answer count as members.
@@ -49,15 +50,15 @@ export function metaHealth(picture: Picture, servers: ReadonlyMap<string, Server
   });
   if (later === null || earlier === null) return judged("unknown", "the meta group was not seen in both looks");
   for (const [meta, sample] of [
-    [earlier, picture.earlier],
-    [later, picture.later],
+    [earlier, clusterState.earlier],
+    [later, clusterState.later],
   ] as const) {
     const rivals = claimants(meta);
     if (rivals.length > 1) {
       return judged("two-leaders", `${rivals.join(" and ")} both claim to lead the meta group (${sample?.takenAt})`);
     }
   }
-  if (sizesDiffer(later, picture.later)) {
+  if (sizesDiffer(later, clusterState.later)) {
     return judged("two-leaders", "the servers do not agree on the size of the meta group: there may be two groups");
   }
   if (later.leader === null && earlier.leader === null) {
@@ -80,7 +81,7 @@ export function metaHealth(picture: Picture, servers: ReadonlyMap<string, Server
 }
 
 /** Servers that claim to lead the meta group. */
-export function claimants(meta: MetaPicture): readonly string[] {
+export function claimants(meta: ObservedMeta): readonly string[] {
   return meta.claims.filter(({ server, leader }) => server === leader).map(({ server }) => server);
 }
 
@@ -88,7 +89,7 @@ export function claimants(meta: MetaPicture): readonly string[] {
  * Whether servers disagree on the size. Empty servers do not count: after the loss of a disk they report their
  * configured size.
  */
-function sizesDiffer(meta: MetaPicture, { servers }: Sample): boolean {
+function sizesDiffer(meta: ObservedMeta, { servers }: Sample): boolean {
   const isEmpty = (name: string): boolean => {
     const jetstream = servers.find((server) => server.name === name)?.jetstream;
     return jetstream !== undefined && isKnown(jetstream) && knownOr(jetstream.streams, 1) === 0;
@@ -100,7 +101,7 @@ function sizesDiffer(meta: MetaPicture, { servers }: Sample): boolean {
 
 /** Reasons why Relight must not do anything. */
 export function holdReasons(
-  picture: Picture,
+  clusterState: ClusterState,
   meta: MetaHealth,
   servers: ReadonlyMap<string, ServerHealth>,
 ): readonly string[] {
@@ -111,7 +112,7 @@ export function holdReasons(
       reasons.push(`${name} does not answer Relight, but the meta leader hears it: the network may be cut`);
     }
   }
-  reasons.push(...(picture.earlier === null ? [] : rivalLeaders(picture.earlier, picture.later)));
+  reasons.push(...(clusterState.earlier === null ? [] : rivalLeaders(clusterState.earlier, clusterState.later)));
   return reasons;
 }
 

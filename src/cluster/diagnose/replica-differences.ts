@@ -1,5 +1,5 @@
+import type { ObservedReplica, ObservedStream } from "../state/cluster-state.ts";
 import { knownOr } from "../state/known.ts";
-import type { ReplicaPicture, StreamPicture } from "../state/picture.ts";
 
 /** What is wrong with one replica of a stream, by the servers' own counters. */
 export interface ReplicaDifference {
@@ -11,9 +11,9 @@ export interface ReplicaDifference {
     | "messages"
     | "firstSeq"
     | "bytes";
-  readonly replica: ReplicaPicture;
+  readonly replica: ObservedReplica;
   /** null: there is no leader, or its server did not report its replica. */
-  readonly leader: ReplicaPicture | null;
+  readonly leader: ObservedReplica | null;
 }
 
 const counters = ["messages", "firstSeq", "bytes"] as const;
@@ -26,8 +26,8 @@ const counters = ["messages", "firstSeq", "bytes"] as const;
  * leader show it. Lost messages count at once. Equal counters do not prove equal content. Pure.
  */
 export function replicaDifferences(
-  earlier: StreamPicture | null | undefined,
-  later: StreamPicture,
+  earlier: ObservedStream | null | undefined,
+  later: ObservedStream,
 ): readonly ReplicaDifference[] {
   const leader = leaderOf(later);
   const before = earlier && leader?.server === knownOr(earlier.leader, null) ? earlier : null;
@@ -39,7 +39,7 @@ export function replicaDifferences(
 }
 
 /** Whether a replica has the same counters as its leader in this look, or is only behind. */
-export function isLikeLeader(replica: ReplicaPicture, leader: ReplicaPicture): boolean {
+export function isLikeLeader(replica: ObservedReplica, leader: ObservedReplica): boolean {
   const { state: own } = replica;
   const { state: its } = leader;
   return (
@@ -64,9 +64,9 @@ export function differenceText({ kind, replica, leader }: ReplicaDifference): st
 }
 
 function lastingDifference(
-  replica: ReplicaPicture,
-  leader: ReplicaPicture,
-  before: StreamPicture,
+  replica: ObservedReplica,
+  leader: ObservedReplica,
+  before: ObservedStream,
 ): Exclude<ReplicaDifference["kind"], "lost"> | null {
   const own = replicaOn(before, replica.server)?.state;
   const its = replicaOn(before, leader.server)?.state;
@@ -83,11 +83,11 @@ function lastingDifference(
   );
 }
 
-export function replicaOn(stream: StreamPicture, server: string): ReplicaPicture | undefined {
+export function replicaOn(stream: ObservedStream, server: string): ObservedReplica | undefined {
   return knownOr(stream.replicas, []).find((replica) => replica.server === server);
 }
 
 /** The leader's own replica; null: there is no leader, or its server did not report it. */
-export function leaderOf(stream: StreamPicture): ReplicaPicture | null {
+export function leaderOf(stream: ObservedStream): ObservedReplica | null {
   return replicaOn(stream, knownOr(stream.leader, null) ?? "") ?? null;
 }

@@ -1,7 +1,7 @@
+import type { ClusterState, ObservedServer, Sample } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import type { Ledger } from "../state/ledger.ts";
 import { isMeant } from "../state/peer-id.ts";
-import type { Picture, Sample, ServerPicture } from "../state/picture.ts";
 import type { ClusterRules } from "../state/version-hazards.ts";
 
 /** The condition of a server, from both looks and the ledger. */
@@ -39,12 +39,12 @@ export interface ServerHealth {
   readonly byWord: boolean;
   /** When Relight removed it; null: it did not, or without effect: the server is silent but still a member. */
   readonly removedAt: string | null;
-  readonly seen: ServerPicture | null;
+  readonly seen: ObservedServer | null;
 }
 
 /** The facts that decide whether a silent server counts as gone. */
 export interface SilenceFacts {
-  readonly picture: Picture;
+  readonly clusterState: ClusterState;
   readonly ledger: Ledger;
   /** `gone`: servers that will not come back, as the operator says. */
   readonly words: { readonly gone: readonly string[] };
@@ -55,8 +55,8 @@ export interface SilenceFacts {
 }
 
 export function healthOfServers(facts: SilenceFacts, rules: ClusterRules): ReadonlyMap<string, ServerHealth> {
-  const { picture, ledger, words, thresholds, now } = facts;
-  const { later } = picture;
+  const { clusterState, ledger, words, thresholds, now } = facts;
+  const { later } = clusterState;
   const remembered = new Map(ledger.servers.map((server) => [server.name, server]));
   const names = new Map<string, string>();
   for (const { name, peer } of ledger.servers) names.set(name, peer);
@@ -72,7 +72,7 @@ export function healthOfServers(facts: SilenceFacts, rules: ClusterRules): Reado
     const member = members.find((one) => one.peer === peer);
     const health = member && isKnown(member.standing) ? member.standing : null;
     const answers = seen !== null && knownOr(seen.answers, false);
-    const silentTwice = !answers && !answered(picture.earlier, name);
+    const silentTwice = !answers && !answered(clusterState.earlier, name);
     const heard = health !== null && !health.offline && (health.activeMs ?? Number.POSITIVE_INFINITY) < 10_000;
     const byWord = words.gone.some((word) => isMeant(word, { name, peer }));
     const offline = health?.offline ?? false;
@@ -89,7 +89,7 @@ export function healthOfServers(facts: SilenceFacts, rules: ClusterRules): Reado
     byName.set(name, {
       name,
       peer,
-      kind: answers ? answering(seen, picture) : silentTwice && heard ? "contradicted" : gone ? "gone" : "silent",
+      kind: answers ? answering(seen, clusterState) : silentTwice && heard ? "contradicted" : gone ? "gone" : "silent",
       member: member !== undefined,
       offline,
       silentSince,
@@ -104,7 +104,7 @@ export function healthOfServers(facts: SilenceFacts, rules: ClusterRules): Reado
   return byName;
 }
 
-function answering(seen: ServerPicture, { earlier, later }: Picture): "alive" | "starting" | "disabled" {
+function answering(seen: ObservedServer, { earlier, later }: ClusterState): "alive" | "starting" | "disabled" {
   const jetstream = knownOr(seen.jetstream, null);
   const errors = isKnown(seen.health) ? seen.health.errors.join("\n") : "";
   // Without a meta leader no server has contact with one, so that does not mean that it is still starting.

@@ -3,11 +3,11 @@ import { describe, it } from "node:test";
 import { sketchStream } from "../../../test/support/sketch-cluster.ts";
 import { consumer } from "../../../test/support/sketch-health.ts";
 import type { Known, UnknownReason } from "../state/known.ts";
-import type { StreamPicture } from "../state/stream-picture.ts";
+import type { ObservedStream } from "../state/observed-stream.ts";
 import { silentConsumers } from "./silent-consumers.ts";
 
 const unknown = (reason: UnknownReason): Known<string | null> => ({ unseen: reason });
-const led = (leader: Known<string | null>): StreamPicture =>
+const led = (leader: Known<string | null>): ObservedStream =>
   sketchStream("S", { peers: ["+n1"], leader: "n1" }, { consumers: [{ ...consumer, leader }] });
 
 describe("silentConsumers", () => {

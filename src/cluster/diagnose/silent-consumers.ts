@@ -1,5 +1,5 @@
 import { isKnown, type UnknownReason } from "../state/known.ts";
-import type { ConsumerPicture, StreamPicture } from "../state/stream-picture.ts";
+import type { ObservedConsumer, ObservedStream } from "../state/observed-stream.ts";
 
 /** A consumer that was asked and did not answer counts as dead. One that could not be asked does not. */
 const mute: readonly UnknownReason[] = ["no-answer", "refused"];
@@ -8,7 +8,7 @@ const mute: readonly UnknownReason[] = ["no-answer", "refused"];
  * Names of a stream's consumers that deliver nothing: they have no leader, or did not answer. The latter must also be
  * true in the earlier look (`before`), if there is one, because a busy server may answer late once.
  */
-export function silentConsumers({ consumers }: StreamPicture, before?: StreamPicture): readonly string[] {
+export function silentConsumers({ consumers }: ObservedStream, before?: ObservedStream): readonly string[] {
   if (!isKnown(consumers)) return [];
   const old = before && isKnown(before.consumers) ? before.consumers : undefined;
   return consumers
@@ -19,6 +19,6 @@ export function silentConsumers({ consumers }: StreamPicture, before?: StreamPic
     .map(({ name }) => name);
 }
 
-function isMute({ leader }: ConsumerPicture): boolean {
+function isMute({ leader }: ObservedConsumer): boolean {
   return isKnown(leader) ? leader === null : mute.includes(leader.unseen);
 }

@@ -1,4 +1,4 @@
-import type { ReplicaPicture } from "../state/picture.ts";
+import type { ObservedReplica } from "../state/cluster-state.ts";
 import { quorumOf } from "../state/quorum.ts";
 
 export type StreamCondition =
@@ -51,7 +51,7 @@ export function streamCondition({ size, alive, voters, led, behind, wanted }: Gr
  * How many living replicas can elect a leader. From 2.12 on a replica that came back empty has no vote while another
  * one has messages. On older versions it votes, and then there is a leader.
  */
-export function votersOf(alive: readonly string[], replicas: readonly ReplicaPicture[]): number {
+export function votersOf(alive: readonly string[], replicas: readonly ObservedReplica[]): number {
   const told = replicas.filter(({ server }) => alive.includes(server));
   const empty = told.filter(({ state }) => state.lastSeq === 0);
   return empty.length < told.length ? alive.length - empty.length : alive.length;

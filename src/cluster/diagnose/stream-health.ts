@@ -1,15 +1,15 @@
 import { keepsUp } from "../../jetstream/keeps-up.ts";
-import { isKnown, knownOr } from "../state/known.ts";
-import { type Ledger, type LedgerStream, streamKey } from "../state/ledger.ts";
 import type {
-  PeerPicture,
-  Picture,
-  ReplicaPicture,
+  ClusterState,
+  ObservedPeer,
+  ObservedReplica,
+  ObservedStream,
   Sample,
   StreamCounters,
-  StreamPicture,
   StreamSettings,
-} from "../state/picture.ts";
+} from "../state/cluster-state.ts";
+import { isKnown, knownOr } from "../state/known.ts";
+import { type Ledger, type LedgerStream, streamKey } from "../state/ledger.ts";
 import { quorumOf } from "../state/quorum.ts";
 import type { ClusterRules } from "../state/version-hazards.ts";
 import { differenceText, replicaDifferences } from "./replica-differences.ts";
@@ -39,11 +39,11 @@ export interface StreamHealth {
   /** How its replicas differ; empty: no difference was seen. */
   readonly divergence: readonly string[];
   /** Replicas that living servers reported; the one that reaches furthest comes first. */
-  readonly replicas: readonly ReplicaPicture[];
+  readonly replicas: readonly ObservedReplica[];
   readonly state: StreamCounters | null;
   readonly settings: StreamSettings | null;
-  readonly peers: readonly PeerPicture[];
-  readonly seen: StreamPicture | null;
+  readonly peers: readonly ObservedPeer[];
+  readonly seen: ObservedStream | null;
   readonly remembered: LedgerStream | null;
 }
 
@@ -52,8 +52,8 @@ interface KnownStream {
   readonly key: string;
   readonly account: string;
   readonly name: string;
-  readonly earlier: StreamPicture | null;
-  readonly later: StreamPicture | null;
+  readonly earlier: ObservedStream | null;
+  readonly later: ObservedStream | null;
   readonly remembered: LedgerStream | null;
 }
 
@@ -66,18 +66,20 @@ interface Surroundings {
 }
 
 export function healthOfStreams(
-  { picture, ledger }: { readonly picture: Picture; readonly ledger: Ledger },
+  { clusterState, ledger }: { readonly clusterState: ClusterState; readonly ledger: Ledger },
   servers: ReadonlyMap<string, ServerHealth>,
   { emptyReplicasOutvote }: Pick<ClusterRules, "emptyReplicasOutvote">,
   electionMs: number,
 ): readonly StreamHealth[] {
-  const overdue = emptyReplicasOutvote ? null : new Date(Date.parse(picture.later.takenAt) - electionMs).toISOString();
+  const overdue = emptyReplicasOutvote
+    ? null
+    : new Date(Date.parse(clusterState.later.takenAt) - electionMs).toISOString();
   const memory = new Map(ledger.streams.map((stream) => [streamKey(stream.account, stream.name), stream]));
-  const now = byKey(picture.later);
-  const then = picture.earlier === null ? new Map<string, StreamPicture>() : byKey(picture.earlier);
-  const surroundings = { servers, listing: serversThatList(picture, servers), overdue };
+  const now = byKey(clusterState.later);
+  const then = clusterState.earlier === null ? new Map<string, ObservedStream>() : byKey(clusterState.earlier);
+  const surroundings = { servers, listing: serversThatList(clusterState, servers), overdue };
   const complete = new Set(
-    picture.later.accounts.filter(({ inventory }) => isKnown(inventory)).map(({ name }) => name),
+    clusterState.later.accounts.filter(({ inventory }) => isKnown(inventory)).map(({ name }) => name),
   );
   const keys = new Map<string, { readonly account: string; readonly name: string }>([...memory, ...now]);
   return [...keys.entries()]
@@ -178,7 +180,10 @@ function findGroup(
 }
 
 /** Servers that listed their streams in every look. */
-function serversThatList({ earlier, later }: Picture, servers: ReadonlyMap<string, ServerHealth>): ReadonlySet<string> {
+function serversThatList(
+  { earlier, later }: ClusterState,
+  servers: ReadonlyMap<string, ServerHealth>,
+): ReadonlySet<string> {
   const samples = earlier === null ? [later] : [earlier, later];
   const lists = (sample: Sample, name: string): boolean => {
     const jetstream = sample.servers.find((one) => one.name === name)?.jetstream;
@@ -194,7 +199,7 @@ function serversThatList({ earlier, later }: Picture, servers: ReadonlyMap<strin
  */
 function serversLeft(
   remembered: LedgerStream | null,
-  seen: readonly (StreamPicture | null)[],
+  seen: readonly (ObservedStream | null)[],
   listing: ReadonlySet<string>,
 ): readonly string[] {
   if (remembered === null || remembered.deletedAt !== null || remembered.restoringAt !== null) return [];
@@ -203,7 +208,7 @@ function serversLeft(
   return remembered.servers.filter((server) => listing.has(server) && !holds(server));
 }
 
-function byKey(sample: Sample): ReadonlyMap<string, StreamPicture> {
+function byKey(sample: Sample): ReadonlyMap<string, ObservedStream> {
   return new Map(
     sample.accounts.flatMap((account) =>
       account.streams.map((stream) => [streamKey(account.name, stream.name), stream]),

@@ -3,7 +3,7 @@ import type { BackupCover } from "../plan/plan-request.ts";
 import type { Ledger } from "../state/ledger.ts";
 import type { VerifiedStream } from "../verify/verified-stream.ts";
 
-/** What some checks need besides a picture. Undefined: it was not given. */
+/** What some checks need besides a cluster state. Undefined: it was not given. */
 export interface Background {
   /** RFC 3339. */
   readonly now: string;

@@ -1,9 +1,9 @@
 import { beganAgain } from "../plan/less-than-backup.ts";
 import type { BackupCover } from "../plan/plan-request.ts";
 import { defaultThresholds } from "../plan/plan-request.ts";
+import { allStreams } from "../state/cluster-state.ts";
 import { knownOr } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
-import { allStreams } from "../state/picture.ts";
 import { type Check, finding, streamLabel } from "./finding.ts";
 
 /** D2: streams without a backup, with an old one, or with less than their backup. */

@@ -1,6 +1,6 @@
 import { type ReplicaDifference, replicaDifferences } from "../diagnose/replica-differences.ts";
-import type { ReplicaPicture, StreamPicture } from "../state/picture.ts";
-import { allStreams } from "../state/picture.ts";
+import type { ObservedReplica, ObservedStream } from "../state/cluster-state.ts";
+import { allStreams } from "../state/cluster-state.ts";
 import { type Check, finding, inEarlier, streamLabel } from "./finding.ts";
 
 /**
@@ -11,9 +11,9 @@ export const checkDivergence: Check = {
   id: "D9",
   title: "replicas that differ",
   needs: ["system-account", "two-looks"],
-  examine: (picture) => {
-    const found = allStreams(picture.later).flatMap((stream) =>
-      replicaDifferences(inEarlier(picture, stream), stream).map((difference) => ({ stream, ...difference })),
+  examine: (clusterState) => {
+    const found = allStreams(clusterState.later).flatMap((stream) =>
+      replicaDifferences(inEarlier(clusterState, stream), stream).map((difference) => ({ stream, ...difference })),
     );
     const lost = found.filter(({ kind }) => kind === "lost");
     const ahead = found.filter(({ kind }) => kind === "further");
@@ -40,8 +40,8 @@ export const checkDivergence: Check = {
   },
 };
 
-function compared({ stream, kind, replica, leader }: ReplicaDifference & { readonly stream: StreamPicture }): string {
-  const show = ({ server, state }: ReplicaPicture): string => {
+function compared({ stream, kind, replica, leader }: ReplicaDifference & { readonly stream: ObservedStream }): string {
+  const show = ({ server, state }: ObservedReplica): string => {
     const size = kind === "bytes" ? `, ${state.bytes} bytes` : "";
     return `${server} has ${state.messages} messages, ${state.firstSeq} to ${state.lastSeq}${size}`;
   };

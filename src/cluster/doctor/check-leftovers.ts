@@ -1,5 +1,5 @@
 import { originOf } from "../../jetstream/restore-leftovers.ts";
-import { allStreams } from "../state/picture.ts";
+import { allStreams } from "../state/cluster-state.ts";
 import { type Check, streamLabel } from "./finding.ts";
 
 /** D19: streams that a killed restore of a stream in memory leaves behind. Nobody uses them, and they take room. */

@@ -1,8 +1,8 @@
 import { removedAndBack } from "../diagnose/removed-and-back.ts";
+import type { Sample } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
 import type { Ledger } from "../state/ledger.ts";
-import type { Sample } from "../state/picture.ts";
-import type { MetaPicture } from "../state/server-picture.ts";
+import type { ObservedMeta } from "../state/observed-server.ts";
 import { type Check, type Finding, finding } from "./finding.ts";
 
 /** D6: a meta group without a leader, with unknown members, of an even size, or without some of the servers. */
@@ -13,7 +13,7 @@ export const checkMembers: Check = {
   examine: ({ later }, { ledger }) => (isKnown(later.meta) ? findings(later.meta, later, ledger) : []),
 };
 
-function findings(meta: MetaPicture, sample: Sample, ledger: Ledger | undefined): readonly Finding[] {
+function findings(meta: ObservedMeta, sample: Sample, ledger: Ledger | undefined): readonly Finding[] {
   const found: Finding[] = [];
   const add = (severity: Finding["severity"], title: string, evidence: readonly string[], hint: string): void => {
     found.push(...finding("D6", severity, { title, evidence, cure: hint }));

@@ -9,9 +9,9 @@ export const checkRegressions: Check = {
   id: "D10",
   title: "streams and consumers that went back",
   needs: ["ledger", "two-looks"],
-  examine: (picture, { ledger }) => {
+  examine: (clusterState, { ledger }) => {
     if (ledger === undefined) return [];
-    const certain = regressions(ledger, picture).filter((one) => one.certain);
+    const certain = regressions(ledger, clusterState).filter((one) => one.certain);
     const texts = (...kinds: readonly Regression["kind"][]): string[] =>
       certain.filter(({ kind }) => kinds.includes(kind)).map(({ text }) => text);
     return [

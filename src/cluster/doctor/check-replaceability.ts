@@ -1,8 +1,8 @@
 import { candidates } from "../plan/candidates.ts";
 import { defaultThresholds, noWords } from "../plan/plan-request.ts";
 import { serversOfKind, type View, viewOf } from "../plan/view.ts";
+import type { ClusterState } from "../state/cluster-state.ts";
 import { emptyLedger } from "../state/ledger.ts";
-import type { Picture } from "../state/picture.ts";
 import type { Finding } from "./finding.ts";
 
 /** How many streams of a server are named. */
@@ -12,10 +12,10 @@ const named = 3;
  * Checks for each server whether others could take its replicas if it were lost. If not, these streams would have fewer
  * replicas until a server is added. Empty if a server is missing already: then that comes first. Pure.
  */
-export function irreplaceable(picture: Picture, now: string): readonly Finding[] {
-  const earlier = picture.earlier ?? picture.later;
+export function irreplaceable(clusterState: ClusterState, now: string): readonly Finding[] {
+  const earlier = clusterState.earlier ?? clusterState.later;
   const request = { ledger: emptyLedger, backups: [], words: noWords, thresholds: defaultThresholds, now };
-  const view = viewOf({ ...request, picture: { ...picture, earlier } });
+  const view = viewOf({ ...request, clusterState: { ...clusterState, earlier } });
   if (serversOfKind(view, "silent", "gone", "starting", "disabled", "contradicted").length > 0) return [];
   const evidence = serversOfKind(view, "alive").flatMap(({ name }) => {
     const left = without(view, name);

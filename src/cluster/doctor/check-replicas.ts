@@ -1,7 +1,7 @@
 import { diagnoseStreams } from "../diagnose/diagnose-stream.ts";
 import { silentConsumers } from "../diagnose/silent-consumers.ts";
-import type { Picture } from "../state/picture.ts";
-import { allStreams } from "../state/picture.ts";
+import type { ClusterState } from "../state/cluster-state.ts";
+import { allStreams } from "../state/cluster-state.ts";
 import { type Check, type Finding, finding, inEarlier, streamLabel } from "./finding.ts";
 
 /** D7: streams that lack replicas in both looks, or are stuck in a change. */
@@ -9,9 +9,9 @@ export const checkReplicas: Check = {
   id: "D7",
   title: "missing replicas, and changes that do not end",
   needs: [],
-  examine: (picture) => {
+  examine: (clusterState) => {
     const findings: Finding[] = [];
-    const short = diagnoseStreams(picture).filter(({ state, settled }) => state === "short" && settled !== false);
+    const short = diagnoseStreams(clusterState).filter(({ state, settled }) => state === "short" && settled !== false);
     if (short.length > 0) {
       findings.push({
         id: "D7",
@@ -21,7 +21,7 @@ export const checkReplicas: Check = {
         cure: "Bring the missing servers back. While a lost server is still a member, the cluster does not replace its replicas.",
       });
     }
-    const stuck = stuckChanges(picture);
+    const stuck = stuckChanges(clusterState);
     if (stuck.length > 0) {
       findings.push({
         id: "D7",
@@ -35,9 +35,9 @@ export const checkReplicas: Check = {
   },
 };
 
-function stuckChanges(picture: Picture): readonly string[] {
-  return allStreams(picture.later).flatMap((stream) => {
-    const before = inEarlier(picture, stream)?.desired;
+function stuckChanges(clusterState: ClusterState): readonly string[] {
+  return allStreams(clusterState.later).flatMap((stream) => {
+    const before = inEarlier(clusterState, stream)?.desired;
     const { desired } = stream;
     if (!desired || !before || before.description !== desired.description) return [];
     return [`${streamLabel(stream)}: ${desired.description || desired.type}`];
@@ -49,11 +49,11 @@ export const checkLeaders: Check = {
   id: "D8",
   title: "streams and consumers without a leader",
   needs: [],
-  examine: (picture) => {
-    const lost = diagnoseStreams(picture).filter(
+  examine: (clusterState) => {
+    const lost = diagnoseStreams(clusterState).filter(
       ({ state, settled }) => ["no-leader", "no-quorum", "gone"].includes(state) && settled !== false,
     );
-    const findings: Finding[] = [...ledTwice(picture)];
+    const findings: Finding[] = [...ledTwice(clusterState)];
     if (lost.length > 0) {
       findings.push({
         id: "D8",
@@ -66,10 +66,10 @@ export const checkLeaders: Check = {
       });
     }
     const deadStreams = new Set(lost.map(({ account, stream }) => `${account} ${stream}`));
-    const consumers = allStreams(picture.later)
+    const consumers = allStreams(clusterState.later)
       .filter(({ account, name }) => !deadStreams.has(`${account} ${name}`))
       .flatMap((stream) => {
-        const before = inEarlier(picture, stream);
+        const before = inEarlier(clusterState, stream);
         const silent = silentConsumers(stream).filter((name) => {
           return before === undefined || silentConsumers(before).includes(name);
         });
@@ -91,8 +91,8 @@ export const checkLeaders: Check = {
 /**
  * A leader that was cut off claims to lead for up to 24 s. It never stores the messages that it accepts in that time.
  */
-function ledTwice(picture: Picture): readonly Finding[] {
-  const claimed = allStreams(picture.later).filter(({ claimants }) => claimants.length > 1);
+function ledTwice(clusterState: ClusterState): readonly Finding[] {
+  const claimed = allStreams(clusterState.later).filter(({ claimants }) => claimants.length > 1);
   return finding("D8", "critical", {
     title: "More than one server claims to lead these streams: the network may be split.",
     evidence: claimed.map((stream) => `${streamLabel(stream)}: ${stream.claimants.join(" and ")}`),

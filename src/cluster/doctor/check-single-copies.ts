@@ -1,10 +1,10 @@
+import { allStreams } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
-import { allStreams } from "../state/picture.ts";
 import { type Check, type Finding, streamLabel } from "./finding.ts";
 
 /**
  * D1: streams that the loss of one server destroys or stops. This is only advice: the number of replicas is the user's
- * choice, and there may be backups that a picture does not show.
+ * choice, and there may be backups that a cluster state does not show.
  */
 export const checkSingleCopies: Check = {
   id: "D1",

@@ -1,6 +1,6 @@
 import { livingPeers } from "../diagnose/living-peers.ts";
+import { allStreams } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
-import { allStreams } from "../state/picture.ts";
 import { quorumOf } from "../state/quorum.ts";
 import { irreplaceable } from "./check-replaceability.ts";
 import { type Check, streamLabel } from "./finding.ts";
@@ -13,8 +13,8 @@ export const checkSlack: Check = {
   id: "D5",
   title: "what one more failure would stop",
   needs: ["system-account"],
-  examine: (picture, { now }) => {
-    const { later } = picture;
+  examine: (clusterState, { now }) => {
+    const { later } = clusterState;
     const { meta } = later;
     const evidence: string[] = [];
     if (isKnown(meta) && isKnown(meta.peers)) {
@@ -35,7 +35,7 @@ export const checkSlack: Check = {
       const rest = onTheEdge.length > named ? ` and ${onTheEdge.length - named} more` : "";
       evidence.push(`streams with only as many replicas as their quorum needs: ${some}${rest}`);
     }
-    if (evidence.length === 0) return irreplaceable(picture, now);
+    if (evidence.length === 0) return irreplaceable(clusterState, now);
     return [
       {
         id: "D5",

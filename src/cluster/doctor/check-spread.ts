@@ -1,5 +1,5 @@
+import { allStreams } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
-import { allStreams } from "../state/picture.ts";
 import { type Check, streamLabel } from "./finding.ts";
 
 /** Tag prefixes for places that can fail as a whole; the smallest place comes first. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { sketchPicture, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
+import { sketchClusterState, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
 import {
   backup,
   consumer,
@@ -12,19 +12,19 @@ import {
   withStream,
 } from "../../../test/support/sketch-health.ts";
 import type { BackupCover } from "../plan/plan-request.ts";
+import type { Sample } from "../state/cluster-state.ts";
 import type { Unknown } from "../state/known.ts";
-import type { Sample } from "../state/picture.ts";
 import { checks, examine } from "./examine.ts";
 
 describe("what the doctor does not report, and does not check", () => {
   it("ignores a difference that only one look shows", () => {
     const later = withStream({ replicas: [replica("n1", 10), replica("n2", 10, 9), replica("n3", 10)] });
-    assert.ok(!examine(sketchPicture(later, healthy)).findings.some(({ id }) => id === "D9"));
+    assert.ok(!examine(sketchClusterState(later, healthy)).findings.some(({ id }) => id === "D9"));
   });
 
   it("D2: ignores a backup that is not proven, of another account, or possibly of another account", () => {
     const missing = (sample: Sample, ...backups: readonly BackupCover[]): readonly string[] =>
-      examine(sketchPicture(sample, sample), { now, backups })
+      examine(sketchClusterState(sample, sample), { now, backups })
         .findings.filter(({ id, title }) => id === "D2" && title.includes("no proven backup"))
         .flatMap(({ evidence }) => evidence);
     assert.deepEqual(missing(healthy, backup(10)), []);
@@ -42,7 +42,7 @@ describe("what the doctor does not report, and does not check", () => {
   it("D2: takes the backup that reaches furthest, and never calls a complete one old", () => {
     const old = { ...backup(10), takenAt: "2025-12-30T00:00:00Z" };
     for (const backups of [[old], [backup(3), old], [old, backup(3)]]) {
-      const { findings } = examine(sketchPicture(healthy), { now, backups });
+      const { findings } = examine(sketchClusterState(healthy), { now, backups });
       assert.deepEqual(
         findings.filter(({ id }) => id === "D2"),
         [],
@@ -59,24 +59,24 @@ describe("what the doctor does not report, and does not check", () => {
       }),
     });
     for (const sample of [at("az:a", "az:a", "az:b"), at("az:a", null, "az:b"), at(null, null, null)]) {
-      assert.ok(!examine(sketchPicture(sample)).findings.some(({ id }) => id === "D4"));
+      assert.ok(!examine(sketchClusterState(sample)).findings.some(({ id }) => id === "D4"));
     }
   });
 
   it("D7, D8: ignore a change that makes progress, and a consumer that had a leader in the look before", () => {
     const hanging = (description: string): Sample =>
       withStream({ desired: { peers: ["n4"], type: "catchup", description } });
-    const moving = examine(sketchPicture(hanging("30 behind"), hanging("90 behind")));
+    const moving = examine(sketchClusterState(hanging("30 behind"), hanging("90 behind")));
     assert.ok(!moving.findings.some(({ title }) => title.includes("no progress")));
     const led = withStream({ consumers: [consumer] });
     const silent = withStream({ consumers: [{ ...consumer, leader: null }] });
-    assert.ok(!examine(sketchPicture(silent, led)).findings.some(({ id }) => id === "D8"));
+    assert.ok(!examine(sketchClusterState(silent, led)).findings.some(({ id }) => id === "D8"));
   });
 
   it("does not report a follower that has more only because it answered later than its leader", () => {
     const look = (leader: number, follower: number): Sample =>
       withStream({ replicas: [replica("n1", leader), replica("n2", follower), replica("n3", leader)] });
-    const { findings } = examine(sketchPicture(look(900_300, 900_700), look(800_100, 800_500)));
+    const { findings } = examine(sketchClusterState(look(900_300, 900_700), look(800_100, 800_500)));
     assert.ok(!findings.some(({ id }) => id === "D9"));
   });
 
@@ -87,7 +87,7 @@ describe("what the doctor does not report, and does not check", () => {
       sight: { system: blind, allServersAnswered: blind, account: "APP", others: [] },
       meta: blind,
     };
-    const { findings, passed, skipped } = examine(sketchPicture(sample, null));
+    const { findings, passed, skipped } = examine(sketchClusterState(sample, null));
     assert.deepEqual(findings, []);
     assert.deepEqual(
       passed.map(({ id }) => id),

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import {
+  sketchClusterState,
   sketchPeer,
-  sketchPicture,
   sketchSample,
   sketchServer,
   sketchStream,
@@ -26,9 +26,9 @@ import {
   withServers,
   withStream,
 } from "../../../test/support/sketch-health.ts";
+import type { Sample } from "../state/cluster-state.ts";
 import { emptyLedger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
-import type { Sample } from "../state/picture.ts";
 import type { Background } from "./background.ts";
 import { checks, examine } from "./examine.ts";
 import type { Severity } from "./finding.ts";
@@ -316,7 +316,7 @@ const cases: readonly Case[] = [
   {
     title: "a consumer that went back",
     later: withStream({ consumers: [{ ...consumer, delivered: 0, ackFloor: 0 }] }),
-    background: { ledger: mergeLedger(emptyLedger, sketchPicture(withStream({ consumers: [consumer] }))) },
+    background: { ledger: mergeLedger(emptyLedger, sketchClusterState(withStream({ consumers: [consumer] }))) },
     id: "D10",
     severity: "warning",
     evidence: /^consumer APP\/S > billing had acknowledged up to 5, but is at 0 now$/,
@@ -380,7 +380,7 @@ const cases: readonly Case[] = [
 describe("examine", () => {
   for (const { title, later, earlier = later, background, id, severity, evidence } of cases) {
     it(`${id}: ${title}`, () => {
-      const { findings } = examine(sketchPicture(later, earlier), { now, ...background });
+      const { findings } = examine(sketchClusterState(later, earlier), { now, ...background });
       const found = findings.filter((finding) => finding.id === id);
       assert.ok(
         found.some((finding) => finding.severity === severity && finding.evidence.some((line) => evidence.test(line))),
@@ -393,7 +393,7 @@ describe("examine", () => {
 
   it("finds nothing to fix in a healthy cluster", () => {
     const everything = { now, ledger: remembered({}), backups: [backup(10)], verified: [], monitoring: [] };
-    const { findings, passed, skipped } = examine(sketchPicture(healthy), everything);
+    const { findings, passed, skipped } = examine(sketchClusterState(healthy), everything);
     assert.deepEqual(
       findings.map(({ id, severity }) => [id, severity]),
       [

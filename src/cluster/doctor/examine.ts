@@ -1,5 +1,5 @@
+import type { ClusterState } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
-import type { Picture } from "../state/picture.ts";
 import type { Background } from "./background.ts";
 import { checkBackups } from "./check-backups.ts";
 import { checkContent } from "./check-content.ts";
@@ -56,19 +56,22 @@ export type CheckName = Pick<Check, "id" | "title">;
 
 const rank: Readonly<Record<Severity, number>> = { critical: 0, warning: 1, info: 2 };
 
-/** Runs every check on a picture and the background. */
-export function examine(picture: Picture, background: Background = { now: picture.later.takenAt }): Examination {
+/** Runs every check on a cluster state and the background. */
+export function examine(
+  clusterState: ClusterState,
+  background: Background = { now: clusterState.later.takenAt },
+): Examination {
   const findings: Finding[] = [];
   const passed: CheckName[] = [];
   const skipped: (CheckName & { why: string })[] = [];
   for (const { id, title, needs, examine: look } of checks) {
-    const missing = needs.find((need) => lacks(picture, background, need));
+    const missing = needs.find((need) => lacks(clusterState, background, need));
     if (missing !== undefined) {
-      const unnamed = missing === "ledger" && picture.later.sight.standalone;
+      const unnamed = missing === "ledger" && clusterState.later.sight.standalone;
       skipped.push({ id, title, why: unnamed ? standaloneLedger : reasons[missing] });
       continue;
     }
-    const found = look(picture, background);
+    const found = look(clusterState, background);
     if (found.length === 0) passed.push({ id, title });
     findings.push(...found);
   }
@@ -88,7 +91,7 @@ const reasons: Readonly<Record<Need, string>> = {
 /** Ledgers are found by the name of the cluster, and a standalone server has none. */
 const standaloneLedger = "needs the ledger of an earlier run, which a standalone server has only with --ledger <file>";
 
-function lacks({ earlier, later }: Picture, background: Background, need: Need): boolean {
+function lacks({ earlier, later }: ClusterState, background: Background, need: Need): boolean {
   switch (need) {
     case "two-looks":
       return earlier === null;

@@ -1,4 +1,4 @@
-import type { Picture, StreamPicture } from "../state/picture.ts";
+import type { ClusterState, ObservedStream } from "../state/cluster-state.ts";
 import { streamIn } from "../state/stream-in.ts";
 import type { Background } from "./background.ts";
 
@@ -25,7 +25,7 @@ export interface Check {
   readonly title: string;
   /** What it needs. If that is missing, the check is reported as skipped. */
   readonly needs: readonly Need[];
-  readonly examine: (picture: Picture, background: Background) => readonly Finding[];
+  readonly examine: (clusterState: ClusterState, background: Background) => readonly Finding[];
 }
 
 export type Need = "system-account" | "two-looks" | "ledger" | "backups" | "content" | "monitoring";
@@ -40,11 +40,11 @@ export function finding(
 }
 
 /** How evidence names a stream: "APP > ORDERS", as the servers do. */
-export function streamLabel({ account, name }: Pick<StreamPicture, "account" | "name">): string {
+export function streamLabel({ account, name }: Pick<ObservedStream, "account" | "name">): string {
   return `${account} > ${name}`;
 }
 
 /** The same stream in the earlier look. */
-export function inEarlier({ earlier }: Picture, stream: StreamPicture): StreamPicture | undefined {
+export function inEarlier({ earlier }: ClusterState, stream: ObservedStream): ObservedStream | undefined {
   return streamIn(earlier, stream.account, stream.name);
 }

@@ -5,10 +5,10 @@ import { FileLock } from "../../system/files/file-lock.ts";
 import { makeDirectory } from "../../system/files/make-directory.ts";
 import { fileSystemError, syncDirectory, writeDurably } from "../../system/files/staged-directory.ts";
 import { acceptStreams } from "../state/accept-streams.ts";
+import type { ClusterState } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
 import { emptyLedger, type Ledger, streamKey } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
-import type { Picture } from "../state/picture.ts";
 import { isSameStream } from "../state/stream-identity.ts";
 
 /**
@@ -64,18 +64,21 @@ export async function changeLedgerFile(path: string, change: (ledger: Ledger) =>
 }
 
 /**
- * Adds a picture to a ledger file. The present state of the accepted streams becomes their new baseline. Throws USAGE
+ * Adds a cluster state to a ledger file. The present state of the accepted streams becomes their new baseline. Throws USAGE
  * if the ledger belongs to another cluster, LOCKED and FILE_SYSTEM.
  */
 export function mergeLedgerFile(
   path: string,
-  picture: Picture,
+  clusterState: ClusterState,
   accept: readonly string[] = [],
   inBackups: readonly string[] = [],
 ): Promise<Ledger> {
   return changeLedgerFile(path, (known) => {
-    refuseForeignLedger(path, known, picture);
-    return mergeLedger(accept.length === 0 ? known : acceptStreams(known, accept, picture.later, inBackups), picture);
+    refuseForeignLedger(path, known, clusterState);
+    return mergeLedger(
+      accept.length === 0 ? known : acceptStreams(known, accept, clusterState.later, inBackups),
+      clusterState,
+    );
   });
 }
 
@@ -83,7 +86,7 @@ export function mergeLedgerFile(
  * Refuses to mix two clusters in one ledger, because each would seem to have lost the other's streams. Compares the
  * servers' names. Clusters that were set up alike may share them, so it also compares when the streams were created.
  */
-export function refuseForeignLedger(path: string, { servers: all, streams }: Ledger, { later }: Picture): void {
+export function refuseForeignLedger(path: string, { servers: all, streams }: Ledger, { later }: ClusterState): void {
   // A ledger that was taken over from a recovery may know only the servers that it removed.
   const servers = all.filter(({ removedAt }) => removedAt == null);
   const seen = later.servers.filter(({ answers }) => isKnown(answers));

@@ -6,7 +6,7 @@ import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { askEach } from "../../jetstream/read-list.ts";
 import { type Known, knownOr, type Unknown } from "../state/known.ts";
-import type { StreamAnswer } from "../state/stream-picture.ts";
+import type { StreamAnswer } from "../state/observed-stream.ts";
 import { accountOfConnection } from "./account-of-connection.ts";
 import { whyUnknown } from "./ask-servers.ts";
 

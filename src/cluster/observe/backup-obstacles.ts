@@ -1,7 +1,7 @@
 import type { StreamList } from "../../jetstream/jetstream-api.ts";
 import { nameList } from "../../text.ts";
-import { laggards } from "../state/stream-picture.ts";
-import { pictureStream } from "./picture-stream.ts";
+import { laggards } from "../state/observed-stream.ts";
+import { describeStream } from "./describe-stream.ts";
 
 /**
  * Lists reasons to delay a backup. A stream without a leader cannot be read, and reading slows down a replica that is
@@ -15,8 +15,8 @@ export function backupObstacles({ streams, missing }: Pick<StreamList, "streams"
     .flatMap((info) => {
       const { name } = info.config;
       const answer = { kind: "answered" } as const;
-      const picture = pictureStream({ account: "", name, answer, info, replicas: unknown, consumers: unknown });
-      const late = laggards(picture).map((peer) => peer.name ?? peer.peer);
+      const observed = describeStream({ account: "", name, answer, info, replicas: unknown, consumers: unknown });
+      const late = laggards(observed).map((peer) => peer.name ?? peer.peer);
       return late.length > 0 ? [`${nameList(late)} ${late.length === 1 ? "catches" : "catch"} up with ${name}`] : [];
     });
   return [...missing.map((name) => `${name} has no leader`), ...behind];

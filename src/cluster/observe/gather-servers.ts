@@ -1,21 +1,21 @@
+import type { ObservedAccount, Sample } from "../state/cluster-state.ts";
 import { isKnown, isUnknown, type Known, knownOr, type Unknown } from "../state/known.ts";
-import type { AccountPicture, Sample } from "../state/picture.ts";
-import type { MetaPicture, PeerPicture, ServerPicture } from "../state/server-picture.ts";
-import { pictureServers, spokenOf } from "./picture-servers.ts";
+import type { ObservedMeta, ObservedPeer, ObservedServer } from "../state/observed-server.ts";
+import { describeServers, spokenOf } from "./describe-servers.ts";
 import type { SystemView } from "./system-view.ts";
 
 export interface ServerSources {
   readonly view: Known<SystemView>;
-  readonly meta: Known<MetaPicture>;
-  readonly accounts: readonly AccountPicture[];
+  readonly meta: Known<ObservedMeta>;
+  readonly accounts: readonly ObservedAccount[];
   readonly earlier: Sample | undefined;
 }
 
 /** All servers that answered, and those that others mention, because a dead server cannot report itself. */
-export function gatherServers({ view, meta, accounts, earlier }: ServerSources): readonly ServerPicture[] {
-  const answering = isKnown(view) ? pictureServers(view) : [];
+export function gatherServers({ view, meta, accounts, earlier }: ServerSources): readonly ObservedServer[] {
+  const answering = isKnown(view) ? describeServers(view) : [];
   const names = new Set<string>(earlier?.servers.map(({ name }) => name));
-  const addPeers = (peers: Known<readonly PeerPicture[]>): void => {
+  const addPeers = (peers: Known<readonly ObservedPeer[]>): void => {
     for (const { name } of knownOr(peers, [])) if (name !== null) names.add(name);
   };
   if (isKnown(meta)) {
@@ -40,8 +40,8 @@ export function gatherServers({ view, meta, accounts, earlier }: ServerSources):
 /** Whether all servers answered. Only then is a stream that none of them holds on no living server. */
 export function everyoneAnswered(
   { servers: answering }: SystemView,
-  servers: readonly ServerPicture[],
-  meta: Known<MetaPicture>,
+  servers: readonly ObservedServer[],
+  meta: Known<ObservedMeta>,
 ): Known<boolean> {
   if (servers.some(({ answers }) => answers !== true)) return false;
   if (answering.some(({ jsz }) => isUnknown(jsz))) return false;

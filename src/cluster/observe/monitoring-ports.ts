@@ -1,6 +1,6 @@
 import type { NatsConnection } from "@nats-io/nats-core";
+import type { Sample } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
-import type { Sample } from "../state/picture.ts";
 import { askServer } from "./ask-servers.ts";
 
 interface VarzAnswer {

@@ -10,22 +10,22 @@ import { testedVersions } from "../../../test/support/tested-versions.ts";
 import { LocalCluster } from "../../drill/servers/local-cluster.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { diagnoseStream } from "../diagnose/diagnose-stream.ts";
+import type { ObservedStream, Sample } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
-import type { Sample, StreamPicture } from "../state/picture.ts";
 import { observeCluster } from "./observe-cluster.ts";
 
 const settings = { pingMs: 1_500, streamMs: 1_000 };
 
-function streamOf(sample: Sample, name: string): StreamPicture {
+function streamOf(sample: Sample, name: string): ObservedStream {
   const found = sample.accounts.flatMap(({ streams }) => streams).find((stream) => stream.name === name);
-  assert.ok(found, `${name} is in the picture: ${JSON.stringify(sample.accounts)}`);
+  assert.ok(found, `${name} is in the cluster state: ${JSON.stringify(sample.accounts)}`);
   return found;
 }
 
 const stateOf = (sample: Sample, name: string): string => diagnoseStream(streamOf(sample, name), sample).state;
 
 for (const version of testedVersions(["2.15"], "2.10")) {
-  describe(`the picture of a cluster of ${version}`, () => {
+  describe(`the cluster state of a cluster of ${version}`, () => {
     const resources = new AsyncDisposableStack();
     let cluster: LocalCluster;
     /** The node that the R1 stream lives on: the one that is killed. */

@@ -1,11 +1,11 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import type { Sample, Sight } from "../state/cluster-state.ts";
 import { isKnown, isUnknown, type Known, knownOr, type Unknown } from "../state/known.ts";
-import type { Sample, Sight } from "../state/picture.ts";
 import { type AccountView, askStreams, listAccount } from "./account-view.ts";
+import { type AskedAccount, describeAccounts, heldStreams, ownAccount } from "./describe-accounts.ts";
+import { describeMeta } from "./describe-meta.ts";
 import { everyoneAnswered, gatherServers } from "./gather-servers.ts";
-import { type AskedAccount, heldStreams, ownAccount, pictureAccounts } from "./picture-accounts.ts";
-import { pictureMeta } from "./picture-meta.ts";
 import { type ConnectedServer, isAlone } from "./servers-here.ts";
 import { lookAsSystem, type SystemView } from "./system-view.ts";
 
@@ -35,7 +35,7 @@ export interface ObserveOptions {
 const briefSilentMs = 500;
 
 /**
- * Looks at a cluster once. If something does not answer, the picture says so, and no error is thrown except CANCELLED.
+ * Looks at a cluster once. If something does not answer, the cluster state says so, and no error is thrown except CANCELLED.
  * Takes a few seconds if something is dead.
  */
 export async function observeCluster(options: ObserveOptions): Promise<Sample> {
@@ -51,8 +51,8 @@ export async function observeCluster(options: ObserveOptions): Promise<Sample> {
   const asked = await Promise.all(
     lists.map((listed, index) => observeAccount(apis[index] as JetStreamApi, listed, view, options)),
   );
-  const accounts = await pictureAccounts({ system: view, asked, timeoutMs: streamMs });
-  const meta = isUnknown(view) ? view : pictureMeta(view.servers);
+  const accounts = await describeAccounts({ system: view, asked, timeoutMs: streamMs });
+  const meta = isUnknown(view) ? view : describeMeta(view.servers);
   const servers = gatherServers({ view, meta, accounts, earlier });
   const names = asked.map((one) => ownAccount(view, one.view));
   const noAccount: Unknown = { unseen: "no-account-credential" };

@@ -1,7 +1,7 @@
-import type { Picture, Sample } from "../state/picture.ts";
-import { defaultGapMs } from "./take-picture.ts";
+import type { ClusterState, Sample } from "../state/cluster-state.ts";
+import { defaultGapMs } from "./read-cluster-state.ts";
 
-/** The latest looks. It keeps as many as a later picture may still need as its earlier look. */
+/** The latest looks. It keeps as many as a later cluster state may still need as its earlier look. */
 export class SampleTrail {
   #samples: readonly Sample[] = [];
 
@@ -14,7 +14,7 @@ export class SampleTrail {
   }
 
   add(sample: Sample): void {
-    // One look that is old enough for any picture is enough. Older ones are dropped.
+    // One look that is old enough for any cluster state is enough. Older ones are dropped.
     const old = this.#samples.findLastIndex(
       ({ takenAt }) => Date.parse(takenAt) <= Date.parse(sample.takenAt) - defaultGapMs,
     );
@@ -22,13 +22,13 @@ export class SampleTrail {
   }
 
   /** Puts a look together with the latest one that is at least `gapMs` older. */
-  picture(later: Sample, gapMs = defaultGapMs): Picture {
+  clusterState(later: Sample, gapMs = defaultGapMs): ClusterState {
     const at = Date.parse(later.takenAt);
     const earlier = this.#samples.findLast(({ takenAt }) => Date.parse(takenAt) <= at - gapMs) ?? null;
     return { format: "relight-cluster-picture", formatVersion: 1, earlier, later };
   }
 
-  /** Forgets all looks, so that no later picture uses them. */
+  /** Forgets all looks, so that no later cluster state uses them. */
   clear(): void {
     this.#samples = [];
   }

@@ -1,6 +1,6 @@
 import { isAmong } from "../../jetstream/created-time.ts";
+import type { StreamCounters } from "../state/cluster-state.ts";
 import type { OwedRestore } from "../state/ledger.ts";
-import type { StreamCounters } from "../state/picture.ts";
 import { isBackupOf, isSameHistory, reusesSequences } from "../state/stream-identity.ts";
 import type { BackupCover } from "./plan-request.ts";
 import type { View } from "./view.ts";

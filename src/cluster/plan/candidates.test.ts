@@ -9,13 +9,13 @@ import {
   withMeta,
   withSpare,
 } from "../../../test/support/sketch-situation.ts";
-import type { JetStreamPicture, StreamPicture, StreamSettings } from "../state/picture.ts";
+import type { ObservedJetStream, ObservedStream, StreamSettings } from "../state/cluster-state.ts";
 
 /** What is said against n4, the only server that could take n3's replica; null: it can. */
 function against(situation: Partial<Situation>, settings: Partial<StreamSettings> = {}): string | null {
   const { config, ...rest } = shortOfN3();
   assert.ok("replicas" in config);
-  const streams: readonly StreamPicture[] = [{ ...rest, config: { ...config, ...settings } }];
+  const streams: readonly ObservedStream[] = [{ ...rest, config: { ...config, ...settings } }];
   const { steps } = planOf({ servers: withSpare, ...n3Gone, streams, ...situation });
   const add = steps.find(({ kind }) => kind === "add-node");
   if (add === undefined) return null;
@@ -23,8 +23,8 @@ function against(situation: Partial<Situation>, settings: Partial<StreamSettings
   return add.evidence.join().replace("n4: ", "");
 }
 
-const [any] = sketchRequest({ servers: ["n4"] }).picture.later.servers;
-const jetstream = (changes: Partial<JetStreamPicture> = {}): JetStreamPicture => {
+const [any] = sketchRequest({ servers: ["n4"] }).clusterState.later.servers;
+const jetstream = (changes: Partial<ObservedJetStream> = {}): ObservedJetStream => {
   assert.ok(any && "enabled" in any.jetstream);
   return { ...any.jetstream, ...changes };
 };

@@ -9,8 +9,8 @@ import {
   type Situation,
   unanswered,
 } from "../../../test/support/sketch-situation.ts";
+import type { Sample } from "../state/cluster-state.ts";
 import type { LedgerStream } from "../state/ledger.ts";
-import type { Sample } from "../state/picture.ts";
 import type { BackupCover } from "./plan-request.ts";
 
 const old = "2026-01-01T00:00:00Z";

@@ -1,9 +1,9 @@
 import { spanText } from "../../duration.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { groupDigits, timeText } from "../../text.ts";
+import type { StreamCounters } from "../state/cluster-state.ts";
 import { type LedgerStream, streamKey } from "../state/ledger.ts";
 import type { GivenUpStream } from "../state/owed-restores.ts";
-import type { StreamCounters } from "../state/picture.ts";
 import { knownTimes } from "../state/stream-identity.ts";
 import { bestBackup } from "./best-backup.ts";
 import type { Blocker } from "./cluster-plan.ts";

@@ -123,8 +123,8 @@ const writtenSince = (key: string): Blocker => ({
  * them.
  */
 function onlyInBackups(view: View): readonly Loss[] {
-  const { words, picture } = view.request;
-  return picture.later.accounts.flatMap(({ name: account, inventory, streams }) => {
+  const { words, clusterState } = view.request;
+  return clusterState.later.accounts.flatMap(({ name: account, inventory, streams }) => {
     if (!isKnown(inventory)) return [];
     const known = new Set(streams.map(({ name }) => streamKey(account, name)));
     const named = words.restore.filter((key) => key.startsWith(`${account}/`));

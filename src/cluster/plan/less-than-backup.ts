@@ -1,9 +1,9 @@
 import { isAmong } from "../../jetstream/created-time.ts";
 import { timeText } from "../../text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
+import type { ObservedStream } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
-import type { StreamPicture } from "../state/picture.ts";
 import { creationTimes, isBackupOf, reusesSequences } from "../state/stream-identity.ts";
 import type { BackupCover } from "./plan-request.ts";
 import type { View } from "./view.ts";
@@ -53,13 +53,13 @@ function accountOf(view: View, backup: BackupCover): string | null {
 }
 
 /** Whether a stream has newer messages under the sequences of its backup. */
-export function beganAgain(stream: StreamPicture, { trace, settings, created }: BackupCover): boolean {
+export function beganAgain(stream: ObservedStream, { trace, settings, created }: BackupCover): boolean {
   // A memory stream may be restored by publishing, which gives new times to the stream and its messages.
   const mayBeRestored = settings?.storage === "memory" && !isAmong(created ?? "", creationTimes(stream));
   return !mayBeRestored && reusesSequences(knownOr(stream.state, null), trace);
 }
 
-const ownAccount = ({ request }: View): string | null => knownOr(request.picture.later.sight.account, null);
+const ownAccount = ({ request }: View): string | null => knownOr(request.clusterState.later.sight.account, null);
 
 /** The backups of the present stream come first, then those of earlier streams of its name, the newest first. */
 function judgeAll(
@@ -96,7 +96,9 @@ function judge(
   const taken = `the backup of ${timeText(backup.takenAt)} has sequences up to ${backup.lastSeq}`;
   const found = { account, name, key, health, backup };
   if (health === null) {
-    const complete = view.request.picture.later.accounts.some((one) => one.name === account && isKnown(one.inventory));
+    const complete = view.request.clusterState.later.accounts.some(
+      (one) => one.name === account && isKnown(one.inventory),
+    );
     // A stream that the ledger knows is reported as vanished.
     const recent = backup.role === "single" || Date.parse(backup.takenAt) >= newest - sameRunMs;
     if (!complete || !recent || known !== undefined) return [];

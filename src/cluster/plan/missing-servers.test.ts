@@ -9,13 +9,13 @@ import {
   shortOfN3,
   unanswered,
 } from "../../../test/support/sketch-situation.ts";
-import type { StreamPicture, StreamSettings } from "../state/picture.ts";
+import type { ObservedStream, StreamSettings } from "../state/cluster-state.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 
 const added = (situation: Situation): PlanStep | undefined =>
   planOf(situation).steps.find(({ kind }) => kind === "add-node");
 
-function settingsOf({ config }: StreamPicture): StreamSettings {
+function settingsOf({ config }: ObservedStream): StreamSettings {
   return "replicas" in config ? config : assert.fail("its configuration is not seen");
 }
 

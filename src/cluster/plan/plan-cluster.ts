@@ -22,7 +22,7 @@ export function planCluster(request: PlanRequest): ClusterPlan {
   return {
     format: "relight-cluster-plan",
     formatVersion: 1,
-    takenAt: request.picture.later.takenAt,
+    takenAt: request.clusterState.later.takenAt,
     plannedAt: request.now,
     outlook,
     summary: outlook === "whole" ? wholeSummary(view) : summaryOf(outlook, steps),
@@ -35,14 +35,15 @@ export function planCluster(request: PlanRequest): ClusterPlan {
 }
 
 function stepsOf(view: View): readonly PlanStep[] {
-  const { picture } = view.request;
-  if (!isKnown(picture.later.sight.system)) {
+  const { clusterState } = view.request;
+  if (!isKnown(clusterState.later.sight.system)) {
     return [
       holdStep("sight", [
         {
           code: "no-sight",
           text: "Relight cannot see the servers' own answers, so it cannot plan anything",
-          cure: sightHints[picture.later.sight.system.unseen] ?? "No server answered. Look again in half a minute.",
+          cure:
+            sightHints[clusterState.later.sight.system.unseen] ?? "No server answered. Look again in half a minute.",
         },
       ]),
     ];
@@ -64,7 +65,7 @@ function stepsOf(view: View): readonly PlanStep[] {
   }
   const alone = standaloneServer(view);
   if (alone !== null) return planStandalone(view, alone);
-  if (picture.earlier === null || view.meta.kind === "unknown" || view.meta.kind === "electing") {
+  if (clusterState.earlier === null || view.meta.kind === "unknown" || view.meta.kind === "electing") {
     return [holdStep("look-again", [], view.meta.why)];
   }
   if (view.meta.kind === "down") return planMetaDown(view);
@@ -79,7 +80,7 @@ const sightHints: Partial<Record<UnknownReason, string>> = {
 
 function outlookOf(view: View, steps: readonly PlanStep[]): Outlook {
   if (steps.length === 0) return "whole";
-  if (view.hold.length > 0 || !isKnown(view.request.picture.later.sight.system)) return "hold";
+  if (view.hold.length > 0 || !isKnown(view.request.clusterState.later.sight.system)) return "hold";
   if (steps.some(({ state, by }) => state === "ready" && by === "relight")) return "act";
   return steps.some(({ state }) => state === "waiting") ? "wait" : "blocked";
 }
@@ -145,11 +146,11 @@ function notesOf(view: View, steps: readonly PlanStep[]): readonly string[] {
   if (unknown.length > 0) {
     notes.push(
       `The backups contain streams that neither the cluster nor the ledger knows: ${shortNameList(unknown)}. ` +
-        `To restore one: ${shellCommand`--restore ${knownOr(view.request.picture.later.sight.account, "ACCOUNT")}/${unknown[0]}`}.`,
+        `To restore one: ${shellCommand`--restore ${knownOr(view.request.clusterState.later.sight.account, "ACCOUNT")}/${unknown[0]}`}.`,
     );
   }
   notes.push(...unneededRestores(view, steps));
-  const unread = view.request.picture.later.accounts
+  const unread = view.request.clusterState.later.accounts
     .map(({ name }) => name)
     .filter((name) => isLeftToRepository(view, name));
   if (unread.length > 0 && steps.length > 0) {

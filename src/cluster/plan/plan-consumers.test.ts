@@ -10,9 +10,9 @@ import {
   whole,
   withSpare,
 } from "../../../test/support/sketch-situation.ts";
-import type { ConsumerPicture } from "../state/picture.ts";
+import type { ObservedConsumer } from "../state/cluster-state.ts";
 
-const consumer = (peers: readonly string[]): ConsumerPicture => ({
+const consumer = (peers: readonly string[]): ObservedConsumer => ({
   name: "work",
   durable: true,
   replicas: peers.length,
@@ -25,7 +25,7 @@ const consumer = (peers: readonly string[]): ConsumerPicture => ({
   ackPending: { unseen: "not-told" },
 });
 
-const setBack: ConsumerPicture = { ...consumer(three), leader: "n1", delivered: 0, ackFloor: 0, ackPending: 0 };
+const setBack: ObservedConsumer = { ...consumer(three), leader: "n1", delivered: 0, ackFloor: 0, ackPending: 0 };
 const acknowledged = remembered("ORDERS", three, {
   consumers: [{ name: "work", durable: true, replicas: 1, servers: ["n3"], delivered: 30, ackFloor: 30 }],
 });

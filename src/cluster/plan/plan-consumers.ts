@@ -3,9 +3,9 @@ import { nameList } from "../../text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { type LedgerConsumer, streamKey } from "../state/ledger.ts";
+import { laggards, type ObservedConsumer } from "../state/observed-stream.ts";
 import { quorumOf } from "../state/quorum.ts";
 import { streamIn } from "../state/stream-in.ts";
-import { type ConsumerPicture, laggards } from "../state/stream-picture.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { condition, makeStep, verifications } from "./make-step.ts";
 import { ask } from "./simple-steps.ts";
@@ -118,7 +118,7 @@ function consumerHint(view: View, floor: number | null): string {
  * Replicas on living servers that are behind in both looks. If the leader dies, acknowledged messages are delivered
  * again.
  */
-function planLaggards(view: View, stream: StreamHealth, consumer: ConsumerPicture): readonly PlanStep[] {
+function planLaggards(view: View, stream: StreamHealth, consumer: ObservedConsumer): readonly PlanStep[] {
   const before = consumerBefore(view, stream, consumer.name);
   const lagged = new Set(before === undefined ? [] : laggards(before).map(({ peer }) => peer));
   const behind = laggards(consumer).flatMap(({ name, peer }) =>
@@ -155,7 +155,7 @@ function leaderlessBefore(view: View, stream: StreamHealth, name: string): boole
   return consumer !== undefined && isKnown(consumer.leader) && consumer.leader === null;
 }
 
-function consumerBefore(view: View, stream: StreamHealth, name: string): ConsumerPicture | undefined {
-  const before = streamIn(view.request.picture.earlier, stream.account, stream.name);
+function consumerBefore(view: View, stream: StreamHealth, name: string): ObservedConsumer | undefined {
+  const before = streamIn(view.request.clusterState.earlier, stream.account, stream.name);
   return before === undefined ? undefined : knownOr(before.consumers, []).find((one) => one.name === name);
 }

@@ -10,7 +10,7 @@ import {
   unanswered,
   whole,
 } from "../../../test/support/sketch-situation.ts";
-import type { JetStreamPicture } from "../state/picture.ts";
+import type { ObservedJetStream } from "../state/cluster-state.ts";
 
 /** n3 is behind, answers, and tells of no replica. */
 const forgotten = () => {
@@ -66,7 +66,7 @@ const rows: readonly PlanRow[] = [
       streams: [forgotten()],
       memory: [behind(30_000)],
       server: {
-        n3: { jetstream: { ...(sketchServer("n3").jetstream as JetStreamPicture), streams: { unseen: "no-answer" } } },
+        n3: { jetstream: { ...(sketchServer("n3").jetstream as ObservedJetStream), streams: { unseen: "no-answer" } } },
       },
     },
     outlook: "wait",

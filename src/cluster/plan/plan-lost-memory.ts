@@ -23,8 +23,8 @@ export function serversWithoutTheirStreams(view: View): ReadonlyMap<string, read
   return found;
 }
 
-function listsTwice({ request: { picture } }: View, server: string): boolean {
-  return [picture.earlier, picture.later].every((sample) => {
+function listsTwice({ request: { clusterState } }: View, server: string): boolean {
+  return [clusterState.earlier, clusterState.later].every((sample) => {
     const jetstream = sample?.servers.find(({ name }) => name === server)?.jetstream;
     return jetstream !== undefined && isKnown(jetstream) && isKnown(jetstream.streams);
   });
@@ -39,7 +39,7 @@ function lacks({ request }: View, stream: StreamHealth, server: string): boolean
   const since = leader === null ? remembered?.leaderlessSince : remembered?.behindSince;
   if (!(group ?? movedFrom).includes(server) || since == null) return false;
   if (Date.parse(request.now) - Date.parse(since) < request.thresholds.electionMs) return false;
-  const before = streamIn(request.picture.earlier, account, name);
+  const before = streamIn(request.clusterState.earlier, account, name);
   return [seen, before].every((one) => {
     const replicas = one == null ? null : knownOr(one.replicas, null);
     return replicas?.every((replica) => replica.server !== server) ?? false;

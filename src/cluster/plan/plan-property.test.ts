@@ -4,20 +4,20 @@ import fc from "fast-check";
 import { randomRequest } from "../../../test/support/random-situation.ts";
 import { ShippedSchemas } from "../../../test/support/shipped-schemas.ts";
 import { isLong } from "../../../test/support/tested-versions.ts";
+import type { ObservedMeta, ObservedStream, Sample } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
-import type { MetaPicture, Sample, StreamPicture } from "../state/picture.ts";
 import type { ClusterPlan, PlanStep } from "./cluster-plan.ts";
 import { planCluster } from "./plan-cluster.ts";
 import type { PlanRequest } from "./plan-request.ts";
 
-// These say what must never be, from the picture alone: they share no code with the planner.
+// These say what must never be, from the cluster state alone: they share no code with the planner.
 
 const schemas = new ShippedSchemas();
 const numRuns = isLong ? 100_000 : 3_000;
 
-const samples = ({ picture }: PlanRequest): readonly Sample[] =>
-  picture.earlier === null ? [picture.later] : [picture.earlier, picture.later];
-const meta = (sample: Sample): MetaPicture | null => knownOr(sample.meta, null);
+const samples = ({ clusterState }: PlanRequest): readonly Sample[] =>
+  clusterState.earlier === null ? [clusterState.later] : [clusterState.earlier, clusterState.later];
+const meta = (sample: Sample): ObservedMeta | null => knownOr(sample.meta, null);
 const serves = (sample: Sample, name: string): boolean =>
   sample.servers.some(
     (server) =>
@@ -28,7 +28,7 @@ const talks = (sample: Sample, name: string): boolean =>
 /** Starting servers count where the step waits for them. */
 const servesFor = (sample: Sample, plan: ClusterPlan, step: PlanStep, name: string): boolean =>
   serves(sample, name) || (talks(sample, name) && closure(plan, step).some(({ id }) => id === `wait:starting:${name}`));
-const streamsOf = (sample: Sample): readonly StreamPicture[] => sample.accounts.flatMap(({ streams }) => streams);
+const streamsOf = (sample: Sample): readonly ObservedStream[] => sample.accounts.flatMap(({ streams }) => streams);
 
 function twoLeaders(request: PlanRequest): boolean {
   return samples(request).some((sample) => {
@@ -64,7 +64,7 @@ function coveredOrReleased(request: PlanRequest, account: string, name: string):
 
 /** Where a stream lives: what the servers say, else what is remembered; null: nobody knows. */
 function homeOf(request: PlanRequest, account: string, name: string): readonly string[] | null {
-  const stream = streamsOf(request.picture.later).find((one) => one.account === account && one.name === name);
+  const stream = streamsOf(request.clusterState.later).find((one) => one.account === account && one.name === name);
   const peers = stream === undefined ? [] : knownOr(stream.peers, []);
   if (peers.length > 0) return peers.map((peer) => peer.name ?? peer.peer);
   const leader = stream === undefined ? null : knownOr(stream.leader, null);
@@ -75,10 +75,10 @@ function homeOf(request: PlanRequest, account: string, name: string): readonly s
 
 function checkRemoval(request: PlanRequest, plan: ClusterPlan, removal: PlanStep): void {
   const { server } = removal.target;
-  const { later } = request.picture;
+  const { later } = request.clusterState;
   assert.ok(server !== null && meta(later) !== null);
   for (const sample of samples(request)) assert.ok(!talks(sample, server), `${server} answers`);
-  const state = meta(later) as MetaPicture;
+  const state = meta(later) as ObservedMeta;
   const peers = knownOr(state.peers, []);
   const living = peers.filter((peer) => peer.name !== null && talks(later, peer.name) && peer.name !== server).length;
   const lacking = living < Math.floor(state.size / 2) + 1;
@@ -116,9 +116,9 @@ function checkScaleDown(request: PlanRequest, plan: ClusterPlan, step: PlanStep)
   const { account, stream } = step.target;
   assert.ok(account !== null && stream !== null);
   const home = homeOf(request, account, stream) ?? [];
-  const alive = home.filter((peer) => servesFor(request.picture.later, plan, step, peer));
+  const alive = home.filter((peer) => servesFor(request.clusterState.later, plan, step, peer));
   assert.ok(alive.length > 0, "scaled down without a survivor");
-  const peers = knownOr(meta(request.picture.later)?.peers ?? { unseen: "not-told" }, []);
+  const peers = knownOr(meta(request.clusterState.later)?.peers ?? { unseen: "not-told" }, []);
   const unflagged = home.filter(
     (name) =>
       !alive.includes(name) &&
@@ -127,7 +127,7 @@ function checkScaleDown(request: PlanRequest, plan: ClusterPlan, step: PlanStep)
   const waits = closure(plan, step).some(({ id }) => id === `wait:offline:${account}/${stream}`);
   assert.ok(unflagged.length === 0 || waits, `${unflagged.join()} is not flagged offline, and nothing waits for it`);
   const known = request.ledger.streams.find((one) => one.account === account && one.name === stream)?.counters;
-  const seen = streamsOf(request.picture.later).find((one) => one.account === account && one.name === stream);
+  const seen = streamsOf(request.clusterState.later).find((one) => one.account === account && one.name === stream);
   const best = Math.max(0, ...knownOr(seen?.replicas ?? [], []).map((replica) => replica.state.lastSeq));
   const enough = known == null || best >= known.lastSeq;
   assert.ok(enough || coveredOrReleased(request, account, stream), "the survivor has less than was known");
@@ -135,14 +135,14 @@ function checkScaleDown(request: PlanRequest, plan: ClusterPlan, step: PlanStep)
 
 /** Whether a server is in the group of the target's stream; all are in the meta group. */
 function holds(request: PlanRequest, server: string | null, { account, stream }: PlanStep["target"]): boolean {
-  const seen = streamsOf(request.picture.later).find((one) => one.account === account && one.name === stream);
+  const seen = streamsOf(request.clusterState.later).find((one) => one.account === account && one.name === stream);
   const peers = seen === undefined ? null : knownOr(seen.peers, null);
   return peers === null || peers.some(({ name }) => name === server);
 }
 
 const isRemoval = ({ kind }: PlanStep): boolean => kind === "peer-remove";
 
-describe("for every picture, no plan", () => {
+describe("for every cluster state, no plan", () => {
   const always = (check: (request: PlanRequest, plan: ClusterPlan) => void): void => {
     fc.assert(
       fc.property(randomRequest, (request) => check(request, planCluster(request))),
@@ -182,7 +182,7 @@ describe("for every picture, no plan", () => {
       for (const { kind } of plan.steps) assert.ok(kind === "wait" || kind === "ask", kind);
       assert.ok(plan.steps.length > 0);
     });
-    assert.ok(held > numRuns / 300, `only ${held} such pictures were seen`);
+    assert.ok(held > numRuns / 300, `only ${held} such cluster states were seen`);
   });
 
   it("CP-83: has two removals without a wait for the first between them", () => {

@@ -157,7 +157,7 @@ interface UnlistedAccount {
 
 /** Accounts that do not list their streams. */
 function unlistedAccounts({ request, memory }: View): readonly UnlistedAccount[] {
-  const { accounts } = request.picture.later;
+  const { accounts } = request.clusterState.later;
   const unlisted = accounts.flatMap(({ name, inventory }): readonly UnlistedAccount[] => {
     if (isKnown(inventory)) return [];
     const beside = inventory.unseen === "not-told" ? (inventory.detail ?? null) : null;

@@ -1,10 +1,10 @@
+import type { ClusterState, StreamSettings } from "../state/cluster-state.ts";
 import type { Ledger } from "../state/ledger.ts";
-import type { Picture, StreamSettings } from "../state/picture.ts";
 import type { HistoryTrace } from "../state/stream-identity.ts";
 
 /** Everything that a plan is made from. */
 export interface PlanRequest {
-  readonly picture: Picture;
+  readonly clusterState: ClusterState;
   readonly ledger: Ledger;
   readonly backups: readonly BackupCover[];
   readonly words: OperatorWords;

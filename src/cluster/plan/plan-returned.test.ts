@@ -12,9 +12,9 @@ import {
   whole,
   withMeta,
 } from "../../../test/support/sketch-situation.ts";
+import type { Sample } from "../state/cluster-state.ts";
 import { knownOr } from "../state/known.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
-import type { Sample } from "../state/picture.ts";
 
 /** n4 was removed, answers again, and is no member. */
 const comeBack = (ms: number): Pick<Situation, "ledger" | "later" | "earlier"> => {
@@ -70,13 +70,13 @@ describe("the plan for removed servers that are back", () => {
       const stream = replicated("ONE", [`+${server}`], server);
       const streams = [{ ...stream, state: { ...stream.state, firstTime: before(3_600_000) } }];
       const memory = [remembered("ONE", ["n4"], { owed })];
-      const { ledger, picture } = sketchRequest({
+      const { ledger, clusterState } = sketchRequest({
         servers: ["n1", "n2", "n3", "n4"],
         streams,
         memory,
         ...comeBack(60_000),
       });
-      return mergeLedger(ledger, picture).streams[0]?.owed != null;
+      return mergeLedger(ledger, clusterState).streams[0]?.owed != null;
     };
     assert.deepEqual([owedAfter("n4"), owedAfter("n1")], [true, false]);
   });

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { planLines } from "../../../test/support/check-plan.ts";
 import { remembered, replicated, three } from "../../../test/support/sketch-situation.ts";
-import type { StreamPicture } from "../state/picture.ts";
+import type { ObservedStream } from "../state/cluster-state.ts";
 
-const lines = (stream: StreamPicture, scaledFrom: number | null): readonly string[] =>
+const lines = (stream: ObservedStream, scaledFrom: number | null): readonly string[] =>
   planLines({ servers: three, streams: [stream], memory: [remembered("ORDERS", ["n1"], { scaledFrom })] });
 
 describe("a stream that was scaled down", () => {

@@ -22,7 +22,7 @@ function follow(start: readonly Ledger["streams"][number][], stages: readonly [S
   let ledger = sketchRequest({ servers: ["n1"], memory: start }).ledger;
   for (const [situation, expected] of stages) {
     const request = sketchRequest(situation);
-    ledger = mergeLedger(ledger, request.picture);
+    ledger = mergeLedger(ledger, request.clusterState);
     const plan = planCluster({ ...request, ledger });
     const ids = plan.steps.map(({ id, state }) => `${id} ${state}`).join(", ");
     const next: PlanStep | undefined = plan.steps.find(({ state, by }) => state === "ready" && by === "relight");

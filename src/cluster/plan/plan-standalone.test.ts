@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { planLines, planOf } from "../../../test/support/check-plan.ts";
 import { remembered, replicated, type Situation } from "../../../test/support/sketch-situation.ts";
-import type { Sample } from "../state/picture.ts";
+import type { Sample } from "../state/cluster-state.ts";
 
 const withoutMeta = (sample: Sample): Sample => ({ ...sample, meta: { unseen: "not-told" } });
 const alone: Situation = { servers: ["n1"], earlier: withoutMeta, later: withoutMeta };

@@ -1,18 +1,18 @@
+import type { Sample } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
-import type { Sample } from "../state/picture.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { ask } from "./simple-steps.ts";
 import type { View } from "./view.ts";
 
 /** The name of a standalone server, which has no meta group; null: this is a cluster, or too little is seen to say. */
-export function standaloneServer({ request: { picture } }: View): string | null {
+export function standaloneServer({ request: { clusterState } }: View): string | null {
   const of = (sample: Sample | null): string | null => {
     const [only] = sample?.servers ?? [];
     const alone = sample?.servers.length === 1 && only?.answers === true && !isKnown(sample.meta);
     return alone && isKnown(only.jetstream) && only.jetstream.enabled ? only.name : null;
   };
-  const name = of(picture.later);
-  return name === of(picture.earlier) ? name : null;
+  const name = of(clusterState.later);
+  return name === of(clusterState.earlier) ? name : null;
 }
 
 /** A standalone server has no replicas to recover from. A person has to restore what it lost. */

@@ -13,7 +13,7 @@ import {
   unanswered,
   withSpare,
 } from "../../../test/support/sketch-situation.ts";
-import type { StreamPicture } from "../state/picture.ts";
+import type { ObservedStream } from "../state/cluster-state.ts";
 
 describe("the step that removes a server", () => {
   it("CP-26: removes nothing while an account's streams are not all known, unless the operator released the account", () => {
@@ -66,7 +66,7 @@ describe("the step that removes a server", () => {
       const plan = planOf({ servers: withSpare, ...n3Gone, streams: [shortOfN3()], server });
       assert.equal(plan.steps[0]?.kind, "add-node", JSON.stringify(server));
     }
-    const zone = (az: string, base = sketchRequest({ servers: ["n1"] }).picture.later.servers[0]): object => ({
+    const zone = (az: string, base = sketchRequest({ servers: ["n1"] }).clusterState.later.servers[0]): object => ({
       tags: [`az:${az}`],
       jetstream: base && "enabled" in base.jetstream ? { ...base.jetstream, uniqueTag: "az:" } : {},
     });
@@ -82,13 +82,13 @@ describe("the step that removes a server", () => {
   });
 
   it("CP-22: never fills up a server without room for a stream, even if the operator accepts fewer replicas", () => {
-    const holding = (name: string, bytes: number): StreamPicture => {
+    const holding = (name: string, bytes: number): ObservedStream => {
       const stream = replicated(name, ["+n1", "+n2", "xn3"], "n1");
       return { ...stream, state: { messages: 500, bytes, firstSeq: 1, lastSeq: 500, deleted: 0 } };
     };
-    const [any] = sketchRequest({ servers: ["n4"] }).picture.later.servers;
+    const [any] = sketchRequest({ servers: ["n4"] }).clusterState.later.servers;
     const jetstream = any && "enabled" in any.jetstream ? { ...any.jetstream, freeStorage: 1_000_000 } : {};
-    const situation = (streams: readonly StreamPicture[], withoutSpare = false): Situation => ({
+    const situation = (streams: readonly ObservedStream[], withoutSpare = false): Situation => ({
       servers: withSpare,
       offline: ["n3"],
       words: { gone: ["n3"], withoutSpare },

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { stepOf } from "../../../test/support/check-plan.ts";
 import { backup, n3Gone, type Situation, shortOfN3, withSpare } from "../../../test/support/sketch-situation.ts";
-import type { Sample } from "../state/picture.ts";
+import type { Sample } from "../state/cluster-state.ts";
 import type { BackupCover } from "./plan-request.ts";
 
 const withShop = (sample: Sample): Sample => ({

@@ -42,7 +42,7 @@ export function savedAccount(view: View, account: string): SavedAccount | null {
  * backup is only a precaution, and other accounts must not wait for it.
  */
 export function isLeftToRepository(view: View, account: string): boolean {
-  const inventory = view.request.picture.later.accounts.find(({ name }) => name === account)?.inventory;
+  const inventory = view.request.clusterState.later.accounts.find(({ name }) => name === account)?.inventory;
   return isUnknown(inventory) && inventory.unseen === "no-account-credential" && listOf(view, account).length > 0;
 }
 

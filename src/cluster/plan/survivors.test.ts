@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { stepOf } from "../../../test/support/check-plan.ts";
 import { backup, before, remembered, replicated, type Situation } from "../../../test/support/sketch-situation.ts";
-import type { ReplicaPicture } from "../state/picture.ts";
+import type { ObservedReplica } from "../state/cluster-state.ts";
 
-const replica = (server: string, lastSeq: number): ReplicaPicture => ({
+const replica = (server: string, lastSeq: number): ObservedReplica => ({
   server,
   state: { messages: lastSeq, bytes: 100 * lastSeq, firstSeq: 1, lastSeq, deleted: 0 },
   lost: 0,
@@ -12,7 +12,7 @@ const replica = (server: string, lastSeq: number): ReplicaPicture => ({
 });
 
 /** ORDERS of five replicas, of which n1 and n2 are left with what is said; up to 500 is remembered. */
-function below(replicas: readonly ReplicaPicture[], more: Partial<Situation> = {}): Situation {
+function below(replicas: readonly ObservedReplica[], more: Partial<Situation> = {}): Situation {
   const dead = ["n3", "n4", "n5"];
   const peers = ["+n1", "+n2", "xn3", "xn4", "xn5"] as const;
   return {

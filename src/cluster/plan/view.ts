@@ -33,12 +33,12 @@ export interface View {
 }
 
 export function viewOf(request: PlanRequest): View {
-  const { picture, ledger } = request;
-  const versions = picture.later.servers.flatMap(({ version }) => (isKnown(version) ? [version] : []));
+  const { clusterState, ledger } = request;
+  const versions = clusterState.later.servers.flatMap(({ version }) => (isKnown(version) ? [version] : []));
   const rules = clusterRules(versions);
   const servers = healthOfServers(request, rules);
-  const meta = metaHealth(picture, servers);
-  const streams = healthOfStreams({ picture, ledger }, servers, rules, request.thresholds.electionMs);
+  const meta = metaHealth(clusterState, servers);
+  const streams = healthOfStreams({ clusterState, ledger }, servers, rules, request.thresholds.electionMs);
   const owned = [...streams, ...ledger.streams].map(({ account, name }) => [name, account] as const);
   const led = streams.filter(({ leader }) => leader !== null);
   const proven = request.backups
@@ -51,13 +51,13 @@ export function viewOf(request: PlanRequest): View {
     meta,
     streams,
     streamsByKey: new Map(streams.map((stream) => [stream.key, stream])),
-    regressions: regressions(ledger, picture, request.words.restore),
-    hold: holdReasons(picture, meta, servers),
+    regressions: regressions(ledger, clusterState, request.words.restore),
+    hold: holdReasons(clusterState, meta, servers),
     memory: new Map(ledger.streams.map((stream) => [streamKey(stream.account, stream.name), stream])),
     copies: group(led.flatMap((stream) => originsOf(stream).map((origin) => [origin, stream] as const))),
     backups: group(proven.map((one) => [one.stream, one] as const)),
     owners: new Map([...group(owned)].map(([name, accounts]) => [name, new Set(accounts)])),
-    inventoryComplete: picture.later.accounts.every(({ inventory }) => isKnown(inventory)),
+    inventoryComplete: clusterState.later.accounts.every(({ inventory }) => isKnown(inventory)),
   };
 }
 

@@ -22,9 +22,9 @@ const situation: Situation = {
   memory: ["ANEW", "EMPTIED", "DELETED"].map((name) => remembered(name, ["n1"])),
 };
 const accept = (of: Situation, ...names: readonly string[]): Ledger => {
-  const { ledger, picture } = sketchRequest(of);
+  const { ledger, clusterState } = sketchRequest(of);
   const keys = names.map((name) => `APP/${name}`);
-  return mergeLedger(acceptStreams(ledger, keys, picture.later), picture);
+  return mergeLedger(acceptStreams(ledger, keys, clusterState.later), clusterState);
 };
 
 describe("accepting a stream as it is", () => {

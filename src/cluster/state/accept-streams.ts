@@ -1,8 +1,8 @@
 import { RelightError } from "../../errors.ts";
 import { nameList } from "../../text.ts";
+import type { Sample } from "./cluster-state.ts";
 import { isKnown } from "./known.ts";
 import { acceptStream, type Ledger, streamKey } from "./ledger.ts";
-import type { Sample } from "./picture.ts";
 
 /**
  * Accepts these streams ("ACCOUNT/STREAM") as they are now, because a person deleted, emptied or re-created them on

@@ -1,5 +1,5 @@
+import type { ObservedStream, Sample } from "./cluster-state.ts";
 import { isKnown, isUnknown, type Unknown, type UnknownReason } from "./known.ts";
-import type { Sample, StreamPicture } from "./picture.ts";
 
 /** A part of the cluster that Relight could not see. */
 export interface BlindSpot {
@@ -22,7 +22,7 @@ const hints: Readonly<Record<UnknownReason, string>> = {
 };
 
 /** Why the user may not see a stream's consumers; empty: it may. */
-function hiddenConsumers(consumers: StreamPicture["consumers"]): readonly Unknown[] {
+function hiddenConsumers(consumers: ObservedStream["consumers"]): readonly Unknown[] {
   const known = isUnknown(consumers) ? [consumers] : consumers.map(({ leader }) => leader);
   return known
     .filter((one) => isUnknown(one))

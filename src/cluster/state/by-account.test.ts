@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { sketchSample } from "../../../test/support/sketch-cluster.ts";
 import { byAccount } from "./by-account.ts";
-import type { Sight } from "./picture.ts";
+import type { Sight } from "./cluster-state.ts";
 
 const seenBy = (sight: Partial<Sight>): { readonly sight: Sight } => {
   const sample = sketchSample(["n1"], []);

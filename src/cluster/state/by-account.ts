@@ -1,5 +1,5 @@
+import type { Sample } from "./cluster-state.ts";
 import { knownOr } from "./known.ts";
-import type { Sample } from "./picture.ts";
 
 /** Stands for an account whose name is not known, because its user may not ask for it. */
 export const nameless = "(this account)";

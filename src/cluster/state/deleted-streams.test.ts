@@ -1,21 +1,21 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { sketchPicture, sketchSample, sketchServer, sketchStream } from "../../../test/support/sketch-cluster.ts";
+import { sketchClusterState, sketchSample, sketchServer, sketchStream } from "../../../test/support/sketch-cluster.ts";
+import type { ObservedServer, ObservedStream, Sample } from "./cluster-state.ts";
 import { emptyLedger, type Ledger } from "./ledger.ts";
 import { mergeLedger } from "./merge-ledger.ts";
-import type { Sample, ServerPicture, StreamPicture } from "./picture.ts";
 import { regressions } from "./regressions.ts";
 
 const three = ["n1", "n2", "n3"];
-const on = (name: string, server: string, changes: Partial<StreamPicture> = {}): StreamPicture =>
+const on = (name: string, server: string, changes: Partial<ObservedStream> = {}): ObservedStream =>
   sketchStream(name, { peers: [`+${server}`], leader: server }, changes);
 const [JOB, A, B, C] = [on("JOB", "n2"), on("A", "n1"), on("B", "n2"), on("C", "n3")];
 const nothing = { messages: 0, bytes: 0, firstSeq: 0, lastSeq: 0, deleted: 0 };
 
 const look = (
   minute: number,
-  streams: readonly StreamPicture[],
-  servers: readonly ServerPicture[] | null = null,
+  streams: readonly ObservedStream[],
+  servers: readonly ObservedServer[] | null = null,
 ): Sample =>
   sketchSample(three, streams, {
     takenAt: `2026-01-01T00:0${minute}:00.000Z`,
@@ -23,7 +23,7 @@ const look = (
   });
 /** What is remembered after these looks. */
 const after = (...looks: readonly Sample[]): Ledger =>
-  looks.reduce((ledger, sample) => mergeLedger(ledger, sketchPicture(sample)), emptyLedger);
+  looks.reduce((ledger, sample) => mergeLedger(ledger, sketchClusterState(sample)), emptyLedger);
 /** Streams that are missed where they are not there. */
 const names = ({ streams }: Ledger): readonly string[] =>
   streams.filter(({ goneOnRequestAt }) => goneOnRequestAt == null).map(({ name }) => name);
@@ -36,10 +36,10 @@ describe("a stream that somebody deleted", () => {
   it("counts as missing if a person asks to restore it, and is forgotten after a week", () => {
     const gone = look(2, [A, B, C]);
     const ledger = after(look(1, [A, B, C, JOB]), gone);
-    assert.deepEqual(regressions(ledger, sketchPicture(gone)), []);
-    const [missed] = regressions(ledger, sketchPicture(gone), ["APP/JOB"]);
+    assert.deepEqual(regressions(ledger, sketchClusterState(gone)), []);
+    const [missed] = regressions(ledger, sketchClusterState(gone), ["APP/JOB"]);
     assert.deepEqual([missed?.kind, missed?.stream, missed?.certain], ["vanished", "JOB", true]);
-    const later = mergeLedger(ledger, sketchPicture({ ...gone, takenAt: "2026-01-08T00:03:00.000Z" }));
+    const later = mergeLedger(ledger, sketchClusterState({ ...gone, takenAt: "2026-01-08T00:03:00.000Z" }));
     assert.equal(later.streams.length, 3);
   });
 
@@ -48,7 +48,7 @@ describe("a stream that somebody deleted", () => {
     const trace = on("JOB", "n2", { answer: { kind: "not-found" }, created: unknown, leader: unknown, state: unknown });
     const gone = look(3, [A, B, C]);
     const ledger = after(look(1, [A, B, C, JOB]), look(2, [A, B, C, trace]), gone);
-    const [missed] = regressions(ledger, sketchPicture(gone), ["APP/JOB"]);
+    const [missed] = regressions(ledger, sketchClusterState(gone), ["APP/JOB"]);
     assert.deepEqual([missed?.kind, missed?.stream, missed?.certain], ["vanished", "JOB", true]);
   });
 

@@ -1,6 +1,6 @@
+import type { Sample } from "./cluster-state.ts";
 import { isKnown, knownOr } from "./known.ts";
 import { type Ledger, type LedgerStream, streamKey } from "./ledger.ts";
-import type { Sample } from "./picture.ts";
 import { isSameStream } from "./stream-identity.ts";
 
 /**

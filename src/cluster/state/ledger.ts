@@ -1,4 +1,4 @@
-import type { StreamCounters } from "./picture.ts";
+import type { StreamCounters } from "./cluster-state.ts";
 
 /**
  * What Relight remembers of a cluster between commands: plain JSON data. A dead server cannot tell which R1 streams it
@@ -7,7 +7,7 @@ import type { StreamCounters } from "./picture.ts";
 export interface Ledger {
   readonly format: "relight-cluster-ledger";
   readonly formatVersion: 1;
-  /** When it was last merged with a picture; null: never. */
+  /** When it was last merged with a cluster state; null: never. */
   readonly updatedAt: string | null;
   /** Sorted by name. */
   readonly servers: readonly LedgerServer[];

@@ -1,4 +1,4 @@
-import type { StreamSettings } from "./picture.ts";
+import type { StreamSettings } from "./cluster-state.ts";
 
 /** Names of the streams of its own account that a stream mirrors or sources. */
 export function localOrigins({ mirror, sources }: StreamSettings): readonly string[] {

@@ -10,13 +10,14 @@ import {
 } from "../../../test/support/sketch-situation.ts";
 import { makeStep, verifications } from "../plan/make-step.ts";
 import { noteBegun, noteDone } from "../plan/note-done.ts";
+import type { Sample } from "./cluster-state.ts";
 import { acceptStream, emptyLedger, findStream, type Ledger } from "./ledger.ts";
 import { mergeLedger } from "./merge-ledger.ts";
-import type { Sample } from "./picture.ts";
 
 const three = ["n1", "n2", "n3"];
 const ledgerOf = (...streams: Ledger["streams"]): Ledger => ({ ...emptyLedger, streams });
-const merge = (ledger: Ledger, situation: Situation): Ledger => mergeLedger(ledger, sketchRequest(situation).picture);
+const merge = (ledger: Ledger, situation: Situation): Ledger =>
+  mergeLedger(ledger, sketchRequest(situation).clusterState);
 
 describe("the ledger", () => {
   it("LG-01: remembers where streams are, what they hold, and when", () => {
@@ -114,8 +115,8 @@ describe("the ledger", () => {
     const since = findStream(first, "APP", "ORDERS")?.leaderlessSince;
     assert.equal(since, first.updatedAt);
     const later = mergeLedger(first, {
-      ...sketchRequest(leaderless).picture,
-      later: { ...sketchRequest(leaderless).picture.later, takenAt: "2026-01-01T13:00:00.000Z" },
+      ...sketchRequest(leaderless).clusterState,
+      later: { ...sketchRequest(leaderless).clusterState.later, takenAt: "2026-01-01T13:00:00.000Z" },
     });
     assert.equal(findStream(later, "APP", "ORDERS")?.leaderlessSince, since);
     // A server that answers, and says nothing of the one stream that only it has.
@@ -128,7 +129,7 @@ describe("the ledger", () => {
     assert.equal(findStream(healed, "APP", "ORDERS")?.leaderlessSince, null);
   });
 
-  it("LG-06: remembers facts about steps that no picture shows", () => {
+  it("LG-06: remembers facts about steps that no cluster state shows", () => {
     const at = "2026-01-01T12:00:00Z";
     const target = { account: "APP", stream: "ORDERS" };
     const of = (

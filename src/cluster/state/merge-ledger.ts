@@ -1,5 +1,13 @@
 import { isAmong } from "../../jetstream/created-time.ts";
 import { keepsUp } from "../../jetstream/keeps-up.ts";
+import type {
+  ClusterState,
+  ObservedConsumer,
+  ObservedServer,
+  ObservedStream,
+  Sample,
+  StreamCounters,
+} from "./cluster-state.ts";
 import { deletedStreams } from "./deleted-streams.ts";
 import { isKnown, knownOr } from "./known.ts";
 import {
@@ -11,20 +19,19 @@ import {
   streamKey,
 } from "./ledger.ts";
 import { localOrigins } from "./local-origins.ts";
+import { laggards } from "./observed-stream.ts";
 import { isPaid } from "./owed-restores.ts";
-import type { ConsumerPicture, Picture, Sample, ServerPicture, StreamCounters, StreamPicture } from "./picture.ts";
 import { creationTimes, isSameHistory, isSameStream, knownTimes } from "./stream-identity.ts";
-import { laggards } from "./stream-picture.ts";
 
 /** How long a stream that was deleted on request can still be restored by its name, in ms: a week. */
 const forgottenMs = 604_800_000;
 
 /**
  * Adds one more look to the ledger. Nothing is forgotten just because it was not seen, and a baseline never goes back:
- * if the picture shows less than before, the ledger keeps the proof of the loss. The exception is `deletedStreams`.
+ * if the cluster state shows less than before, the ledger keeps the proof of the loss. The exception is `deletedStreams`.
  */
-export function mergeLedger(ledger: Ledger, picture: Picture): Ledger {
-  const sample = picture.later;
+export function mergeLedger(ledger: Ledger, clusterState: ClusterState): Ledger {
+  const sample = clusterState.later;
   const servers = new Map(ledger.servers.map((server) => [server.name, server]));
   const members = isKnown(sample.meta) ? knownOr(sample.meta.peers, []).map(({ peer }) => peer) : [];
   for (const server of sample.servers) {
@@ -62,7 +69,7 @@ export function mergeLedger(ledger: Ledger, picture: Picture): Ledger {
 
 function mergeServer(
   known: LedgerServer | undefined,
-  seen: ServerPicture,
+  seen: ObservedServer,
   member: boolean,
   { takenAt }: Sample,
 ): LedgerServer {
@@ -82,7 +89,7 @@ function mergeServer(
   };
 }
 
-function mergeStream(before: LedgerStream | undefined, seen: StreamPicture, sample: Sample): LedgerStream {
+function mergeStream(before: LedgerStream | undefined, seen: ObservedStream, sample: Sample): LedgerStream {
   const at = sample.takenAt;
   const times = creationTimes(seen);
   // If a deleted stream's name is in use again, that is a new stream, unless its identity shows that it is the old one.
@@ -161,7 +168,7 @@ function mergeStream(before: LedgerStream | undefined, seen: StreamPicture, samp
 }
 
 /** Whether the stream has all the replicas that it had before it was scaled down. */
-function hasReplicas({ leader, config, peers }: StreamPicture, wanted: number | null | undefined): boolean {
+function hasReplicas({ leader, config, peers }: ObservedStream, wanted: number | null | undefined): boolean {
   if (!wanted || knownOr(leader, null) === null || !isKnown(config) || !isKnown(peers)) return false;
   const current = peers.filter(({ standing }) => isKnown(standing) && keepsUp(standing));
   return config.replicas >= wanted && current.length >= wanted;
@@ -178,7 +185,7 @@ function furtherOf(
 }
 
 /** Positions never go back, like counters. So a consumer that was reset shows less than the ledger. */
-function remember(consumer: ConsumerPicture, stream: LedgerStream | undefined, at: string): LedgerConsumer {
+function remember(consumer: ObservedConsumer, stream: LedgerStream | undefined, at: string): LedgerConsumer {
   const known = stream?.consumers.find(({ name }) => name === consumer.name);
   const further = (seen: number | null, before: number | null | undefined): number | null =>
     seen === null ? (before ?? null) : Math.max(seen, before ?? 0);

@@ -56,7 +56,7 @@ describe("a restore that is owed", () => {
     const lost = after(0, { streams: [], memory: [{ ...owing(), replicas: 3 }] });
     const restore = stepOf(lost, "restore:APP/ONE");
     const begun = noteBegun(sketchRequest(lost).ledger, restore, before(20_000));
-    const seen = mergeLedger(begun, sketchRequest(after(500)).picture);
+    const seen = mergeLedger(begun, sketchRequest(after(500)).clusterState);
     const lines = ["delete-stub:APP/ONE ready", "restore:APP/ONE later", "scale-up:APP/ONE later"];
     assert.deepEqual(planLines(after(500, { memory: seen.streams })), lines);
     const done = noteDone(seen, restore, before(10_000));
@@ -67,7 +67,7 @@ describe("a restore that is owed", () => {
     const consumers = [{ name: "late", durable: true, replicas: 1, servers: ["n3"], delivered: 9, ackFloor: 9 }];
     const lost = after(0, { streams: [], memory: [{ ...owing(), consumers }] });
     const done = noteDone(sketchRequest(lost).ledger, stepOf(lost, "restore:APP/ONE"), before(10_000));
-    const seen = mergeLedger(done, sketchRequest(after(500)).picture);
+    const seen = mergeLedger(done, sketchRequest(after(500)).clusterState);
     assert.deepEqual(planLines(after(500, { memory: seen.streams })), ["ask:consumer:APP/ONE > late blocked"]);
     assert.deepEqual(planLines(after(500, { memory: acceptStream(seen, "APP/ONE").streams })), []);
   });
@@ -91,7 +91,11 @@ describe("a restore that is owed", () => {
     const state = { messages: 500, bytes: 1, firstSeq: 1, lastSeq: 500, deleted: 0 };
     const back = (firstTime: string): LedgerStream | undefined => {
       const stream = { ...replicated("ONE", ["+n1"], "n1"), state: { ...state, firstTime } };
-      return findStream(mergeLedger(noted, sketchRequest(after(500, { streams: [stream] })).picture), "APP", "ONE");
+      return findStream(
+        mergeLedger(noted, sketchRequest(after(500, { streams: [stream] })).clusterState),
+        "APP",
+        "ONE",
+      );
     };
     assert.equal(back(before(900_000))?.owed, null);
     assert.equal(back(before(10_000))?.owed?.lastSeq, 500, "as many messages, all of them new");

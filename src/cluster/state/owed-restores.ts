@@ -1,6 +1,6 @@
 import { groupDigits, timeText } from "../../text.ts";
+import type { StreamCounters } from "./cluster-state.ts";
 import { type Ledger, type LedgerStream, type OwedRestore, streamKey, withEntry, withStream } from "./ledger.ts";
-import type { StreamCounters } from "./picture.ts";
 
 /** A stream that loses its last replica by a step: plain JSON data, part of the plan. */
 export interface GivenUpStream {

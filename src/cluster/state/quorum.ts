@@ -1,5 +1,5 @@
 import { isKnown } from "./known.ts";
-import type { PeerPicture } from "./server-picture.ts";
+import type { ObservedPeer } from "./observed-server.ts";
 
 /** How many members a Raft group needs to elect a leader and store messages: more than half, counting the dead ones. */
 export function quorumOf(size: number): number {
@@ -15,7 +15,7 @@ export function slackOf(size: number, alive: number): number {
 const contactLostMs = 10_000;
 
 /** Whether the leader has heard from a member lately, even if it is behind; undefined: not known. */
-export function inContact({ standing }: PeerPicture): boolean | undefined {
+export function inContact({ standing }: ObservedPeer): boolean | undefined {
   if (!isKnown(standing)) return undefined;
   if (standing.offline) return false;
   // A member that is behind is not "current" but still votes. A new leader has not heard every member yet.
@@ -25,7 +25,7 @@ export function inContact({ standing }: PeerPicture): boolean | undefined {
 /** Whether a server that claims to lead has a quorum: itself and the members that it has heard lately. */
 export function hasQuorumBehindIt(
   leader: string,
-  peers: readonly PeerPicture[],
+  peers: readonly ObservedPeer[],
   quorum = quorumOf(peers.length),
 ): boolean {
   const followers = peers.filter((peer) => peer.name !== leader && inContact(peer) === true).length;

@@ -13,8 +13,8 @@ import { type Regression, regressions } from "./regressions.ts";
 
 const three = ["n1", "n2", "n3"];
 const found = (situation: Situation): readonly Regression[] => {
-  const { ledger, picture } = sketchRequest(situation);
-  return regressions(ledger, picture);
+  const { ledger, clusterState } = sketchRequest(situation);
+  return regressions(ledger, clusterState);
 };
 const kinds = (situation: Situation): string[] => found(situation).map(({ kind, certain }) => `${kind} ${certain}`);
 const memory = [remembered("ONE", ["n3"])];

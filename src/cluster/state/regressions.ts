@@ -1,7 +1,7 @@
+import type { ClusterState, ObservedStream, Sample, StreamCounters } from "./cluster-state.ts";
 import { isKnown, knownOr } from "./known.ts";
 import { type Ledger, type LedgerStream, streamKey } from "./ledger.ts";
 import { isPaid, owedText } from "./owed-restores.ts";
-import type { Picture, Sample, StreamCounters, StreamPicture } from "./picture.ts";
 import { isSameHistory, isSameStream } from "./stream-identity.ts";
 
 /** A sign that something is lost that the ledger remembers. */
@@ -30,17 +30,17 @@ export interface Regression {
   readonly certain: boolean;
 }
 
-/** Compares a picture with the ledger. `named`: keys of streams that count as missing even if a person deleted them. */
+/** Compares a cluster state with the ledger. `named`: keys of streams that count as missing even if a person deleted them. */
 export function regressions(
   everything: Ledger,
-  picture: Picture,
+  clusterState: ClusterState,
   named: readonly string[] = [],
 ): readonly Regression[] {
   const missed = everything.streams.filter(({ account, name, goneOnRequestAt }) => {
     return goneOnRequestAt == null || named.includes(streamKey(account, name));
   });
   const ledger: Ledger = { ...everything, streams: missed };
-  const { earlier, later } = picture;
+  const { earlier, later } = clusterState;
   const before = earlier === null ? [] : inSample(ledger, earlier);
   const labelled = ({ kind, account, stream, consumer }: Regression): string =>
     JSON.stringify([kind, account, stream, consumer]);
@@ -90,7 +90,7 @@ function holdsAll(now: StreamCounters, before: StreamCounters): boolean {
 
 function compare(
   known: LedgerStream,
-  seen: StreamPicture,
+  seen: ObservedStream,
   sign: (kind: Regression["kind"], text: string, certain: boolean, consumer?: string) => void,
 ): void {
   const name = streamKey(known.account, known.name);

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { now, remembered, replicated, sketchRequest } from "../../../test/support/sketch-situation.ts";
+import type { ObservedStream } from "./cluster-state.ts";
 import { emptyLedger, type Ledger } from "./ledger.ts";
 import { mergeLedger } from "./merge-ledger.ts";
-import type { StreamPicture } from "./picture.ts";
 import { regressions } from "./regressions.ts";
 import { type HistoryTrace, isSameHistory } from "./stream-identity.ts";
 
@@ -15,16 +15,16 @@ const times: Readonly<Record<string, string>> = {
 };
 
 /** As a restore to three replicas leaves it: each server has a creation time of its own. */
-function restored(leader: string, lastSeq = 500): StreamPicture {
+function restored(leader: string, lastSeq = 500): ObservedStream {
   const stream = replicated("ORDERS", ["+n1", "+n2", "+n3"], leader, { created: times[leader] ?? "", lastSeq });
   const replicas = "unseen" in stream.replicas ? [] : stream.replicas;
   return { ...stream, replicas: replicas.map((one) => ({ ...one, created: times[one.server] ?? "" })) };
 }
 
-const kinds = (ledger: Ledger, ...streams: readonly StreamPicture[]): readonly string[] =>
-  regressions(ledger, sketchRequest({ servers: three, streams }).picture).map(({ kind }) => kind);
-const merged = (ledger: Ledger, ...streams: readonly StreamPicture[]): Ledger =>
-  mergeLedger(ledger, sketchRequest({ servers: three, streams }).picture);
+const kinds = (ledger: Ledger, ...streams: readonly ObservedStream[]): readonly string[] =>
+  regressions(ledger, sketchRequest({ servers: three, streams }).clusterState).map(({ kind }) => kind);
+const merged = (ledger: Ledger, ...streams: readonly ObservedStream[]): Ledger =>
+  mergeLedger(ledger, sketchRequest({ servers: three, streams }).clusterState);
 
 describe("whether two streams of one name are the same", () => {
   it("LG-20: does not depend on the creation time alone: after a restore a new leader reports another one", () => {
@@ -45,7 +45,7 @@ describe("whether two streams of one name are the same", () => {
     const restoredOne = remembered("ONE", ["n1"], { restoredFrom: ["2025-12-01T00:00:00Z"] });
     const ledger = { ...emptyLedger, streams: [restoredOne] };
     const state = { messages: 20, bytes: 100, firstSeq: 501, lastSeq: 520, deleted: 0 };
-    const purged = (created: string): StreamPicture => replicated("ONE", ["+n1"], "n1", { created, state });
+    const purged = (created: string): ObservedStream => replicated("ONE", ["+n1"], "n1", { created, state });
     assert.deepEqual(kinds(ledger, purged("2025-12-01T00:00:00.1Z")), []);
     assert.deepEqual(kinds(ledger, purged(now)), ["recreated"]);
   });
@@ -73,7 +73,7 @@ describe("whether two streams of one name are the same", () => {
   });
 
   it("LG-21: tells a stream that was emptied and refilled from one that went on", () => {
-    const filled = (lastSeq: number, firstTime: string): StreamPicture => {
+    const filled = (lastSeq: number, firstTime: string): ObservedStream => {
       const stream = replicated("ONE", ["+n1"], "n1", { lastSeq });
       const state = { messages: lastSeq, bytes: 100, firstSeq: 1, lastSeq, deleted: 0, firstTime, lastTime: now };
       return { ...stream, state };

@@ -1,13 +1,13 @@
 import { isAmong, sameMomentMs } from "../../jetstream/created-time.ts";
+import type { ObservedStream, StreamCounters } from "./cluster-state.ts";
 import { knownOr } from "./known.ts";
 import type { LedgerHistory, LedgerStream } from "./ledger.ts";
-import type { StreamCounters, StreamPicture } from "./picture.ts";
 
 /**
  * All creation times that are reported for a stream, the leader's first. After a restore to several replicas each has
  * its own time, so another time does not always mean another stream.
  */
-export function creationTimes(seen: StreamPicture): readonly string[] {
+export function creationTimes(seen: ObservedStream): readonly string[] {
   const leader = knownOr(seen.leader, null);
   const created = knownOr(seen.created, null);
   // A server that comes back may first report an older stream of this name. Such a replica does not follow the leader.
@@ -35,7 +35,7 @@ export function isSameStream(
   known:
     | Pick<LedgerStream, "created" | "createdToo" | "counters" | "countersAt" | "replicas" | "restoredFrom">
     | LedgerHistory,
-  seen: StreamPicture,
+  seen: ObservedStream,
 ): boolean {
   const own = knownTimes(known);
   // One that was restored tells the time of its backup after a restart.

@@ -2,16 +2,16 @@ import { isRelightError } from "../../errors.ts";
 import type { ClusterSession } from "../apply/cluster-session.ts";
 import { mergeLedgerFile } from "../ledger/ledger-file.ts";
 import { type LedgerChoice, type OpenedLedger, openLedger } from "../ledger/open-ledger.ts";
+import type { ClusterState } from "../state/cluster-state.ts";
 import type { Ledger } from "../state/ledger.ts";
-import type { Picture } from "../state/picture.ts";
 import type { Notify } from "./notice.ts";
 
 /** The ledger, for operations that only look: when it cannot be used, they say so and go on. */
 export interface ClusterMemory {
   /** What was known before this run; undefined when there is no ledger that can be read. */
   readonly before: Ledger | undefined;
-  /** Adds what was seen. Without the system account nothing is added, as half a picture is no baseline. */
-  remember(picture: Picture): Promise<void>;
+  /** Adds what was seen. Without the system account nothing is added, as half a cluster state is no baseline. */
+  remember(clusterState: ClusterState): Promise<void>;
 }
 
 export async function openClusterMemory(
@@ -26,9 +26,9 @@ export async function openClusterMemory(
   const ledger = await openLedger(choice, system ?? account?.connection).catch(orTell);
   return {
     before: ledger?.before,
-    remember: async (picture) => {
+    remember: async (clusterState) => {
       if (!system || !ledger || ledger.path === null) return;
-      const merged = await mergeLedgerFile(ledger.path, picture).catch(orTell);
+      const merged = await mergeLedgerFile(ledger.path, clusterState).catch(orTell);
       if (merged) tellNewLedger(ledger, notify);
     },
   };

@@ -1,7 +1,7 @@
 import { observersOf } from "../apply/cluster-session.ts";
-import { takePicture } from "../observe/take-picture.ts";
+import { readClusterState } from "../observe/read-cluster-state.ts";
+import type { ClusterState } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
-import type { Picture } from "../state/picture.ts";
 import {
   chosenStreams,
   type VerifiedCluster,
@@ -11,11 +11,11 @@ import {
 import type { ClusterLook } from "./cluster-look.ts";
 import { tellNoStreams } from "./tell-no-streams.ts";
 
-export type CompareRequest = ClusterLook & Omit<VerifyClusterOptions, "picture" | "account" | "others">;
+export type CompareRequest = ClusterLook & Omit<VerifyClusterOptions, "clusterState" | "account" | "others">;
 
 export interface ComparedReplicas {
   readonly result: VerifiedCluster;
-  readonly picture: Picture;
+  readonly clusterState: ClusterState;
   /** No stream was seen, and perhaps only because the credentials are wrong. */
   readonly isEmpty: boolean;
 }
@@ -25,7 +25,7 @@ export async function compareReplicas(request: CompareRequest): Promise<Compared
   const { connect, onWait, onNotice, ...options } = request;
   await using session = await connect();
   const observers = observersOf(session);
-  const picture = await takePicture({
+  const clusterState = await readClusterState({
     ...observers,
     enough: (first) => {
       // Throws for an unknown name, before the wait.
@@ -36,6 +36,6 @@ export async function compareReplicas(request: CompareRequest): Promise<Compared
     onWait,
     signal: options.signal,
   });
-  const result = await verifyCluster({ ...options, ...observers, picture });
-  return { result, picture, isEmpty: await tellNoStreams(session, picture, onNotice) };
+  const result = await verifyCluster({ ...options, ...observers, clusterState });
+  return { result, clusterState, isEmpty: await tellNoStreams(session, clusterState, onNotice) };
 }

@@ -6,8 +6,8 @@ import { readBackupCovers } from "../apply/read-backup-covers.ts";
 import { type Examination, examine } from "../doctor/examine.ts";
 import { checkLedger } from "../ledger/open-ledger.ts";
 import { monitoringPorts } from "../observe/monitoring-ports.ts";
-import { takePicture } from "../observe/take-picture.ts";
-import type { Picture } from "../state/picture.ts";
+import { readClusterState } from "../observe/read-cluster-state.ts";
+import type { ClusterState } from "../state/cluster-state.ts";
 import { verifyCluster } from "../verify/verify-cluster.ts";
 import type { RememberedLook } from "./cluster-look.ts";
 import { openClusterMemory } from "./cluster-memory.ts";
@@ -29,28 +29,28 @@ export interface ExamineRequest extends RememberedLook {
 /** Finds what is wrong with a cluster. Throws what connecting and reading the ledger and the backups throw. */
 export async function examineCluster(
   request: ExamineRequest,
-): Promise<{ readonly examination: Examination; readonly picture: Picture }> {
+): Promise<{ readonly examination: Examination; readonly clusterState: ClusterState }> {
   const { ledger, once, backups, sample, signal, onWait, onNotice, onReading } = request;
   await checkLedger(ledger);
   const found = (backups || request.repository) && (await readBackupCovers(backups ?? [], request.repository));
   await using session = await request.connect();
   const observers = observersOf(session);
   const memory = await openClusterMemory(ledger, session, onNotice);
-  const picture = await takePicture({ ...observers, enough: () => once, onWait, signal });
-  await tellNoStreams(session, picture, onNotice);
-  await memory.remember(picture);
-  const proven = found && (await proveCovers(found, picture.later, { all: true, signal, onReading }));
-  const covers = proven && coversOfCluster(proven, picture.later);
+  const clusterState = await readClusterState({ ...observers, enough: () => once, onWait, signal });
+  await tellNoStreams(session, clusterState, onNotice);
+  await memory.remember(clusterState);
+  const proven = found && (await proveCovers(found, clusterState.later, { all: true, signal, onReading }));
+  const covers = proven && coversOfCluster(proven, clusterState.later);
   for (const text of covers?.refused ?? []) onNotice({ text: `not counted as a backup: ${text}` });
   if (sample !== undefined) request.onSample(sample);
-  const reading = { ...observers, picture, streams: [], deep: true, sample, signal };
+  const reading = { ...observers, clusterState, streams: [], deep: true, sample, signal };
   const verified = sample === undefined ? undefined : await verifyCluster(reading);
-  const examination = examine(picture, {
+  const examination = examine(clusterState, {
     now: new Date().toISOString(),
     ledger: memory.before,
     backups: covers?.covers,
     verified: verified?.streams,
-    monitoring: session.system && (await monitoringPorts(session.system, picture.later)),
+    monitoring: session.system && (await monitoringPorts(session.system, clusterState.later)),
   });
-  return { examination, picture };
+  return { examination, clusterState };
 }

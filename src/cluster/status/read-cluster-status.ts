@@ -1,8 +1,8 @@
 import { observersOf } from "../apply/cluster-session.ts";
 import { type ClusterStatus, clusterStatus, isPlainlyHealthy } from "../diagnose/cluster-status.ts";
 import { checkLedger } from "../ledger/open-ledger.ts";
-import { takePicture } from "../observe/take-picture.ts";
-import type { Picture } from "../state/picture.ts";
+import { readClusterState } from "../observe/read-cluster-state.ts";
+import type { ClusterState } from "../state/cluster-state.ts";
 import type { RememberedLook } from "./cluster-look.ts";
 import { openClusterMemory } from "./cluster-memory.ts";
 import { tellNoStreams } from "./tell-no-streams.ts";
@@ -15,14 +15,14 @@ export async function readClusterStatus({
   signal,
   onWait,
   onNotice,
-}: RememberedLook): Promise<{ readonly status: ClusterStatus; readonly picture: Picture }> {
+}: RememberedLook): Promise<{ readonly status: ClusterStatus; readonly clusterState: ClusterState }> {
   await checkLedger(ledger);
   await using session = await connect();
   const memory = await openClusterMemory(ledger, session, onNotice);
   const known = session.system ? memory.before : undefined;
-  const enough = (first: Picture["later"]): boolean => once || isPlainlyHealthy(first, known);
-  const picture = await takePicture({ ...observersOf(session), enough, onWait, signal });
-  await memory.remember(picture);
-  await tellNoStreams(session, picture, onNotice);
-  return { status: clusterStatus(picture, known), picture };
+  const enough = (first: ClusterState["later"]): boolean => once || isPlainlyHealthy(first, known);
+  const clusterState = await readClusterState({ ...observersOf(session), enough, onWait, signal });
+  await memory.remember(clusterState);
+  await tellNoStreams(session, clusterState, onNotice);
+  return { status: clusterStatus(clusterState, known), clusterState };
 }

@@ -1,6 +1,6 @@
 import { connectedAs, connectedAsText } from "../../jetstream/connected-as.ts";
 import type { ClusterSession } from "../apply/cluster-session.ts";
-import type { Picture } from "../state/picture.ts";
+import type { ClusterState } from "../state/cluster-state.ts";
 import type { Notify } from "./notice.ts";
 
 /**
@@ -9,10 +9,10 @@ import type { Notify } from "./notice.ts";
  */
 export async function tellNoStreams(
   { system, session, others }: ClusterSession,
-  picture: Picture,
+  clusterState: ClusterState,
   notify: Notify,
 ): Promise<boolean> {
-  if (system || picture.later.accounts.some(({ streams }) => streams.length > 0)) return false;
+  if (system || clusterState.later.accounts.some(({ streams }) => streams.length > 0)) return false;
   const sessions = [...(session ? [session] : []), ...others];
   for (const one of sessions) {
     const text = `no streams were seen: ${connectedAsText(await connectedAs(one.api))}`;

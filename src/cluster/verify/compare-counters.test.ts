@@ -1,26 +1,26 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { sketchPicture, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
-import type { ReplicaPicture, Sample, StreamPicture } from "../state/picture.ts";
+import { sketchClusterState, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
+import type { ObservedReplica, ObservedStream, Sample } from "../state/cluster-state.ts";
 import { compareCounters } from "./compare-counters.ts";
 import type { VerifiedStream } from "./verified-stream.ts";
 
 const three = ["n1", "n2", "n3"];
-const replica = (server: string, lastSeq = 10, messages = lastSeq, lost = 0): ReplicaPicture => ({
+const replica = (server: string, lastSeq = 10, messages = lastSeq, lost = 0): ObservedReplica => ({
   server,
   state: { messages, bytes: 100 * messages, firstSeq: 1, lastSeq, deleted: 0 },
   lost,
   leader: "n1",
 });
 
-function look(replicas: StreamPicture["replicas"], changes: Partial<StreamPicture> = {}, servers = three): Sample {
+function look(replicas: ObservedStream["replicas"], changes: Partial<ObservedStream> = {}, servers = three): Sample {
   const stream = sketchStream("S", { peers: ["+n1", "+n2", "+n3"], leader: "n1" });
   return sketchSample(servers, [{ ...stream, replicas, ...changes }]);
 }
 function compare(later: Sample, earlier: Sample | null = later): VerifiedStream {
   const stream = later.accounts[0]?.streams[0];
   assert.ok(stream);
-  return compareCounters(sketchPicture(later, earlier), stream);
+  return compareCounters(sketchClusterState(later, earlier), stream);
 }
 const verdicts = ({ replicas }: VerifiedStream): object =>
   Object.fromEntries(replicas.map(({ server, verdict }) => [server, verdict]));

@@ -6,8 +6,8 @@ import {
   replicaDifferences,
   replicaOn,
 } from "../diagnose/replica-differences.ts";
+import type { ClusterState, ObservedStream, Sample } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
-import type { Picture, Sample, StreamPicture } from "../state/picture.ts";
 import { streamIn } from "../state/stream-in.ts";
 import { type VerifiedReplica, type VerifiedStream, worstOf } from "./verified-stream.ts";
 
@@ -15,15 +15,15 @@ import { type VerifiedReplica, type VerifiedStream, worstOf } from "./verified-s
  * Compares the replicas of a stream by their counters, in two looks, because messages in flight make them differ for a
  * moment. Equal counters do not prove equal content, but a lasting difference means a loss. Pure.
  */
-export function compareCounters(picture: Picture, seen: StreamPicture): VerifiedStream {
+export function compareCounters(clusterState: ClusterState, seen: ObservedStream): VerifiedStream {
   const stream = withOnlyReplica(seen);
   const { account, name } = stream;
-  const before = streamIn(picture.earlier, account, name);
+  const before = streamIn(clusterState.earlier, account, name);
   const leader = knownOr(stream.leader, null);
   const servers = [
     ...new Set([...peersOf(stream), ...knownOr(stream.replicas, []).map(({ server }) => server)]),
   ].sort();
-  const replicas = servers.map((server) => judgeReplica(server, stream, before, picture.later));
+  const replicas = servers.map((server) => judgeReplica(server, stream, before, clusterState.later));
   const result = { account, stream: name, leader, content: null, replicas };
   const faults = replicas.flatMap(({ server, counters }) => counters.map((text) => `${server} ${text}`));
   const verdict = worstOf(replicas.map((replica) => replica.verdict));
@@ -40,14 +40,14 @@ export function compareCounters(picture: Picture, seen: StreamPicture): Verified
 /**
  * Adds the replica of an R1 stream from the account's answer, which has everything that the system account would see.
  */
-function withOnlyReplica(stream: StreamPicture): StreamPicture {
+function withOnlyReplica(stream: ObservedStream): ObservedStream {
   const { peers, leader, state, replicas } = stream;
   if (isKnown(replicas) || !isKnown(peers) || peers.length !== 1 || !isKnown(state)) return stream;
   if (!isKnown(leader) || leader === null) return stream;
   return { ...stream, replicas: [{ server: leader, state, lost: 0, leader }] };
 }
 
-function whyUnproven(stream: StreamPicture, replicas: readonly VerifiedReplica[]): string | null {
+function whyUnproven(stream: ObservedStream, replicas: readonly VerifiedReplica[]): string | null {
   if (stream.claimants.length > 1) return `${stream.claimants.join(" and ")} both claim to lead it`;
   if (knownOr(stream.leader, null) === null) return "it has no leader";
   if (!isKnown(stream.replicas)) return "only the system account can see the counters of each replica";
@@ -59,8 +59,8 @@ function whyUnproven(stream: StreamPicture, replicas: readonly VerifiedReplica[]
 
 function judgeReplica(
   server: string,
-  stream: StreamPicture,
-  before: StreamPicture | undefined,
+  stream: ObservedStream,
+  before: ObservedStream | undefined,
   sample: Sample,
 ): VerifiedReplica {
   const own = replicaOn(stream, server);
@@ -88,7 +88,7 @@ function judgeReplica(
   };
 }
 
-function peersOf({ peers, leader }: StreamPicture): readonly string[] {
+function peersOf({ peers, leader }: ObservedStream): readonly string[] {
   const named = knownOr(peers, []).flatMap(({ name, peer }) => [name ?? `the unknown peer ${peer}`]);
   const led = knownOr(leader, null);
   return named.length > 0 || led === null ? named : [led];
@@ -99,7 +99,7 @@ function answers(sample: Sample, server: string): boolean {
 }
 
 /** Whether a follower has everything that its leader has, except messages in flight. True if that is not known. */
-function isAbreast({ peers }: StreamPicture, server: string): boolean {
+function isAbreast({ peers }: ObservedStream, server: string): boolean {
   const health = knownOr(peers, []).find(({ name }) => name === server)?.standing;
   return health === undefined || !isKnown(health) || keepsUp(health);
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { sketchPicture, sketchSample, sketchServer, sketchStream } from "../../../test/support/sketch-cluster.ts";
-import type { Picture } from "../state/picture.ts";
+import { sketchClusterState, sketchSample, sketchServer, sketchStream } from "../../../test/support/sketch-cluster.ts";
+import type { ClusterState } from "../state/cluster-state.ts";
 import { repairSteps } from "./repair-steps.ts";
 import type { Verdict, VerifiedReplica, VerifiedStream } from "./verified-stream.ts";
 
@@ -24,21 +24,24 @@ function verified(verdicts: readonly Verdict[], changes: Partial<VerifiedStream>
     ...changes,
   };
 }
-function picture(version = "2.15.1", storage: "file" | "memory" = "file", servers = three): Picture {
+function clusterState(version = "2.15.1", storage: "file" | "memory" = "file", servers = three): ClusterState {
   const stream = sketchStream("S", { peers: ["+n1", "+n2", "+n3"], leader: "n1" });
   assert.ok("replicas" in stream.config);
   const config = { ...stream.config, storage };
   const sample = sketchSample(servers, [{ ...stream, config }]);
-  return sketchPicture({ ...sample, servers: servers.map((name) => sketchServer(name, { version })) });
+  return sketchClusterState({ ...sample, servers: servers.map((name) => sketchServer(name, { version })) });
 }
 
 describe("cureOf", () => {
   it("is empty if nothing is damaged", () => {
-    assert.deepEqual(repairSteps(verified(["proven", "proven", "unproven"], { verdict: "unproven" }), picture()), []);
+    assert.deepEqual(
+      repairSteps(verified(["proven", "proven", "unproven"], { verdict: "unproven" }), clusterState()),
+      [],
+    );
   });
 
   it("copies a damaged replica again from a whole one, after a backup, and verifies it", () => {
-    const steps = repairSteps(verified(["proven", "damaged", "proven"]), picture());
+    const steps = repairSteps(verified(["proven", "damaged", "proven"]), clusterState());
     assert.equal(steps.length, 5);
     assert.match(steps[0] ?? "", /relight stream backup S /);
     assert.match(steps[1] ?? "", /nats-server of n2, and only that one/);
@@ -48,21 +51,27 @@ describe("cureOf", () => {
 
   it("first makes a whole replica lead, by name if the version can", () => {
     const led = verified(["damaged", "proven", "proven"]);
-    assert.match(repairSteps(led, picture())[0] ?? "", /step-down S --preferred n2$/);
-    assert.match(repairSteps(led, picture("2.10.26"))[0] ?? "", /step-down S, until n2 and n3 leads$/);
+    assert.match(repairSteps(led, clusterState())[0] ?? "", /step-down S --preferred n2$/);
+    assert.match(repairSteps(led, clusterState("2.10.26"))[0] ?? "", /step-down S, until n2 and n3 leads$/);
   });
 
   it("replaces the replica if another server can take it, so that nobody has to touch a disk", () => {
-    const steps = repairSteps(verified(["proven", "damaged", "proven"]), picture("2.15.1", "file", [...three, "n4"]));
+    const steps = repairSteps(
+      verified(["proven", "damaged", "proven"]),
+      clusterState("2.15.1", "file", [...three, "n4"]),
+    );
     assert.match(steps[1] ?? "", /n4 can take it: relight stream cluster peer-remove S n2$/);
     assert.equal(steps.length, 3);
     // Not where too few are left that are whole.
-    const two = repairSteps(verified(["proven", "damaged", "damaged"]), picture("2.15.1", "file", [...three, "n4"]));
+    const two = repairSteps(
+      verified(["proven", "damaged", "damaged"]),
+      clusterState("2.15.1", "file", [...three, "n4"]),
+    );
     assert.ok(!two.some((step) => /peer-remove/.test(step)));
   });
 
   it("deletes nothing if no replica is whole", () => {
-    const steps = repairSteps(verified(["damaged", "damaged", "unproven"]), picture());
+    const steps = repairSteps(verified(["damaged", "damaged", "unproven"]), clusterState());
     assert.match(steps[0] ?? "", /^Delete nothing: no replica is proven whole/);
     assert.ok(!steps.some((step) => /move|stop/i.test(step)));
   });
@@ -70,21 +79,21 @@ describe("cureOf", () => {
   it("does not take a sample or equal counters as proof that the others are whole", () => {
     const content = { firstSeq: 1, lastSeq: 10, messages: 10, sampled: true, tookMs: 5 };
     assert.match(
-      repairSteps(verified(["proven", "damaged", "proven"], { content }), picture())[0] ?? "",
+      repairSteps(verified(["proven", "damaged", "proven"], { content }), clusterState())[0] ?? "",
       /only a sample was read/,
     );
-    const counted = repairSteps(verified(["proven", "damaged", "proven"], { content: null }), picture());
+    const counted = repairSteps(verified(["proven", "damaged", "proven"], { content: null }), clusterState());
     assert.deepEqual(counted, ["Read what each replica really holds: relight cluster verify --deep --stream S"]);
   });
 
   it("restores a stream with only one replica", () => {
-    const steps = repairSteps(verified(["damaged"]), picture());
+    const steps = repairSteps(verified(["damaged"]), clusterState());
     assert.match(steps.join("\n"), /relight stream backup S[\s\S]*last good backup/);
   });
 
   it("restarts the server of a replica in memory", () => {
     assert.match(
-      repairSteps(verified(["proven", "damaged", "proven"]), picture("2.15.1", "memory"))[1] ?? "",
+      repairSteps(verified(["proven", "damaged", "proven"]), clusterState("2.15.1", "memory"))[1] ?? "",
       /^Restart .* n2/,
     );
   });

@@ -3,9 +3,9 @@ import { nameList } from "../../text.ts";
 import { candidates } from "../plan/candidates.ts";
 import { defaultThresholds, noWords } from "../plan/plan-request.ts";
 import { viewOf } from "../plan/view.ts";
+import type { ClusterState, ObservedStream, Sample } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { emptyLedger, streamKey } from "../state/ledger.ts";
-import type { Picture, Sample, StreamPicture } from "../state/picture.ts";
 import { quorumOf } from "../state/quorum.ts";
 import { streamIn } from "../state/stream-in.ts";
 import { clusterRules } from "../state/version-hazards.ts";
@@ -19,7 +19,7 @@ import type { VerifiedStream } from "./verified-stream.ts";
  * deleted ones and never asks the leader for them. Only an empty replica is copied again (measured on 2.9, 2.10 and
  * 2.15).
  */
-export function repairSteps(verified: VerifiedStream, { later }: Picture): readonly string[] {
+export function repairSteps(verified: VerifiedStream, { later }: ClusterState): readonly string[] {
   const { account, stream, leader, replicas } = verified;
   const bad = replicas.filter(({ verdict }) => verdict === "damaged").map(({ server }) => server);
   if (bad.length === 0) return [];
@@ -74,9 +74,9 @@ export function repairSteps(verified: VerifiedStream, { later }: Picture): reado
 
 /** A server that could take a replica; null: none can. */
 function takerOf({ account, stream }: VerifiedStream, later: Sample): string | null {
-  const picture: Picture = { format: "relight-cluster-picture", formatVersion: 1, earlier: later, later };
+  const clusterState: ClusterState = { format: "relight-cluster-picture", formatVersion: 1, earlier: later, later };
   const request = { ledger: emptyLedger, backups: [], words: noWords, thresholds: defaultThresholds };
-  const view = viewOf({ ...request, picture, now: later.takenAt });
+  const view = viewOf({ ...request, clusterState, now: later.takenAt });
   const health = view.streamsByKey.get(streamKey(account, stream));
   if (!health || !isKnown(later.sight.system)) return null;
   return candidates(view, health, health.group ?? []).names[0] ?? null;
@@ -85,7 +85,7 @@ function takerOf({ account, stream }: VerifiedStream, later: Sample): string | n
 function repair(
   server: string,
   { account, stream }: VerifiedStream,
-  seen: StreamPicture | undefined,
+  seen: ObservedStream | undefined,
 ): readonly string[] {
   if (seen && isKnown(seen.config) && seen.config.storage === "memory") {
     return [`Restart the nats-server of ${server}: its replica is only in memory, and is then copied again.`];

@@ -17,7 +17,7 @@ import type { LocalServer } from "../../drill/servers/local-server.ts";
 import { isRelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { awaitReplicas } from "../../restore/publish/await-replicas.ts";
-import { takePicture } from "../observe/take-picture.ts";
+import { readClusterState } from "../observe/read-cluster-state.ts";
 import { sequencesIn, type VerifiedStream } from "./verified-stream.ts";
 import { type VerifiedCluster, type VerifyClusterOptions, verifyCluster } from "./verify-cluster.ts";
 
@@ -63,8 +63,8 @@ for (const version of clusterVersions("2.10", "2.15")) {
     after(() => resources.disposeAsync());
 
     async function verify(options: Partial<VerifyClusterOptions> = {}): Promise<VerifiedCluster> {
-      const picture = await takePicture({ account: session.api, system, gapMs: 1_500 });
-      return verifyCluster({ picture, streams: [], deep: true, account: session.api, ...options });
+      const clusterState = await readClusterState({ account: session.api, system, gapMs: 1_500 });
+      return verifyCluster({ clusterState, streams: [], deep: true, account: session.api, ...options });
     }
     function streamOf({ streams }: VerifiedCluster, name: string): VerifiedStream {
       const found = streams.find(({ stream }) => stream === name);
@@ -231,8 +231,8 @@ for (const version of clusterVersions("2.10", "2.15")) {
     });
 
     it("compares the replicas' messages without the system account", async () => {
-      const picture = await takePicture({ account: session.api, gapMs: 0 });
-      const result = await verifyCluster({ picture, streams: ["ORDERS"], deep: true, account: session.api });
+      const clusterState = await readClusterState({ account: session.api, gapMs: 0 });
+      const result = await verifyCluster({ clusterState, streams: ["ORDERS"], deep: true, account: session.api });
       assert.equal(result.verdict, "proven", JSON.stringify(result));
     });
 
@@ -289,8 +289,10 @@ for (const version of clusterVersions("2.10", "2.15")) {
 
     it("advises a repair that copies the replica anew and makes it whole", async () => {
       assert.ok(damaged);
-      const picture = await takePicture({ account: session.api, system, gapMs: 0 });
-      const stream = picture.later.accounts.flatMap(({ streams }) => streams).find(({ name }) => name === "ORDERS");
+      const clusterState = await readClusterState({ account: session.api, system, gapMs: 0 });
+      const stream = clusterState.later.accounts
+        .flatMap(({ streams }) => streams)
+        .find(({ name }) => name === "ORDERS");
       const store = join(damaged.storeDirectory, "jetstream");
       assert.ok(typeof stream?.raftGroup === "string");
       await damaged.terminate("SIGTERM");

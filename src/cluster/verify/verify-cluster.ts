@@ -2,9 +2,9 @@ import { isRelightError, RelightError } from "../../errors.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { byAccount } from "../state/by-account.ts";
+import type { ClusterState, ObservedStream, Sample } from "../state/cluster-state.ts";
+import { allStreams } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
-import type { Picture, Sample, StreamPicture } from "../state/picture.ts";
-import { allStreams } from "../state/picture.ts";
 import { compareCounters } from "./compare-counters.ts";
 import { Pace } from "./pace.ts";
 import { type Verdict, type VerifiedStream, worstOf } from "./verified-stream.ts";
@@ -12,14 +12,14 @@ import { verifyStream } from "./verify-stream.ts";
 
 export interface VerifyClusterOptions {
   /** Two looks. One is enough if the content is read. */
-  readonly picture: Picture;
+  readonly clusterState: ClusterState;
   /** The streams to verify: "ORDERS", or "APP/ORDERS" if several accounts have one. Empty: all. */
   readonly streams: readonly string[];
   /** Read every replica. Otherwise only the counters are compared. */
   readonly deep: boolean;
-  /** The account of the picture. Its streams can be read. */
+  /** The account of the cluster state. Its streams can be read. */
   readonly account?: JetStreamApi | undefined;
-  /** Further accounts of the picture. */
+  /** Further accounts of the cluster state. */
   readonly others?: readonly JetStreamApi[] | undefined;
   /** The most messages to read of a stream, in several places. Undefined: all. */
   readonly sample?: number | undefined;
@@ -47,26 +47,27 @@ export interface VerifiedCluster {
  * CANCELLED, CONNECTION_LOST.
  */
 export async function verifyCluster(options: VerifyClusterOptions): Promise<VerifiedCluster> {
-  const { picture, deep, onEvent } = options;
+  const { clusterState, deep, onEvent } = options;
   const pace = new Pace(options.bytesPerSecond ?? 0);
   const streams: VerifiedStream[] = [];
-  for (const stream of chosenStreams(picture.later, options.streams)) {
-    const counted = compareCounters(picture, stream);
+  for (const stream of chosenStreams(clusterState.later, options.streams)) {
+    const counted = compareCounters(clusterState, stream);
     const result = deep ? await readContent(stream, counted, pace, options) : counted;
     streams.push(result);
     onEvent?.({ type: "stream", result });
   }
   // If an account did not list its streams, some may be missing here, so the cluster is not proven.
-  const isPartial = picture.later.accounts.some(({ inventory }) => !isKnown(inventory)) && options.streams.length === 0;
+  const isPartial =
+    clusterState.later.accounts.some(({ inventory }) => !isKnown(inventory)) && options.streams.length === 0;
   const verdict = worstOf([...streams.map((stream) => stream.verdict), ...(isPartial ? ["unproven" as const] : [])]);
   return { verdict, deep, streams };
 }
 
 /** The streams with these names, or all. Throws STREAM_NOT_FOUND for an unknown name. */
-export function chosenStreams(look: Sample, wanted: readonly string[]): readonly StreamPicture[] {
+export function chosenStreams(look: Sample, wanted: readonly string[]): readonly ObservedStream[] {
   const all = allStreams(look);
   if (wanted.length === 0) return all;
-  const fits = ({ account, name }: StreamPicture, word: string): boolean =>
+  const fits = ({ account, name }: ObservedStream, word: string): boolean =>
     word === name || word === `${account}/${name}`;
   for (const word of wanted) {
     if (all.some((stream) => fits(stream, word))) continue;
@@ -78,13 +79,13 @@ export function chosenStreams(look: Sample, wanted: readonly string[]): readonly
 }
 
 async function readContent(
-  stream: StreamPicture,
+  stream: ObservedStream,
   counted: VerifiedStream,
   pace: Pace,
   options: VerifyClusterOptions,
 ): Promise<VerifiedStream> {
-  const { picture, signal, sample, onEvent } = options;
-  const api = byAccount(picture.later, options).get(stream.account);
+  const { clusterState, signal, sample, onEvent } = options;
+  const api = byAccount(clusterState.later, options).get(stream.account);
   const unread = (reason: string): VerifiedStream => {
     const verdict = worstOf([counted.verdict, "unproven"]);
     return { ...counted, verdict, reason: verdict === "damaged" ? `${counted.reason}; not read: ${reason}` : reason };

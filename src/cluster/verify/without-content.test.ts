@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { sketchPicture, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
-import type { StreamCounters, StreamPicture } from "../state/picture.ts";
+import { sketchClusterState, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
+import type { ObservedStream, StreamCounters } from "../state/cluster-state.ts";
 import { compareCounters } from "./compare-counters.ts";
 import type { VerifiedStream } from "./verified-stream.ts";
 import { withoutContent } from "./without-content.ts";
@@ -16,12 +16,12 @@ function counted(...ends: readonly number[]): VerifiedStream {
     const state: StreamCounters = { messages: lastSeq, bytes: 100 * lastSeq, firstSeq: 1, lastSeq, deleted: 0 };
     return { server, state, lost: 0, leader: "n1" };
   });
-  const stream: StreamPicture = sketchStream(
+  const stream: ObservedStream = sketchStream(
     "QUEUE",
     { peers: ["+n1", "+n2", "+n3"], leader: "n1" },
     { replicas, state: replicas[0]?.state ?? assert.fail() },
   );
-  return compareCounters(sketchPicture(sketchSample(three, [stream])), stream);
+  return compareCounters(sketchClusterState(sketchSample(three, [stream])), stream);
 }
 
 describe("a stream whose content cannot be read", () => {

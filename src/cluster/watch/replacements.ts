@@ -65,12 +65,12 @@ export class Replacements {
   /** Carries out the proposal if that is allowed. Returns null if it did not begin. */
   async actOn(
     proposal: Proposal,
-    { picture }: PlanRequest,
+    { clusterState }: PlanRequest,
     { system, session, others = [] }: WatchConnections,
     { sightings, backups }: { readonly sightings: Sightings; readonly backups: readonly string[] },
   ): Promise<RecoveryOutcome | null> {
     const { auto, ledger, goneAfterMs, audit, tool } = this.#request;
-    if (!auto || this.#stoodDown || ledger === null || !system || picture.earlier === null) return null;
+    if (!auto || this.#stoodDown || ledger === null || !system || clusterState.earlier === null) return null;
     if (!proposal.unasked.may || Date.now() < this.#notBefore) return null;
     const { plan } = proposal;
     this.#say({ kind: "acting", at: now(), proposal });
@@ -87,7 +87,7 @@ export class Replacements {
           repository: this.#request.repository,
           thresholds: { ...defaultThresholds, goneAfterMs },
           ledger,
-          earlier: picture.earlier,
+          earlier: clusterState.earlier,
           only: this.#begun,
           forbid: (next, planned) => this.#forbid(next, planned, sightings),
           occasion: "automatic, by relight cluster watch --auto",

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { sketchSample } from "../../../test/support/sketch-cluster.ts";
-import type { Sample } from "../state/picture.ts";
+import type { Sample } from "../state/cluster-state.ts";
 import { noSightings, noteSightings, type ServerSightings, type Sightings } from "./sightings.ts";
 
 const at = (seconds: number): string => new Date(Date.UTC(2026, 0, 1) + seconds * 1000).toISOString();

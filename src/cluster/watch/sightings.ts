@@ -1,5 +1,5 @@
+import type { Sample } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
-import type { Sample } from "../state/picture.ts";
 
 /**
  * What this watch itself saw of the servers. To act unasked, it needs more than the ledger, which knows when a server

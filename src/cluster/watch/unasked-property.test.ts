@@ -16,13 +16,13 @@ import { isLong } from "../../../test/support/tested-versions.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
 import { viewOf } from "../plan/view.ts";
 
-describe("what may be done unasked, whatever the picture", () => {
+describe("what may be done unasked, whatever the cluster state", () => {
   it("UN-11: removes only one server, which is offline, and costs no quorum and no stream without a fresh backup", () => {
     let done = 0;
     fc.assert(
       fc.property(nearlySafe, (situation) => {
         const request = sketchRequest(situation);
-        const names = request.picture.later.servers.map(({ name }) => name);
+        const names = request.clusterState.later.servers.map(({ name }) => name);
         if (!judgeUnasked(request, sightingsOf({}, names)).may) return;
         done += 1;
         const { steps } = planCluster(request);
@@ -53,10 +53,10 @@ describe("what may be done unasked, whatever the picture", () => {
       }),
       { numRuns: isLong ? 100_000 : 3_000 },
     );
-    assert.ok(done > 30, `only ${done} of the random pictures may be acted on, so that this proves little`);
+    assert.ok(done > 30, `only ${done} of the random cluster states may be acted on, so that this proves little`);
   });
 
-  it("UN-11: holds for the random pictures of the planner's tests, too", () => {
+  it("UN-11: holds for the random cluster states of the planner's tests, too", () => {
     fc.assert(
       fc.property(randomRequest, (random) => {
         // A word is none that was given to a watch, and without one little is gone in them.

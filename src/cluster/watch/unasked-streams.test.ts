@@ -1,9 +1,9 @@
 import { describe, it } from "node:test";
 import { checkUnasked, seenLast, type UnaskedRow } from "../../../test/support/check-unasked.ts";
 import { before, remembered, replicated, shortOfN3 } from "../../../test/support/sketch-situation.ts";
-import type { ConsumerPicture } from "../state/picture.ts";
+import type { ObservedConsumer } from "../state/cluster-state.ts";
 
-const consumer = (changes: Partial<ConsumerPicture>): ConsumerPicture => ({
+const consumer = (changes: Partial<ObservedConsumer>): ObservedConsumer => ({
   name: "work",
   durable: true,
   replicas: 3,

@@ -123,7 +123,7 @@ function stepReservations(step: PlanStep, { request }: View): readonly Reservati
   if (blockers.length > 0) return blockers.map(({ text }) => ({ code: "person", text }));
   if (by === "operator") return [{ code: "person", text: why }];
   if (kind === "wait") return [];
-  const own = knownOr(request.picture.later.sight.account, null);
+  const own = knownOr(request.clusterState.later.sight.account, null);
   const foreign = target.stream !== null && target.account !== own;
   if (foreign) return [{ code: "account", text: `${id} needs a credential of account ${target.account}` }];
   return safe && kinds.has(kind) ? [] : [{ code: "step-not-safe", text: `${id} needs the consent of a person` }];
@@ -131,7 +131,7 @@ function stepReservations(step: PlanStep, { request }: View): readonly Reservati
 
 function clusterReservations({ meta, inventoryComplete, request }: View): readonly Reservation[] {
   const found: Reservation[] = [];
-  const earlier = request.picture.earlier?.accounts ?? [];
+  const earlier = request.clusterState.earlier?.accounts ?? [];
   if (!inventoryComplete || !earlier.every(({ inventory }) => isKnown(inventory))) {
     found.push({ code: "inventory", text: "Relight does not know all streams of every account" });
   }

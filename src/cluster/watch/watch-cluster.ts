@@ -7,10 +7,10 @@ import { observeCluster } from "../observe/observe-cluster.ts";
 import { SampleTrail } from "../observe/sample-trail.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
 import { defaultThresholds, noWords, type PlanRequest } from "../plan/plan-request.ts";
+import type { ClusterState, Sample } from "../state/cluster-state.ts";
 import { isKnown, isUnknown } from "../state/known.ts";
 import { emptyLedger, type Ledger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
-import type { Picture, Sample } from "../state/picture.ts";
 import { proposalSignature } from "./proposal-signature.ts";
 import { Replacements } from "./replacements.ts";
 import { noSightings, noteSightings } from "./sightings.ts";
@@ -126,18 +126,18 @@ class Watch implements AsyncDisposable {
     }
     this.#found();
     await this.#replacements.learn(system);
-    const picture = this.#trail.picture(sample);
+    const clusterState = this.#trail.clusterState(sample);
     this.#trail.add(sample);
-    const ledger = await this.#remember(picture, system !== undefined);
-    const status = clusterStatus(picture, ledger ?? undefined);
+    const ledger = await this.#remember(clusterState, system !== undefined);
+    const status = clusterStatus(clusterState, ledger ?? undefined);
     const things = watchedThings(status);
     const changes = watchedChanges(this.#things, things);
     this.#things = things;
-    const planned = await this.#planned(picture, ledger, system !== undefined);
+    const planned = await this.#planned(clusterState, ledger, system !== undefined);
     const proposal = planned && (await this.#propose(planned));
     const at = sample.takenAt;
     if (changes.length > 0) this.#say({ kind: "changed", at, changes });
-    this.#say({ kind: "looked", status, picture, proposal });
+    this.#say({ kind: "looked", status, clusterState, proposal });
     if (proposal === null || planned === null) return false;
     const signature = proposalSignature(proposal);
     if (signature !== this.#proposed) this.#say({ kind: "proposed", at, proposal });
@@ -151,16 +151,16 @@ class Watch implements AsyncDisposable {
     return acted.status === "cancelled";
   }
 
-  /** Without the system account, the picture is incomplete and must not be added to the ledger. */
-  async #remember(picture: Picture, asSystem: boolean): Promise<Ledger | null> {
+  /** Without the system account, the cluster state is incomplete and must not be added to the ledger. */
+  async #remember(clusterState: ClusterState, asSystem: boolean): Promise<Ledger | null> {
     if (!asSystem) return null;
     const { ledger } = this.#request;
     if (ledger === null) {
-      this.#ledger = mergeLedger(this.#ledger, picture);
+      this.#ledger = mergeLedger(this.#ledger, clusterState);
       return this.#ledger;
     }
     try {
-      const merged = await mergeLedgerFile(ledger, picture);
+      const merged = await mergeLedgerFile(ledger, clusterState);
       this.#unwritten = "";
       return merged;
     } catch (error) {
@@ -174,12 +174,12 @@ class Watch implements AsyncDisposable {
   }
 
   /** The input for a plan. Null if no plan is possible yet. */
-  async #planned(picture: Picture, ledger: Ledger | null, asSystem: boolean): Promise<PlanRequest | null> {
-    if (picture.earlier === null || ledger === null || !asSystem) return null;
+  async #planned(clusterState: ClusterState, ledger: Ledger | null, asSystem: boolean): Promise<PlanRequest | null> {
+    if (clusterState.earlier === null || ledger === null || !asSystem) return null;
     return {
-      picture,
+      clusterState,
       ledger,
-      backups: await this.#backups.covers(picture.later),
+      backups: await this.#backups.covers(clusterState.later),
       words: noWords,
       thresholds: { ...defaultThresholds, goneAfterMs: this.#request.goneAfterMs },
       now: new Date().toISOString(),

@@ -5,7 +5,7 @@ import type { Repository } from "../../repository/repository.ts";
 import type { RecoveryEvent, RecoveryOutcome } from "../apply/recovery-request.ts";
 import type { ClusterStatus } from "../diagnose/cluster-status.ts";
 import type { ClusterPlan } from "../plan/cluster-plan.ts";
-import type { Picture } from "../state/picture.ts";
+import type { ClusterState } from "../state/cluster-state.ts";
 import type { Unasked } from "./unasked.ts";
 import type { WatchedChange } from "./watched-things.ts";
 
@@ -57,7 +57,7 @@ export type WatchEvent =
   | {
       readonly kind: "looked";
       readonly status: ClusterStatus;
-      readonly picture: Picture;
+      readonly clusterState: ClusterState;
       readonly proposal: Proposal | null;
     }
   | { readonly kind: "changed"; readonly at: string; readonly changes: readonly WatchedChange[] }

@@ -4,7 +4,7 @@ import { coversOfCluster } from "../apply/covers-of-cluster.ts";
 import { proveCovers } from "../apply/prove-covers.ts";
 import { type BackupCovers, readBackupCovers } from "../apply/read-backup-covers.ts";
 import type { BackupCover } from "../plan/plan-request.ts";
-import type { Sample } from "../state/picture.ts";
+import type { Sample } from "../state/cluster-state.ts";
 
 /** How old the backups' data may be while they matter, in ms. New backups may be made during a watch. */
 const youngMs = 30_000;

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type PeerSketch, sketchPeer, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
 import { clusterStatus } from "../diagnose/cluster-status.ts";
-import type { Sample, StreamPicture } from "../state/picture.ts";
+import type { ObservedStream, Sample } from "../state/cluster-state.ts";
 import { type WatchedThing, watchedChanges, watchedThings } from "./watched-things.ts";
 
-const orders = (...peers: readonly PeerSketch[]): StreamPicture =>
+const orders = (...peers: readonly PeerSketch[]): ObservedStream =>
   sketchStream("ORDERS", { peers, leader: "n1", replicas: 3 });
 const whole = orders("+n1", "+n2", "+n3");
 const things = (later: Sample, earlier: Sample | null = null): readonly WatchedThing[] =>

@@ -3,7 +3,7 @@ import { copyFile, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { defaultGapMs } from "../../cluster/observe/take-picture.ts";
+import { defaultGapMs } from "../../cluster/observe/read-cluster-state.ts";
 import { RelightError } from "../../errors.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";

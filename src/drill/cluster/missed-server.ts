@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type ObserveOptions, observeCluster } from "../../cluster/observe/observe-cluster.ts";
+import type { Sample } from "../../cluster/state/cluster-state.ts";
 import { isKnown, knownOr } from "../../cluster/state/known.ts";
-import type { Sample } from "../../cluster/state/picture.ts";
 import { RelightError } from "../../errors.ts";
 
 const patienceMs = 60_000;

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { recoverCluster } from "../../cluster/apply/recover-cluster.ts";
 import { noWords } from "../../cluster/plan/plan-request.ts";
-import type { Sample } from "../../cluster/state/picture.ts";
+import type { Sample } from "../../cluster/state/cluster-state.ts";
 import type { DrillStep } from "./drill-report.ts";
 import type { DrillSessions } from "./drill-sessions.ts";
 

@@ -11,12 +11,12 @@ import { clusterStatus } from "../../../src/cluster/diagnose/cluster-status.ts";
 import type { ServerVerdict } from "../../../src/cluster/diagnose/diagnose-server.ts";
 import { mergeLedgerFile, readLedgerFile } from "../../../src/cluster/ledger/ledger-file.ts";
 import { observeCluster } from "../../../src/cluster/observe/observe-cluster.ts";
-import { takePicture } from "../../../src/cluster/observe/take-picture.ts";
+import { readClusterState } from "../../../src/cluster/observe/read-cluster-state.ts";
 import type { ClusterPlan } from "../../../src/cluster/plan/cluster-plan.ts";
 import { planCluster } from "../../../src/cluster/plan/plan-cluster.ts";
 import { defaultThresholds, noWords, type OperatorWords } from "../../../src/cluster/plan/plan-request.ts";
+import type { Sample } from "../../../src/cluster/state/cluster-state.ts";
 import { isKnown, knownOr } from "../../../src/cluster/state/known.ts";
-import type { Sample } from "../../../src/cluster/state/picture.ts";
 import { LocalCluster, type LocalClusterOptions } from "../../../src/drill/servers/local-cluster.ts";
 import type { Tolerances } from "../compare-streams.ts";
 import { eventually } from "../eventually.ts";
@@ -125,8 +125,12 @@ export class RecoveryScene implements AsyncDisposable {
     for (const name of streams ?? []) this.#before.set(name, await readStream(nc, name));
     await using connections = await this.open();
     await eventually(async () => {
-      const picture = await takePicture({ account: connections.session.api, system: connections.system, gapMs: 0 });
-      const ledger = await mergeLedgerFile(this.ledger, picture);
+      const clusterState = await readClusterState({
+        account: connections.session.api,
+        system: connections.system,
+        gapMs: 0,
+      });
+      const ledger = await mergeLedgerFile(this.ledger, clusterState);
       const unled = ledger.streams.filter(({ counters }) => counters === null).map(({ name }) => name);
       assert.deepEqual(unled, [], "not every stream was seen with a leader");
     });
@@ -180,19 +184,19 @@ export class RecoveryScene implements AsyncDisposable {
     const later = await this.sample(({ servers }) =>
       servers.some(({ name, answers }) => name === server && answers === true),
     );
-    const picture = { format: "relight-cluster-picture", formatVersion: 1, earlier: null, later } as const;
-    const verdict = clusterStatus(picture, ledger).servers.find((one) => one.server === server);
+    const clusterState = { format: "relight-cluster-picture", formatVersion: 1, earlier: null, later } as const;
+    const verdict = clusterStatus(clusterState, ledger).servers.find((one) => one.server === server);
     return verdict ?? assert.fail(`nothing is said of ${server}`);
   }
 
   /** What Relight would do now, seen from the running nodes or the named ones. Does none of it. */
   async plan(words: Partial<OperatorWords> = {}, ...names: readonly string[]): Promise<ClusterPlan> {
     await using connections = await this.open(...names);
-    const picture = await takePicture({ account: connections.session.api, system: connections.system });
-    const ledger = await mergeLedgerFile(this.ledger, picture);
+    const clusterState = await readClusterState({ account: connections.session.api, system: connections.system });
+    const ledger = await mergeLedgerFile(this.ledger, clusterState);
     const now = new Date().toISOString();
     return planCluster({
-      picture,
+      clusterState,
       ledger,
       backups: [],
       words: { ...noWords, ...words },

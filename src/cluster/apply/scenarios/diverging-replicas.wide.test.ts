@@ -9,7 +9,7 @@ import { RecoveryScene } from "../../../../test/support/cluster-harness/recovery
 import { fillStream } from "../../../../test/support/fill.ts";
 import { jsRequest } from "../../../../test/support/js-request.ts";
 import { changeStream } from "../../change/change-stream.ts";
-import { takePicture } from "../../observe/take-picture.ts";
+import { readClusterState } from "../../observe/read-cluster-state.ts";
 import { repairSteps } from "../../verify/repair-steps.ts";
 import type { VerifiedStream } from "../../verify/verified-stream.ts";
 import { verifyCluster } from "../../verify/verify-cluster.ts";
@@ -19,16 +19,20 @@ async function verify(
   scene: RecoveryScene,
 ): Promise<{ readonly found: VerifiedStream; readonly hint: readonly string[] }> {
   await using connections = await scene.open();
-  const picture = await takePicture({ account: connections.session.api, system: connections.system, gapMs: 1_500 });
+  const clusterState = await readClusterState({
+    account: connections.session.api,
+    system: connections.system,
+    gapMs: 1_500,
+  });
   const { streams } = await verifyCluster({
-    picture,
+    clusterState,
     streams: ["THREE"],
     deep: true,
     account: connections.session.api,
   });
   const [found] = streams;
   assert.ok(found);
-  return { found, hint: repairSteps(found, picture) };
+  return { found, hint: repairSteps(found, clusterState) };
 }
 
 /** `relight stream cluster peer-remove THREE <server>`, without --force. */

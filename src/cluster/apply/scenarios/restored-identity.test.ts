@@ -6,9 +6,9 @@ import { RecoveryCluster } from "../../../../test/support/recovery-cluster.ts";
 import { readBackup } from "../../../archive/read-backup.ts";
 import { backupAccount } from "../../../backup/account/backup-account.ts";
 import { restoreStreams } from "../../../restore/restore-streams.ts";
+import type { ClusterState } from "../../state/cluster-state.ts";
 import { emptyLedger } from "../../state/ledger.ts";
 import { mergeLedger } from "../../state/merge-ledger.ts";
-import type { Picture } from "../../state/picture.ts";
 import { regressions } from "../../state/regressions.ts";
 import { creationTimes } from "../../state/stream-identity.ts";
 
@@ -23,11 +23,11 @@ for (const version of clusterVersions("2.10")) {
       const [result] = await restoreStreams(on.session, { stored, wishes: { ifExists: "fail" }, tool: "test" });
       assert.equal(result?.status, "restored");
 
-      const pictureNow = async (): Promise<Picture> => {
+      const stateNow = async (): Promise<ClusterState> => {
         await on.elected("ORDERS");
         return { format: "relight-cluster-picture", formatVersion: 1, earlier: null, later: await on.look() };
       };
-      const first = await pictureNow();
+      const first = await stateNow();
       const ledger = mergeLedger(emptyLedger, first);
       const stream = first.later.accounts.flatMap(({ streams }) => streams).find(({ name }) => name === "ORDERS");
       assert.ok(stream && creationTimes(stream).length > 1, "each replica has a creation time of its own");
@@ -37,7 +37,7 @@ for (const version of clusterVersions("2.10")) {
         await on.elected("ORDERS");
         assert.notEqual((await on.homes("ORDERS"))[0], before);
       }, 300);
-      const signs = regressions(ledger, await pictureNow()).filter(({ kind }) => kind !== "consumer-reset");
+      const signs = regressions(ledger, await stateNow()).filter(({ kind }) => kind !== "consumer-reset");
       assert.deepEqual(signs, []);
     });
   });

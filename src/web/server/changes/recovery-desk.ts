@@ -40,7 +40,7 @@ export class RecoveryDesk {
     await using session = await this.#servers.openCluster(signal);
     const server = (session.system ?? session.account?.connection)?.info;
     if (server && !server.cluster) return standaloneDocument(server);
-    const { picture, ledger, file, plan } = await planRecovery({
+    const { clusterState, ledger, file, plan } = await planRecovery({
       repository: this.#repository,
       // It is closed here.
       connect: async () => ({ ...session, [Symbol.asyncDispose]: async () => {} }),
@@ -49,11 +49,11 @@ export class RecoveryDesk {
     const isForRelight = plan.steps.some(
       ({ by, state, kind }) => by === "relight" && state !== "blocked" && kind !== "wait",
     );
-    const [cluster = "recover"] = picture.later.servers.flatMap((one) =>
+    const [cluster = "recover"] = clusterState.later.servers.flatMap((one) =>
       typeof one.cluster === "string" ? [one.cluster] : [],
     );
     const document: ClusterDocument = {
-      ...clusterDocument({ picture, ledger, known: file.before, plan }),
+      ...clusterDocument({ clusterState, ledger, known: file.before, plan }),
       command: this.#commandOf(gone),
       plan: isForRelight ? randomBytes(8).toString("hex") : null,
       confirm: gone.length > 0 ? gone : [cluster],

@@ -12,8 +12,8 @@ import { clusterDocument } from "./cluster-document.ts";
 
 const documentOf = (situation: Situation): ReturnType<typeof clusterDocument> => {
   const request = sketchRequest(situation);
-  const { picture, ledger } = request;
-  return clusterDocument({ picture, ledger, known: ledger, plan: planCluster(request) });
+  const { clusterState, ledger } = request;
+  return clusterDocument({ clusterState, ledger, known: ledger, plan: planCluster(request) });
 };
 
 describe("the cluster's document", () => {

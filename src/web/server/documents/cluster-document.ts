@@ -3,15 +3,15 @@ import { clusterStatus } from "../../../cluster/diagnose/cluster-status.ts";
 import { examine } from "../../../cluster/doctor/examine.ts";
 import type { Severity } from "../../../cluster/doctor/finding.ts";
 import type { ClusterPlan, PlanStep, StepKind } from "../../../cluster/plan/cluster-plan.ts";
+import type { ClusterState } from "../../../cluster/state/cluster-state.ts";
 import { isKnown } from "../../../cluster/state/known.ts";
 import type { Ledger } from "../../../cluster/state/ledger.ts";
 import type { Light } from "../../../cluster/state/light.ts";
-import type { Picture } from "../../../cluster/state/picture.ts";
 import { timeText } from "../../../text.ts";
 import type { ClusterDocument, ClusterStep, PageState } from "../api.ts";
 
 export interface ClusterSource {
-  readonly picture: Picture;
+  readonly clusterState: ClusterState;
   readonly ledger: Ledger;
   /** As it was before this look. */
   readonly known: Ledger | undefined;
@@ -28,13 +28,13 @@ const shownLines = 3;
 export function clusterDocument(
   source: ClusterSource,
 ): Pick<ClusterDocument, "servers" | "findings" | "steps" | "summary"> {
-  const { picture, ledger, known, plan } = source;
-  const { servers } = clusterStatus(picture, ledger);
-  const { findings } = examine(picture, { now: plan.plannedAt, ledger: known });
+  const { clusterState, ledger, known, plan } = source;
+  const { servers } = clusterStatus(clusterState, ledger);
+  const { findings } = examine(clusterState, { now: plan.plannedAt, ledger: known });
   return {
     summary: plan.summary,
     servers: servers.map(({ server, light, reason }) => {
-      const version = picture.later.servers.find(({ name }) => name === server)?.version;
+      const version = clusterState.later.servers.find(({ name }) => name === server)?.version;
       const told = version !== undefined && isKnown(version) ? version : "";
       return { name: server, state: lights[light], version: told, text: reason };
     }),

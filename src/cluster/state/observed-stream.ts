@@ -1,10 +1,10 @@
 import type { Placement } from "../../jetstream/api-types.ts";
 import { keepsUp } from "../../jetstream/keeps-up.ts";
 import { isKnown, type Known, knownOr } from "./known.ts";
-import type { PeerPicture } from "./server-picture.ts";
+import type { ObservedPeer } from "./observed-server.ts";
 
 /** A stream in one look, from its own account (STREAM.INFO), from the servers with a replica (JSZ), or both. */
-export interface StreamPicture {
+export interface ObservedStream {
   readonly account: string;
   readonly name: string;
   /** The result of STREAM.INFO. Even if that failed, the servers may have reported everything below. */
@@ -24,19 +24,19 @@ export interface StreamPicture {
    * The members of the group, including the leader. More than `config.replicas` while a stream moves, fewer after a
    * loss.
    */
-  readonly peers: Known<readonly PeerPicture[]>;
+  readonly peers: Known<readonly ObservedPeer[]>;
   /** As the leader reports. Unknown without a leader: a follower that reports no messages proves nothing. */
   readonly state: Known<StreamCounters>;
   /**
    * Replicas that servers reported themselves. If all servers answered and this is empty, no living server has the
    * stream.
    */
-  readonly replicas: Known<readonly ReplicaPicture[]>;
+  readonly replicas: Known<readonly ObservedReplica[]>;
   /**
    * A change that is under way (2.15); null: none, or an older version, which shows more peers than replicas instead.
    */
-  readonly desired: DesiredPicture | null;
-  readonly consumers: Known<readonly ConsumerPicture[]>;
+  readonly desired: DesiredGroup | null;
+  readonly consumers: Known<readonly ObservedConsumer[]>;
 }
 
 export type StreamAnswer =
@@ -66,11 +66,11 @@ export interface StreamSettings {
   readonly allowDirect: boolean;
   readonly sealed: boolean;
   /** The stream that this one mirrors; null: it is not a mirror. */
-  readonly mirror: OriginPicture | null;
-  readonly sources: readonly OriginPicture[];
+  readonly mirror: StreamOrigin | null;
+  readonly sources: readonly StreamOrigin[];
 }
 
-export interface OriginPicture {
+export interface StreamOrigin {
   readonly name: string;
   /** API prefix of another account or domain; null: the same account. */
   readonly external: string | null;
@@ -88,7 +88,7 @@ export interface StreamCounters {
 }
 
 /** What a server reports of its own replica. */
-export interface ReplicaPicture {
+export interface ObservedReplica {
   readonly server: string;
   readonly state: StreamCounters;
   /** Messages that the server found to be lost. It notices that only when it rebuilds its index. */
@@ -100,14 +100,14 @@ export interface ReplicaPicture {
 }
 
 /** 2.15: the group that the cluster is changing to, and what it waits for. */
-export interface DesiredPicture {
+export interface DesiredGroup {
   readonly peers: readonly string[];
   /** meta, membership, snapshot, catchup, quorum, blocked or unavailable. */
   readonly type: string;
   readonly description: string;
 }
 
-export interface ConsumerPicture {
+export interface ObservedConsumer {
   readonly name: string;
   /** This and other settings are unknown if only the name of the consumer is known. */
   readonly durable: Known<boolean>;
@@ -117,7 +117,7 @@ export interface ConsumerPicture {
   readonly ackPolicy: Known<string>;
   /** null: it has no leader and delivers nothing. */
   readonly leader: Known<string | null>;
-  readonly peers: Known<readonly PeerPicture[]>;
+  readonly peers: Known<readonly ObservedPeer[]>;
   /** Stream sequences. They tell where a consumer that was reset must go on. */
   readonly delivered: Known<number>;
   readonly ackFloor: Known<number>;
@@ -125,5 +125,5 @@ export interface ConsumerPicture {
 }
 
 /** Living replicas of a stream or consumer that are behind its leader. */
-export const laggards = ({ peers }: Pick<ConsumerPicture, "peers">): readonly PeerPicture[] =>
+export const laggards = ({ peers }: Pick<ObservedConsumer, "peers">): readonly ObservedPeer[] =>
   knownOr(peers, []).filter(({ standing }) => isKnown(standing) && !standing.offline && !keepsUp(standing));

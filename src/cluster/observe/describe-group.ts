@@ -1,7 +1,7 @@
 import type { Known } from "../state/known.ts";
+import type { ObservedPeer } from "../state/observed-server.ts";
 import { peerIdOf } from "../state/peer-id.ts";
 import { hasQuorumBehindIt } from "../state/quorum.ts";
-import type { PeerPicture } from "../state/server-picture.ts";
 import type { GroupAnswer, PeerAnswer } from "./server-answers.ts";
 
 /** What one member reports of its Raft group. */
@@ -12,10 +12,10 @@ export interface Testimony {
   readonly quorum?: number | undefined;
 }
 
-export interface GroupPicture {
+export interface ObservedGroup {
   readonly leader: string | null;
   readonly claimants: readonly string[];
-  readonly peers: Known<readonly PeerPicture[]>;
+  readonly peers: Known<readonly ObservedPeer[]>;
 }
 
 /** The text that a server gives as the name of a peer that it has not heard since its start. */
@@ -25,7 +25,7 @@ const ghostName = /^Server name unknown/;
  * Puts a Raft group together from the reports of its members. Only a leader knows the condition of the others, so what
  * followers report of them is left out. A server that claims to lead without a quorum does not count as leader.
  */
-export function pictureGroup(testimonies: readonly Testimony[]): GroupPicture {
+export function describeGroup(testimonies: readonly Testimony[]): ObservedGroup {
   const claims = testimonies.filter(({ server, group }) => group.leader === server);
   const claimants = [...new Set(claims.map(({ server }) => server))].sort();
   const led = claims.map(({ server, group, quorum }) => {
@@ -38,15 +38,15 @@ export function pictureGroup(testimonies: readonly Testimony[]): GroupPicture {
   return { leader, claimants, peers: peersOfFollowers(testimonies) };
 }
 
-function peersOfLeader(leader: string, replicas: readonly PeerAnswer[]): readonly PeerPicture[] {
-  const itself: PeerPicture = {
+function peersOfLeader(leader: string, replicas: readonly PeerAnswer[]): readonly ObservedPeer[] {
+  const itself: ObservedPeer = {
     name: leader,
     peer: peerIdOf(leader),
     standing: { current: true, offline: false, activeMs: null, lag: 0 },
   };
   const others = replicas
     .filter(({ name }) => name !== leader)
-    .map((replica): PeerPicture => {
+    .map((replica): ObservedPeer => {
       const { current = false, offline = false, active = 0, lag = 0 } = replica;
       return {
         ...identity(replica),
@@ -57,9 +57,9 @@ function peersOfLeader(leader: string, replicas: readonly PeerAnswer[]): readonl
 }
 
 /** Only names: every member that is listed, and those that reported, because a member may not list itself. */
-function peersOfFollowers(testimonies: readonly Testimony[]): Known<readonly PeerPicture[]> {
-  const peers = new Map<string, PeerPicture>();
-  const add = (who: Pick<PeerPicture, "name" | "peer">): void => {
+function peersOfFollowers(testimonies: readonly Testimony[]): Known<readonly ObservedPeer[]> {
+  const peers = new Map<string, ObservedPeer>();
+  const add = (who: Pick<ObservedPeer, "name" | "peer">): void => {
     peers.set(who.peer, { ...who, standing: { unseen: "not-told", detail: "it has no leader that could tell" } });
   };
   for (const { server, group } of testimonies) {
@@ -71,13 +71,13 @@ function peersOfFollowers(testimonies: readonly Testimony[]): Known<readonly Pee
 }
 
 /** The name and id of a peer. The name is null if the server has not heard it. */
-export function identity({ name, peer }: PeerAnswer): Pick<PeerPicture, "name" | "peer"> {
+export function identity({ name, peer }: PeerAnswer): Pick<ObservedPeer, "name" | "peer"> {
   if (ghostName.test(name)) return { name: null, peer: peer ?? /peerID: (\w+)/.exec(name)?.[1] ?? "" };
   return { name, peer: peer ?? peerIdOf(name) };
 }
 
 /** Ghosts, which have no name, come last. */
-function byName(peers: readonly PeerPicture[]): readonly PeerPicture[] {
-  const rank = ({ name, peer }: PeerPicture): string => (name === null ? `1${peer}` : `0${name}`);
+function byName(peers: readonly ObservedPeer[]): readonly ObservedPeer[] {
+  const rank = ({ name, peer }: ObservedPeer): string => (name === null ? `1${peer}` : `0${name}`);
   return [...peers].sort((a, b) => rank(a).localeCompare(rank(b)));
 }

@@ -1,21 +1,21 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { isKnown, type Known } from "../state/known.ts";
+import type { ObservedPeer } from "../state/observed-server.ts";
 import { peerIdOf } from "../state/peer-id.ts";
-import type { PeerPicture } from "../state/server-picture.ts";
-import { pictureGroup } from "./picture-group.ts";
-import { pictureMeta } from "./picture-meta.ts";
+import { describeGroup } from "./describe-group.ts";
+import { describeMeta } from "./describe-meta.ts";
 import type { MetaAnswer, PeerAnswer } from "./server-answers.ts";
 import type { ServerView } from "./system-view.ts";
 
 const up = (name: string): PeerAnswer => ({ name, current: true, active: 400_000_000, peer: peerIdOf(name) });
 const silent = (name: string): PeerAnswer => ({ ...up(name), current: false, active: 25_015_683_111 });
-const names = (peers: Known<readonly PeerPicture[]>): unknown =>
+const names = (peers: Known<readonly ObservedPeer[]>): unknown =>
   isKnown(peers) ? peers.map(({ name }) => name) : peers;
 
-describe("pictureGroup", () => {
+describe("describeGroup", () => {
   it("accepts a leader with a quorum, and its report on the others", () => {
-    const group = pictureGroup([
+    const group = describeGroup([
       { server: "n1", group: { leader: "n1", replicas: [up("n2"), { ...silent("n3"), offline: true, lag: 7 }] } },
       // A follower's view of the third means nothing.
       { server: "n2", group: { leader: "n1", replicas: [up("n1"), { name: "n3", current: false, active: 0 }] } },
@@ -33,12 +33,12 @@ describe("pictureGroup", () => {
   });
 
   it("does not accept a leader that is cut off, but keeps its report on the others", () => {
-    const cut = pictureGroup([{ server: "n1", group: { leader: "n1", replicas: [silent("n2"), silent("n3")] } }]);
+    const cut = describeGroup([{ server: "n1", group: { leader: "n1", replicas: [silent("n2"), silent("n3")] } }]);
     assert.deepEqual([cut.leader, cut.claimants, names(cut.peers)], [null, ["n1"], ["n1", "n2", "n3"]]);
   });
 
   it("prefers the claimant with a quorum, and names both", () => {
-    const two = pictureGroup([
+    const two = describeGroup([
       { server: "n1", group: { leader: "n1", replicas: [silent("n2"), silent("n3")] } },
       { server: "n2", group: { leader: "n2", replicas: [silent("n1"), up("n3")] } },
     ]);
@@ -46,18 +46,18 @@ describe("pictureGroup", () => {
   });
 
   it("knows only names without a leader, whether a member lists itself or not", () => {
-    const led = pictureGroup([{ server: "n1", group: { replicas: [silent("n1"), silent("n2"), silent("n3")] } }]);
+    const led = describeGroup([{ server: "n1", group: { replicas: [silent("n1"), silent("n2"), silent("n3")] } }]);
     assert.deepEqual([led.leader, names(led.peers)], [null, ["n1", "n2", "n3"]]);
     const [first] = isKnown(led.peers) ? led.peers : [];
     assert.ok(first && !isKnown(first.standing));
-    assert.deepEqual(pictureGroup([]).peers, { unseen: "no-answer" });
+    assert.deepEqual(describeGroup([]).peers, { unseen: "no-answer" });
   });
 
   it("knows an R1 group, and a ghost by its id", () => {
-    const one = pictureGroup([{ server: "n2", group: { leader: "n2" } }]);
+    const one = describeGroup([{ server: "n2", group: { leader: "n2" } }]);
     assert.deepEqual([one.leader, names(one.peers)], ["n2", ["n2"]]);
     const ghost = { name: "Server name unknown at this time (peerID: C7B8kAbl)", current: false, active: 0 };
-    const group = pictureGroup([{ server: "n1", group: { leader: "n1", replicas: [up("n2"), ghost] } }]);
+    const group = describeGroup([{ server: "n1", group: { leader: "n1", replicas: [up("n2"), ghost] } }]);
     assert.ok(isKnown(group.peers));
     assert.deepEqual(
       group.peers.map(({ name, peer }) => [name, peer]),
@@ -78,11 +78,11 @@ function server(name: string, meta: MetaAnswer): ServerView {
   };
 }
 
-describe("pictureMeta", () => {
+describe("describeMeta", () => {
   const size = { cluster_size: 3 };
 
   it("takes members and sizes from the effective leader", () => {
-    const meta = pictureMeta([
+    const meta = describeMeta([
       server("n1", { leader: "n2", ...size }),
       server("n2", { leader: "n2", replicas: [up("n1"), silent("n3")], ...size, rescue: true }),
     ]);
@@ -94,7 +94,7 @@ describe("pictureMeta", () => {
   it("accepts a leader with a lowered quorum only during a rescue", () => {
     const alone = (rescue: boolean) => {
       const replicas = [silent("n2"), silent("n3")];
-      const meta = pictureMeta([server("n1", { leader: "n1", replicas, ...size, quorum_needed: 1, rescue })]);
+      const meta = describeMeta([server("n1", { leader: "n1", replicas, ...size, quorum_needed: 1, rescue })]);
       assert.ok(isKnown(meta));
       return meta.leader;
     };
@@ -104,7 +104,7 @@ describe("pictureMeta", () => {
   it("takes the size from servers with streams, and gives no name to a leader that is known only by its id", () => {
     const ghost = (peer: string): string => `Server name unknown at this time (peerID: ${peer})`;
     const full = { leader: ghost("C7B8kAbl"), ...size };
-    const meta = pictureMeta([
+    const meta = describeMeta([
       { ...server("n1", full), jsz: { meta_cluster: full, streams: 2 } },
       server("n2", { leader: ghost("C7B8kAbl"), cluster_size: 4 }),
       server("n3", { leader: ghost("fjFyEjc1"), cluster_size: 3 }),
@@ -136,7 +136,7 @@ describe("pictureMeta", () => {
       ],
     ];
     for (const [title, servers, expected] of cases) {
-      const meta = pictureMeta(servers);
+      const meta = describeMeta(servers);
       assert.ok(isKnown(meta));
       assert.equal(meta.leader, null, title);
       assert.match(meta.whyNoLeader ?? "", expected);
@@ -144,8 +144,8 @@ describe("pictureMeta", () => {
   });
 
   it("names no members if an old server without a leader reports only their number", () => {
-    const meta = pictureMeta([server("n1", size)]);
+    const meta = describeMeta([server("n1", size)]);
     assert.ok(isKnown(meta) && !isKnown(meta.peers));
-    assert.equal(pictureMeta([server("n1", {})]) !== undefined, true);
+    assert.equal(describeMeta([server("n1", {})]) !== undefined, true);
   });
 });

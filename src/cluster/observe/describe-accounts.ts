@@ -3,12 +3,12 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { nameList } from "../../text.ts";
 import { nameless } from "../state/by-account.ts";
+import type { ObservedAccount } from "../state/cluster-state.ts";
 import { isKnown, isUnknown, type Known, knownOr } from "../state/known.ts";
-import type { AccountPicture } from "../state/picture.ts";
-import type { StreamPicture } from "../state/stream-picture.ts";
+import type { ObservedStream } from "../state/observed-stream.ts";
 import type { AccountView, StreamView } from "./account-view.ts";
-import { pictureConsumers } from "./picture-consumers.ts";
-import { pictureStream, type StreamReplica, settingsOf } from "./picture-stream.ts";
+import { describeConsumers } from "./describe-consumers.ts";
+import { describeStream, type StreamReplica, settingsOf } from "./describe-stream.ts";
 import type { AccountDetail } from "./server-answers.ts";
 import type { SystemView } from "./system-view.ts";
 
@@ -28,7 +28,7 @@ export interface AskedAccount {
 const atOnce = 16;
 
 /** All known accounts: those of the credentials, and those with a stream on any server. */
-export async function pictureAccounts(evidence: AccountsEvidence): Promise<readonly AccountPicture[]> {
+export async function describeAccounts(evidence: AccountsEvidence): Promise<readonly ObservedAccount[]> {
   const { system, asked } = evidence;
   const held = heldByAccount(system);
   const own = new Map<string, AskedAccount>();
@@ -39,21 +39,21 @@ export async function pictureAccounts(evidence: AccountsEvidence): Promise<reado
   }
   // In operator mode servers call an account by its nametag and by its id, and the account calls itself by its id.
   const names = new Set([...held.keys(), ...own.keys()]);
-  const pictures: AccountPicture[] = [];
+  const observed: ObservedAccount[] = [];
   for (const name of [...names].sort()) {
     // An account without JetStream has no streams to show.
     if (own.get(name)?.view.withoutJetStream && !held.has(name)) continue;
-    pictures.push(await pictureAccount(name, held.get(name) ?? new Map(), own.get(name), evidence));
+    observed.push(await describeAccount(name, held.get(name) ?? new Map(), own.get(name), evidence));
   }
-  return pictures;
+  return observed;
 }
 
-async function pictureAccount(
+async function describeAccount(
   account: string,
   held: ReadonlyMap<string, readonly StreamReplica[]>,
   asked: AskedAccount | undefined,
   { system, timeoutMs }: AccountsEvidence,
-): Promise<AccountPicture> {
+): Promise<ObservedAccount> {
   const { api, view } = asked ?? {};
   const alone = isKnown(system) ? system.alone : [];
   const names = view ? listedBy(alone, view.names) : ({ unseen: "no-account-credential" } as const);
@@ -61,7 +61,7 @@ async function pictureAccount(
   // A stream of the earlier look that no server holds any more was deleted.
   const told = known.filter(([, { answer }]) => answer.kind !== "not-found");
   const all = [...new Set([...told.map(([name]) => name), ...held.keys()])].sort();
-  const streams: StreamPicture[] = new Array(all.length);
+  const streams: ObservedStream[] = new Array(all.length);
   await inParallel([...all.entries()], atOnce, async ([index, name]) => {
     const replicas: Known<readonly StreamReplica[]> = isUnknown(system) ? system : (held.get(name) ?? []);
     const own: StreamView = view?.streams.get(name) ?? { answer: { kind: "not-asked" } };
@@ -71,7 +71,7 @@ async function pictureAccount(
     const dead = info === undefined && view !== undefined && isKnown(replicas) && replicas.length === 0;
     const consumers = dead
       ? ({ unseen: "no-answer" } as const)
-      : await pictureConsumers({
+      : await describeConsumers({
           stream: name,
           settings: config ? settingsOf(config) : { unseen: "no-answer" },
           replicas,
@@ -80,7 +80,7 @@ async function pictureAccount(
           mayHaveSome: !view || info === undefined || info.state.consumer_count > 0,
           timeoutMs,
         });
-    streams[index] = pictureStream({ account, name, answer, info, replicas, consumers });
+    streams[index] = describeStream({ account, name, answer, info, replicas, consumers });
   });
   return { name: account, inventory: isKnown(names) ? "complete" : names, streams };
 }

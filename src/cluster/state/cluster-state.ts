@@ -1,21 +1,21 @@
 import type { Known } from "./known.ts";
-import type { MetaPicture, ServerPicture } from "./server-picture.ts";
-import type { StreamPicture } from "./stream-picture.ts";
+import type { ObservedMeta, ObservedServer } from "./observed-server.ts";
+import type { ObservedStream } from "./observed-stream.ts";
 
 export type * from "./known.ts";
-export type * from "./server-picture.ts";
-export type * from "./stream-picture.ts";
+export type * from "./observed-server.ts";
+export type * from "./observed-stream.ts";
 
 /**
  * What Relight saw of a cluster: plain JSON data. Diagnosis and plan are pure functions of it.
  *
- * A picture has two looks, because one can mislead: a leader that was cut off claims to lead for up to 24 s, replicas
+ * A cluster state has two looks, because one can mislead: a leader that was cut off claims to lead for up to 24 s, replicas
  * lag for a moment, and moving streams pass through odd states. Act only on what both looks show.
  *
  * `null` means that there is none. An `Unknown` means that it could not be seen, and says why. No key is ever left out.
  * Times are RFC 3339 by Relight's clock, spans are in ms, sizes in bytes.
  */
-export interface Picture {
+export interface ClusterState {
   readonly format: "relight-cluster-picture";
   readonly formatVersion: 1;
   /** The earlier look; null: only one was taken, which is enough to show the cluster but never to act on it. */
@@ -29,10 +29,10 @@ export interface Sample {
   readonly tookMs: number;
   readonly sight: Sight;
   /** All servers that answered or that others mention. Sorted by name. */
-  readonly servers: readonly ServerPicture[];
-  readonly meta: Known<MetaPicture>;
+  readonly servers: readonly ObservedServer[];
+  readonly meta: Known<ObservedMeta>;
   /** Sorted by name. With a system credential: all accounts that have a stream on any server. */
-  readonly accounts: readonly AccountPicture[];
+  readonly accounts: readonly ObservedAccount[];
 }
 
 /** What the credentials allowed Relight to see. */
@@ -55,7 +55,7 @@ export interface Sight {
   readonly others: readonly Known<string>[];
 }
 
-export interface AccountPicture {
+export interface ObservedAccount {
   readonly name: string;
   /**
    * "complete": the meta group listed all streams (STREAM.NAMES), even dead ones. Unknown: `streams` has only those on
@@ -63,10 +63,10 @@ export interface AccountPicture {
    */
   readonly inventory: Known<"complete">;
   /** Sorted by name. */
-  readonly streams: readonly StreamPicture[];
+  readonly streams: readonly ObservedStream[];
 }
 
 /** All streams of a sample. */
-export function allStreams({ accounts }: Sample): readonly StreamPicture[] {
+export function allStreams({ accounts }: Sample): readonly ObservedStream[] {
   return accounts.flatMap(({ streams }) => streams);
 }

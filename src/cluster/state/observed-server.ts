@@ -5,7 +5,7 @@ import type { Known } from "./known.ts";
  * A server that answers, or that is only known from others: as a member of the meta group, a stream's peer, or from the
  * earlier look.
  */
-export interface ServerPicture {
+export interface ObservedServer {
   readonly name: string;
   /**
    * The Raft peer id, which is computed from the name: a renamed server is a new peer, a replacement with the same name
@@ -25,13 +25,13 @@ export interface ServerPicture {
   readonly tags: Known<readonly string[]>;
   /** The server's clock minus Relight's, in ms; as exact as the answer was fast. */
   readonly clockSkewMs: Known<number>;
-  readonly jetstream: Known<JetStreamPicture>;
+  readonly jetstream: Known<ObservedJetStream>;
   /** The answer of /healthz. "ok" proves neither a quorum nor intact data. */
   readonly health: Known<ObservedHealthz>;
 }
 
 /** JetStream on one server. Sizes in bytes. */
-export interface JetStreamPicture {
+export interface ObservedJetStream {
   /** False after a peer-remove, or if the storage is full or fails. All other fields are then null or 0. */
   readonly enabled: boolean;
   readonly maxStorage: number;
@@ -61,7 +61,7 @@ export interface ObservedHealthz {
 }
 
 /** The group that decides where streams live. Without a leader nothing can be created, moved, repaired or removed. */
-export interface MetaPicture {
+export interface ObservedMeta {
   /**
    * The effective leader: the one server that claims to lead AND has heard from a quorum within 10 s. null: there is
    * none. A leader that was cut off still claims to lead for up to 24 s.
@@ -77,7 +77,7 @@ export interface MetaPicture {
   readonly size: number;
   readonly quorumNeeded: number;
   /** All members, including the leader. Only the leader knows their condition. */
-  readonly peers: Known<readonly PeerPicture[]>;
+  readonly peers: Known<readonly ObservedPeer[]>;
   /** META.RESCUE (2.15) has lowered the quorum, for five minutes at most. */
   readonly rescue: boolean;
   /** Membership changes and other proposals that wait at the leader. Not known before 2.15. */
@@ -92,7 +92,7 @@ export interface MetaClaim {
 }
 
 /** A member of a Raft group: of the meta group, of a stream's or a consumer's. */
-export interface PeerPicture {
+export interface ObservedPeer {
   /**
    * null: a ghost, which servers know only by its id ("Server name unknown at this time"). It counts for the quorum.
    */

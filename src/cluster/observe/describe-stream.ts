@@ -1,16 +1,16 @@
 import type { StreamConfig, StreamInfo, StreamSource } from "../../jetstream/api-types.ts";
 import { isUnknown, type Known, type Unknown } from "../state/known.ts";
 import type {
-  ConsumerPicture,
-  DesiredPicture,
-  OriginPicture,
-  ReplicaPicture,
+  DesiredGroup,
+  ObservedConsumer,
+  ObservedReplica,
+  ObservedStream,
   StreamAnswer,
   StreamCounters,
-  StreamPicture,
+  StreamOrigin,
   StreamSettings,
-} from "../state/stream-picture.ts";
-import { identity, pictureGroup, type Testimony } from "./picture-group.ts";
+} from "../state/observed-stream.ts";
+import { describeGroup, identity, type Testimony } from "./describe-group.ts";
 import type { GroupAnswer, ReplicaState, StreamDetail } from "./server-answers.ts";
 
 /** Everything that was reported of one stream. */
@@ -22,7 +22,7 @@ export interface StreamEvidence {
   readonly info?: StreamInfo | undefined;
   /** What each server reports of its own replica; unknown without a system credential. */
   readonly replicas: Known<readonly StreamReplica[]>;
-  readonly consumers: Known<readonly ConsumerPicture[]>;
+  readonly consumers: Known<readonly ObservedConsumer[]>;
 }
 
 export interface StreamReplica {
@@ -30,11 +30,11 @@ export interface StreamReplica {
   readonly detail: StreamDetail;
 }
 
-/** Puts a stream's picture together from its account's answer and its servers' own. */
-export function pictureStream(evidence: StreamEvidence): StreamPicture {
+/** Puts a stream together from its account's answer and its servers' own. */
+export function describeStream(evidence: StreamEvidence): ObservedStream {
   const { account, name, answer, info } = evidence;
   const details = isUnknown(evidence.replicas) ? [] : evidence.replicas;
-  const group = pictureGroup(testimoniesOf(info, details));
+  const group = describeGroup(testimoniesOf(info, details));
   const spoken = info !== undefined || details.length > 0;
   const led = details.find(({ server }) => server === group.leader);
   const groups = [
@@ -110,7 +110,7 @@ export function settingsOf(config: StreamConfig): StreamSettings {
   };
 }
 
-function originOf({ name, external }: StreamSource): OriginPicture {
+function originOf({ name, external }: StreamSource): StreamOrigin {
   return { name, external: external?.api ?? null };
 }
 
@@ -131,7 +131,7 @@ function countersOf(state: ReplicaState): StreamCounters {
 const timeOf = (time: string | undefined): string | null =>
   time === undefined || time.startsWith("0001-") ? null : time;
 
-function replicaOf({ server, detail }: StreamReplica): ReplicaPicture {
+function replicaOf({ server, detail }: StreamReplica): ObservedReplica {
   const { state, cluster, created } = detail;
   return {
     server,
@@ -142,7 +142,7 @@ function replicaOf({ server, detail }: StreamReplica): ReplicaPicture {
   };
 }
 
-function desiredOf(groups: readonly (GroupAnswer | undefined)[]): DesiredPicture | null {
+function desiredOf(groups: readonly (GroupAnswer | undefined)[]): DesiredGroup | null {
   const desired = groups.find((group) => group?.desired)?.desired;
   if (!desired) return null;
   const { type = "", description = "", err } = desired.status ?? {};

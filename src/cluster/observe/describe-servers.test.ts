@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { isKnown } from "../state/known.ts";
-import { pictureServers } from "./picture-servers.ts";
+import { describeServers } from "./describe-servers.ts";
 import type { HealthzAnswer } from "./server-answers.ts";
 import type { SystemView } from "./system-view.ts";
 
@@ -12,7 +12,7 @@ function healthOf(...errors: readonly string[]): readonly string[] {
   } as HealthzAnswer;
   const ping = { server: { name: "n1", id: "N1", ver: "2.15.1", time: "2026-01-01T12:00:00Z" } };
   const view = { servers: [{ ping, jsz: { unseen: "no-answer" }, health }], askedAt: 0, answeredAt: 0 };
-  const [server] = pictureServers(view as unknown as SystemView);
+  const [server] = describeServers(view as unknown as SystemView);
   assert.ok(server && isKnown(server.health));
   return server.health.errors;
 }

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { AccountView } from "./account-view.ts";
-import { pictureAccounts } from "./picture-accounts.ts";
+import { describeAccounts } from "./describe-accounts.ts";
 import type { SystemView } from "./system-view.ts";
 
 const created = "2026-01-01T00:00:00Z";
@@ -37,17 +37,17 @@ const without = (name: string): AccountView => ({
 
 async function look(alone: readonly string[], leaders: Readonly<Record<string, string>>) {
   const asked = [{ api: {} as JetStreamApi, view: account(leaders) }];
-  const [picture = assert.fail()] = await pictureAccounts({ system: system(alone), asked, timeoutMs: 10 });
-  const streams = picture.streams.map(({ name, answer, leader }) => [name, answer.kind, leader]);
-  return { inventory: picture.inventory, streams };
+  const [observed = assert.fail()] = await describeAccounts({ system: system(alone), asked, timeoutMs: 10 });
+  const streams = observed.streams.map(({ name, answer, leader }) => [name, answer.kind, leader]);
+  return { inventory: observed.inventory, streams };
 }
 
 describe("the streams of an account", () => {
   it("are not reported as unknown if it has no JetStream, unless a server holds some", async () => {
     const names = async (name: string): Promise<readonly unknown[]> => {
       const asked = [{ api: {} as JetStreamApi, view: without(name) }];
-      const pictures = await pictureAccounts({ system: system([]), asked, timeoutMs: 10 });
-      return pictures.map((one) => [one.name, one.inventory === "complete" || one.inventory.unseen]);
+      const observed = await describeAccounts({ system: system([]), asked, timeoutMs: 10 });
+      return observed.map((one) => [one.name, one.inventory === "complete" || one.inventory.unseen]);
     };
     assert.deepEqual(await names("PLAIN"), [["APP", "no-account-credential"]]);
     assert.deepEqual(await names("APP"), [["APP", "refused"]]);

@@ -1,13 +1,13 @@
 import { isKnown, type Known } from "../state/known.ts";
+import type { MetaClaim, ObservedMeta, ObservedPeer } from "../state/observed-server.ts";
 import { peerIdOf } from "../state/peer-id.ts";
 import { quorumOf } from "../state/quorum.ts";
-import type { MetaClaim, MetaPicture, PeerPicture } from "../state/server-picture.ts";
-import { identity, pictureGroup, type Testimony } from "./picture-group.ts";
+import { describeGroup, identity, type Testimony } from "./describe-group.ts";
 import type { MetaAnswer } from "./server-answers.ts";
 import type { ServerView } from "./system-view.ts";
 
 /** Puts the meta group together from the reports of all servers. Unknown: no server that answers belongs to one. */
-export function pictureMeta(servers: readonly ServerView[]): Known<MetaPicture> {
+export function describeMeta(servers: readonly ServerView[]): Known<ObservedMeta> {
   const answers = servers.flatMap(({ ping, jsz }) => {
     const meta = (isKnown(jsz) ? jsz.meta_cluster : undefined) ?? ping.statsz?.jetstream?.meta;
     return meta ? [{ server: ping.server.name, meta, holds: isKnown(jsz) && (jsz.streams ?? 0) > 0 }] : [];
@@ -17,7 +17,7 @@ export function pictureMeta(servers: readonly ServerView[]): Known<MetaPicture> 
     const { leader, replicas = null, quorum_needed: quorum } = meta;
     return { server, group: { replicas, leader: leader || undefined }, quorum: meta.rescue ? quorum : undefined };
   });
-  const { leader, claimants, peers } = pictureGroup(testimonies);
+  const { leader, claimants, peers } = describeGroup(testimonies);
   const claims = answers.map(({ server, meta }): MetaClaim => {
     const named = meta.leader ? identity({ name: meta.leader }) : null;
     const known = answers.find((other) => peerIdOf(other.server) === named?.peer)?.server;
@@ -42,7 +42,7 @@ export function pictureMeta(servers: readonly ServerView[]): Known<MetaPicture> 
   };
 }
 
-function pendingOf(meta: MetaAnswer | undefined): MetaPicture["pending"] {
+function pendingOf(meta: MetaAnswer | undefined): ObservedMeta["pending"] {
   if (meta === undefined) return { unseen: "not-told", detail: "there is no meta leader" };
   // On older servers "pending" means the JetStream API requests of that server.
   return meta.pending_requests === undefined ? { unseen: "not-told" } : (meta.pending ?? 0) + meta.pending_requests;
@@ -51,7 +51,7 @@ function pendingOf(meta: MetaAnswer | undefined): MetaPicture["pending"] {
 function whyNoLeader(
   claims: readonly MetaClaim[],
   claimants: readonly string[],
-  peers: Known<readonly PeerPicture[]>,
+  peers: Known<readonly ObservedPeer[]>,
   size: number,
 ): string {
   const [claimant] = claimants;

@@ -1,15 +1,15 @@
 import { isKnown, isUnknown, type Known, type Unknown } from "../state/known.ts";
+import type { ObservedHealthz, ObservedJetStream, ObservedServer } from "../state/observed-server.ts";
 import { peerIdOf } from "../state/peer-id.ts";
-import type { JetStreamPicture, ObservedHealthz, ServerPicture } from "../state/server-picture.ts";
 import type { HealthzAnswer, JszAnswer, StatszAnswer } from "./server-answers.ts";
 import type { ServerView, SystemView } from "./system-view.ts";
 
 /** The servers that answered. */
-export function pictureServers({ servers, askedAt, answeredAt }: SystemView): readonly ServerPicture[] {
-  return servers.map((view) => pictureServer(view, askedAt, answeredAt));
+export function describeServers({ servers, askedAt, answeredAt }: SystemView): readonly ObservedServer[] {
+  return servers.map((view) => describeServer(view, askedAt, answeredAt));
 }
 
-function pictureServer({ ping, jsz, health }: ServerView, askedAt: number, answeredAt: number): ServerPicture {
+function describeServer({ ping, jsz, health }: ServerView, askedAt: number, answeredAt: number): ObservedServer {
   const { name, id, ver, cluster, domain, tags, time } = ping.server;
   return {
     name,
@@ -23,7 +23,7 @@ function pictureServer({ ping, jsz, health }: ServerView, askedAt: number, answe
     tags: tags ?? [],
     // The server wrote its time between request and answer. A time in between is no skew.
     clockSkewMs: outside(Date.parse(time), askedAt, answeredAt),
-    jetstream: pictureJetStream(ping, jsz),
+    jetstream: describeJetStream(ping, jsz),
     health: isUnknown(health) ? health : describeHealthz(health),
   };
 }
@@ -32,7 +32,7 @@ function outside(time: number, from: number, to: number): number {
   return time < from ? time - from : time > to ? time - to : 0;
 }
 
-function pictureJetStream({ server, statsz }: StatszAnswer, jsz: Known<JszAnswer>): JetStreamPicture {
+function describeJetStream({ server, statsz }: StatszAnswer, jsz: Known<JszAnswer>): ObservedJetStream {
   const varz = statsz?.jetstream;
   const config = varz?.config;
   const stats = varz?.stats;
@@ -73,8 +73,8 @@ export function spokenOf(
   name: string,
   answers: Known<boolean>,
   why: Unknown,
-  earlier: ServerPicture | undefined,
-): ServerPicture {
+  earlier: ObservedServer | undefined,
+): ObservedServer {
   // What it reported before it fell silent is still the best that is known.
   const remembered = { version: why, cluster: why, domain: why, tags: why, ...pick(earlier) };
   return {
@@ -91,8 +91,8 @@ export function spokenOf(
 }
 
 function pick(
-  earlier: ServerPicture | undefined,
-): Partial<Pick<ServerPicture, "version" | "cluster" | "domain" | "tags">> {
+  earlier: ObservedServer | undefined,
+): Partial<Pick<ObservedServer, "version" | "cluster" | "domain" | "tags">> {
   if (!earlier) return {};
   const { version, cluster, domain, tags } = earlier;
   return { version, cluster, domain, tags };

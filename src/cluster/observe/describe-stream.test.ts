@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { pictureStream, type StreamReplica } from "./picture-stream.ts";
+import { describeStream, type StreamReplica } from "./describe-stream.ts";
 
 const old = "2026-01-01T00:00:00Z";
 const now = "2026-01-02T00:00:00Z";
@@ -25,7 +25,7 @@ const info = (created: string, leader: string): StreamInfo =>
   }) as unknown as StreamInfo;
 
 const createdOf = (replicas: readonly StreamReplica[], told?: StreamInfo): unknown =>
-  pictureStream({
+  describeStream({
     account: "APP",
     name: "ONE",
     answer: told ? { kind: "answered" } : { kind: "timeout" },

@@ -2,10 +2,10 @@ import { inParallel } from "../../in-parallel.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { isKnown, isUnknown, type Known, type Unknown } from "../state/known.ts";
-import type { ConsumerPicture, StreamSettings } from "../state/stream-picture.ts";
+import type { ObservedConsumer, StreamSettings } from "../state/observed-stream.ts";
 import { askConsumer, consumerNames } from "./account-view.ts";
-import { pictureGroup, type Testimony } from "./picture-group.ts";
-import type { StreamReplica } from "./picture-stream.ts";
+import { describeGroup, type Testimony } from "./describe-group.ts";
+import type { StreamReplica } from "./describe-stream.ts";
 import type { ConsumerDetail, GroupAnswer } from "./server-answers.ts";
 
 /** Consumers asked at a time. Those on a dead server are waited for together. */
@@ -35,7 +35,7 @@ export interface ConsumersQuestion {
  * The consumers of a stream: their names from its account, and their state from the servers with its replicas. If those
  * do not know a consumer's leader, the consumer itself is asked. Consumers on dead servers are included as unknown.
  */
-export async function pictureConsumers(question: ConsumersQuestion): Promise<Known<readonly ConsumerPicture[]>> {
+export async function describeConsumers(question: ConsumersQuestion): Promise<Known<readonly ObservedConsumer[]>> {
   const { stream, replicas, api, mayHaveSome, timeoutMs } = question;
   const told = testimoniesByName(isKnown(replicas) ? replicas : []);
   const local = [...told.keys()];
@@ -43,26 +43,26 @@ export async function pictureConsumers(question: ConsumersQuestion): Promise<Kno
   const names = api ? await consumerNames(api, stream, timeoutMs) : { unseen: "no-account-credential" as const };
   if (isUnknown(names) && local.length === 0) return names;
   const all = [...new Set([...(isKnown(names) ? names : []), ...local])].sort();
-  const pictures = new Map<string, ConsumerPicture>();
+  const byName = new Map<string, ObservedConsumer>();
   await inParallel(all, atOnce, async (name) => {
-    const picture = await pictureOne(question, name, told.get(name) ?? []);
-    if (picture) pictures.set(name, picture);
+    const observed = await describeOrAsk(question, name, told.get(name) ?? []);
+    if (observed) byName.set(name, observed);
   });
-  return all.flatMap((name) => pictures.get(name) ?? []);
+  return all.flatMap((name) => byName.get(name) ?? []);
 }
 
 /** Undefined: the consumer was deleted in the meantime. */
-async function pictureOne(
+async function describeOrAsk(
   { stream, settings, home, api, timeoutMs }: ConsumersQuestion,
   name: string,
   own: readonly ConsumerTestimony[],
-): Promise<ConsumerPicture | undefined> {
-  const picture = pictureConsumer(name, settings, own, { unseen: "no-answer" });
-  if (!api || (isKnown(picture.leader) && picture.leader !== null)) return picture;
+): Promise<ObservedConsumer | undefined> {
+  const observed = describeConsumer(name, settings, own, { unseen: "no-answer" });
+  if (!api || (isKnown(observed.leader) && observed.leader !== null)) return observed;
   const info = await askConsumer(api, stream, name, timeoutMs);
   if (info === undefined) return undefined;
-  if (isUnknown(info)) return own.length > 0 ? picture : pictureConsumer(name, settings, [], info);
-  return pictureConsumer(name, settings, [testimonyOf(info, home), ...own], { unseen: "no-answer" });
+  if (isUnknown(info)) return own.length > 0 ? observed : describeConsumer(name, settings, [], info);
+  return describeConsumer(name, settings, [testimonyOf(info, home), ...own], { unseen: "no-answer" });
 }
 
 function testimoniesByName(replicas: readonly StreamReplica[]): Map<string, ConsumerTestimony[]> {
@@ -85,16 +85,16 @@ function testimonyOf(info: ConsumerInfo, home = ""): ConsumerTestimony {
 }
 
 /** Puts a consumer together from the reports of it. `why`: used for what nobody reported. */
-export function pictureConsumer(
+export function describeConsumer(
   name: string,
   settings: Known<StreamSettings>,
   told: readonly ConsumerTestimony[],
   why: Unknown,
-): ConsumerPicture {
+): ObservedConsumer {
   const testimonies = told
     .filter(({ server }) => server !== "")
     .map(({ server, detail }): Testimony => ({ server, group: detail.cluster ?? { leader: server } }));
-  const group = pictureGroup(testimonies);
+  const group = describeGroup(testimonies);
   const spoken = told.length > 0;
   const config = told.find(({ detail }) => detail.config)?.detail.config;
   // Only the leader knows the position of a consumer. A follower may still report 0.

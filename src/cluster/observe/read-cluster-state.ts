@@ -1,15 +1,15 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { RelightError } from "../../errors.ts";
-import type { Picture, Sample } from "../state/picture.ts";
+import type { ClusterState, Sample } from "../state/cluster-state.ts";
 import { type ObserveOptions, observeCluster } from "./observe-cluster.ts";
 
-export interface TakePictureOptions extends Omit<ObserveOptions, "earlier"> {
+export interface ReadClusterStateOptions extends Omit<ObserveOptions, "earlier"> {
   /**
    * Time between the two looks, in ms; 0: only one look. Default 12000: a leader notices a missing follower after 10 s,
    * so that both looks cannot show the same outdated state.
    */
   readonly gapMs?: number | undefined;
-  /** Whether the first look is enough. The picture then has only one, and must not be acted on. */
+  /** Whether the first look is enough. The cluster state then has only one, and must not be acted on. */
   readonly enough?: ((first: Sample) => boolean) | undefined;
   /** Called when the first look is done and the wait begins. */
   readonly onWait?: ((ms: number) => void) | undefined;
@@ -18,12 +18,12 @@ export interface TakePictureOptions extends Omit<ObserveOptions, "earlier"> {
 export const defaultGapMs = 12_000;
 
 /** Looks at a cluster twice. Throws only CANCELLED. */
-export async function takePicture({
+export async function readClusterState({
   gapMs = defaultGapMs,
   enough,
   onWait,
   ...options
-}: TakePictureOptions): Promise<Picture> {
+}: ReadClusterStateOptions): Promise<ClusterState> {
   const start = Date.now();
   const first = await observeCluster(options);
   const format = { format: "relight-cluster-picture", formatVersion: 1 } as const;
