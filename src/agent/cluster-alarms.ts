@@ -26,7 +26,7 @@ export class ClusterAlarms {
     this.#isSeen = false;
   }
 
-  /** An alarm in `raised`, which another agent may have raised, ends only when a look shows that its cause is gone. */
+  /** An alarm in `raised`, which another agent may have raised, ends only when a probe shows that its cause is gone. */
   open(raised: readonly Alarm[], now = performance.now()): readonly Alarm[] {
     const kept = raised.filter(({ id }) => !this.#isSeen || this.#red.has(id) || this.#unknown.has(id));
     const known = new Set(kept.map(({ id }) => id));

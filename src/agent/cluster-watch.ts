@@ -11,8 +11,8 @@ import { ClusterAlarms } from "./cluster-alarms.ts";
 import { openCluster } from "./open-cluster.ts";
 import type { ShiftContext } from "./shift-context.ts";
 
-/** Every look asks every server for every stream. */
-const lookEveryMs = 20_000;
+/** Every probe asks every server for every stream. */
+const probeEveryMs = 20_000;
 const retryMs = 30_000;
 /** How often the repository gets what is remembered of the cluster. */
 const shareEveryMs = 5 * 60_000;
@@ -48,13 +48,13 @@ export class ClusterWatch {
         const cluster = first.system?.info?.cluster;
         const request = {
           ...{ first, open },
-          ...{ intervalMs: lookEveryMs, goneAfterMs: 10 * 60_000, backups: [], ledger: null, auto: false },
+          ...{ intervalMs: probeEveryMs, goneAfterMs: 10 * 60_000, backups: [], ledger: null, auto: false },
           tool,
         };
         await watchCluster(request, {
           signal,
           onEvent: (event) => {
-            if (event.kind === "looked") {
+            if (event.kind === "probed") {
               this.#alarms.see(watchedThings(event.status));
               if (cluster)
                 this.#remembering = this.#remembering.then(() => this.#remember(cluster, event.clusterState));

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { accountName } from "../backup/repository/account-name.ts";
-import { lookAsSystem } from "../cluster/observe/system-view.ts";
+import { probeAsSystem } from "../cluster/observe/system-view.ts";
 import { isKnown } from "../cluster/state/known.ts";
 import { asRelightError, RelightError } from "../errors.ts";
 import { connect } from "../jetstream/connection/connect.ts";
@@ -136,7 +136,7 @@ async function tryAccount(
 async function trySystem(context: string, signal: AbortSignal): Promise<string> {
   const connection = await connect(resolveConnectionSettings({ context }, accountEnvironment()), { signal });
   try {
-    const view = await lookAsSystem(connection, { signal });
+    const view = await probeAsSystem(connection, { signal });
     if (isKnown(view)) return `sees ${countText(view.servers.length, "server")}`;
     throw new RelightError("PERMISSION_DENIED", "its user sees no servers: it does not belong to the system account");
   } finally {

@@ -41,7 +41,7 @@ class Scene implements AsyncDisposable {
 
   /** The members of the meta group, as its leader reports them. */
   async members(): Promise<readonly string[]> {
-    const { meta } = await this.on.look();
+    const { meta } = await this.on.probe();
     assert.ok("peers" in meta && Array.isArray(meta.peers), JSON.stringify(meta));
     return meta.peers.map(({ name }) => name ?? "").sort();
   }

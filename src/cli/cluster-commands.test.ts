@@ -77,7 +77,7 @@ describe("relight cluster", () => {
     const { code, stdout } = await doctor(...asSystem, "--once");
     assert.equal(code, 0, stdout);
     assert.match(stdout, /^INFO D1: .*one copy[^\n]*\n {4}APP > ONE\n {2}Hint: /m);
-    assert.match(stdout, /^Not checked: D9 replicas that differ[^\n]*: needs two looks/m);
+    assert.match(stdout, /^Not checked: D9 replicas that differ[^\n]*: needs two probes/m);
     const blind = await doctor("--once", "--json");
     assert.equal(blind.code, 0);
     const document = JSON.parse(blind.stdout) as { readonly findings: readonly { readonly id: string }[] };

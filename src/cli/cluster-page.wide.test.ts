@@ -24,7 +24,7 @@ describe("a recovery on the page", () => {
     };
     await using page = await PageClient.open(repository, { openCluster }, ["recover"]);
 
-    // This look is also what is remembered of the streams on the server.
+    // This probe is also what is remembered of the streams on the server.
     const well = await page.get<ClusterDocument>("/api/cluster");
     assert.deepEqual([well.plan, well.steps, well.servers.length], [null, [], 4]);
     await page.get("/api/cluster?gone=n9", 400);

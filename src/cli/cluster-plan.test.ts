@@ -72,7 +72,7 @@ for (const version of testedVersions(["2.15"], "2.10.26")) {
       return at(name);
     };
 
-    /** Waits for a new meta leader, as a plan needs the same leader in both looks. */
+    /** Waits for a new meta leader, as a plan needs the same leader in both probes. */
     const newMetaLeader = async (): Promise<void> => {
       const args = ["--server", url, "--timeout", "1s", "cluster", "status", ...asSystem, "--once", "--json"];
       await eventually(async () => {

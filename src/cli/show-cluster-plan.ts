@@ -21,7 +21,7 @@ export async function showClusterPlan(command: Command, flags: RecoveryFlags): P
       accept: flags.accept ?? [],
       words: operatorWords(flags),
       signal,
-      onWait: (ms) => printMessage(`Looking again in ${Math.ceil(ms / 1000)} s: one look is not enough for a plan.\n`),
+      onWait: (ms) => printMessage(`Looking again in ${Math.ceil(ms / 1000)} s: one probe is not enough for a plan.\n`),
       onReading: reportReading,
     });
     tellNewLedger(file, printNotice);
@@ -36,7 +36,7 @@ export async function showClusterPlan(command: Command, flags: RecoveryFlags): P
           notSeen: blindSpots(clusterState.later),
           ledger: file.path,
           color: useColor(),
-          looks: clusterState.earlier === null ? 1 : 2,
+          probes: clusterState.earlier === null ? 1 : 2,
         }),
       );
     }

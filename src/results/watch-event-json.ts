@@ -3,7 +3,7 @@ import type { WatchEvent } from "../cluster/watch/watch-request.ts";
 /** An event of a watch as documents; none when the event is not worth a line. */
 export function watchEventJson(event: WatchEvent): readonly object[] {
   switch (event.kind) {
-    case "looked":
+    case "probed":
       return [];
     case "changed":
       return event.changes.map((change) => ({ type: "change", time: event.at, ...change }));

@@ -44,7 +44,7 @@ export const withLostR1 = (changes: Parameters<typeof remembered>[2] = seenLast)
 /** What a watch saw of these servers. Default: each died long enough ago. */
 export function sightingsOf(n3: Partial<ServerSightings>, names: readonly string[] = ["n3"]): Sightings {
   const one = { answeredAt: died, silentSince: died, ...n3 };
-  return { lookedAt: now, servers: new Map(names.map((name) => [name, one])) };
+  return { probedAt: now, servers: new Map(names.map((name) => [name, one])) };
 }
 
 /** Returns the watch's decision. */

@@ -16,7 +16,7 @@ export interface KilledRecovery {
   readonly backups?: string;
   /** The directory of a repository without encryption. */
   readonly repository?: string;
-  /** The file of an earlier look. */
+  /** The file of an earlier probe. */
   readonly earlier: string;
   readonly killAt: KillPoint;
 }

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import type { BackupCover, PlanRequest } from "../../src/cluster/plan/plan-request.ts";
-import type { ObservedStream, Sample } from "../../src/cluster/state/cluster-state.ts";
+import type { ObservedStream, Probe } from "../../src/cluster/state/cluster-state.ts";
 import type { LedgerStream } from "../../src/cluster/state/ledger.ts";
 import type { PeerSketch } from "./sketch-cluster.ts";
 import { backup, before, remembered, replicated, sketchRequest, unanswered } from "./sketch-situation.ts";
@@ -132,23 +132,23 @@ export const randomRequest: fc.Arbitrary<PlanRequest> = fc
         ...(draft.off === 0 ? { [second]: { jetstream: { unseen: "no-answer" } } } : {}),
         ...(draft.other === null ? {} : { [first]: { version: draft.other } }),
       },
-      earlier: (sample) => {
+      earlier: (probe) => {
         if (draft.single === 0) return null;
-        let earlier: Sample = sample;
+        let earlier: Probe = probe;
         if (draft.answeredBefore === 0) {
           earlier = { ...earlier, servers: earlier.servers.map((server) => ({ ...server, answers: true })) };
         }
         if (draft.metaBefore === 0) {
-          earlier = { ...earlier, meta: { ...earlier.meta, claims: rivals } as Sample["meta"] };
+          earlier = { ...earlier, meta: { ...earlier.meta, claims: rivals } as Probe["meta"] };
         }
         return earlier;
       },
-      later: (sample) =>
+      later: (probe) =>
         draft.blind === 0
           ? {
-              ...sample,
-              accounts: sample.accounts.map((one) => ({ ...one, inventory: { unseen: "no-answer" } as const })),
+              ...probe,
+              accounts: probe.accounts.map((one) => ({ ...one, inventory: { unseen: "no-answer" } as const })),
             }
-          : sample,
+          : probe,
     });
   });

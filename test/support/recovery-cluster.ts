@@ -8,7 +8,7 @@ import type { RecoveryOptions, RecoveryOutcome, RecoveryRequest } from "../../sr
 import { mergeLedgerFile } from "../../src/cluster/ledger/ledger-file.ts";
 import { observeCluster } from "../../src/cluster/observe/observe-cluster.ts";
 import { noWords, type OperatorWords } from "../../src/cluster/plan/plan-request.ts";
-import type { ClusterState, Sample } from "../../src/cluster/state/cluster-state.ts";
+import type { ClusterState, Probe } from "../../src/cluster/state/cluster-state.ts";
 import { LocalCluster, type LocalClusterOptions } from "../../src/drill/servers/local-cluster.ts";
 import { connect } from "../../src/jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../../src/jetstream/connection/resolve-connection-settings.ts";
@@ -66,7 +66,7 @@ export class RecoveryCluster implements AsyncDisposable {
     this.system = await connectAsSystem(urls.join(","));
   }
 
-  look(earlier?: Sample): Promise<Sample> {
+  probe(earlier?: Probe): Promise<Probe> {
     return observeCluster({ account: this.session.api, system: this.system, earlier });
   }
 
@@ -116,10 +116,10 @@ export class RecoveryCluster implements AsyncDisposable {
     await fetchMessages(this.nc, name, "work", 7);
   }
 
-  /** Waits until two looks in a row show the same leader for the meta group, and for each of these streams. */
+  /** Waits until two probes in a row show the same leader for the meta group, and for each of these streams. */
   async elected(...streams: readonly string[]): Promise<void> {
     await eventually(async () => {
-      const { meta, accounts } = await this.look();
+      const { meta, accounts } = await this.probe();
       assert.ok("leader" in meta && meta.leader !== null, "no leader of the meta group");
       const all = accounts.flatMap((account) => account.streams);
       const led = all.filter(({ leader }) => typeof leader === "string").map(({ name }) => name);
@@ -135,7 +135,7 @@ export class RecoveryCluster implements AsyncDisposable {
   async goodDay(name = "all"): Promise<void> {
     const { results } = await backupAccount(this.session, { directory: this.at(name), tool: "test" });
     for (const result of results) if (result.status === "failed") throw result.error;
-    const later = await this.look();
+    const later = await this.probe();
     const clusterState: ClusterState = { format: "relight-cluster-picture", formatVersion: 1, earlier: null, later };
     await mergeLedgerFile(this.at("ledger.json"), clusterState);
   }

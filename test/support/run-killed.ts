@@ -2,29 +2,29 @@ import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import type { Sample } from "../../src/cluster/state/cluster-state.ts";
+import type { Probe } from "../../src/cluster/state/cluster-state.ts";
 import type { KilledRecovery } from "./killed-recovery.ts";
 import type { RecoveryCluster } from "./recovery-cluster.ts";
 
 const entry = fileURLToPath(new URL("killed-recovery.ts", import.meta.url));
-/** The age that a look needs to be the older one of a cluster state, in ms. */
+/** The age that a probe needs to be the older one of a cluster state, in ms. */
 const oldEnoughMs = 12_500;
 
-/** Keeps observing a cluster, so that every new run has an older look at once. */
+/** Keeps observing a cluster, so that every new run has an older probe at once. */
 export class Watcher {
   readonly #on: RecoveryCluster;
-  readonly #looks: Sample[] = [];
+  readonly #looks: Probe[] = [];
   readonly #end = new AbortController();
   readonly #looking: Promise<void>;
 
   constructor(on: RecoveryCluster) {
     this.#on = on;
-    this.#looking = this.#look();
+    this.#looking = this.#probe();
   }
 
-  async #look(): Promise<void> {
+  async #probe(): Promise<void> {
     while (!this.#end.signal.aborted) {
-      this.#looks.push(await this.#on.look(this.#looks.at(-1)));
+      this.#looks.push(await this.#on.probe(this.#looks.at(-1)));
       await sleep(1_000, undefined, { signal: this.#end.signal }).catch(() => {});
     }
   }

@@ -4,7 +4,7 @@ import type {
   ObservedPeer,
   ObservedServer,
   ObservedStream,
-  Sample,
+  Probe,
 } from "../../src/cluster/state/cluster-state.ts";
 import type { Known } from "../../src/cluster/state/known.ts";
 import { peerIdOf } from "../../src/cluster/state/peer-id.ts";
@@ -107,11 +107,11 @@ export interface StreamSketch {
 }
 
 /** A sample with one account, APP, made with the credentials of both accounts. */
-export function sketchSample(
+export function sketchProbe(
   servers: readonly string[],
   streams: readonly ObservedStream[],
-  changes: Partial<Sample> = {},
-): Sample {
+  changes: Partial<Probe> = {},
+): Probe {
   const account: ObservedAccount = { name: "APP", inventory: "complete", streams };
   const observed = servers.map((server) => sketchServer(server));
   const living = observed.filter(({ answers }) => answers === true);
@@ -135,6 +135,6 @@ export function sketchSample(
   };
 }
 
-export function sketchClusterState(later: Sample, earlier: Sample | null = later): ClusterState {
+export function sketchClusterState(later: Probe, earlier: Probe | null = later): ClusterState {
   return { format: "relight-cluster-picture", formatVersion: 1, earlier, later };
 }

@@ -5,13 +5,13 @@ import type {
   ObservedMeta,
   ObservedReplica,
   ObservedStream,
-  Sample,
+  Probe,
 } from "../../src/cluster/state/cluster-state.ts";
 import { isKnown } from "../../src/cluster/state/known.ts";
 import { emptyLedger, type Ledger, type LedgerServer } from "../../src/cluster/state/ledger.ts";
 import { mergeLedger } from "../../src/cluster/state/merge-ledger.ts";
 import type { VerifiedStream } from "../../src/cluster/verify/verified-stream.ts";
-import { sketchClusterState, sketchSample, type sketchServer, sketchStream } from "./sketch-cluster.ts";
+import { sketchClusterState, sketchProbe, type sketchServer, sketchStream } from "./sketch-cluster.ts";
 
 // A healthy cluster and its possible problems, for the checks of `relight cluster doctor`.
 
@@ -30,19 +30,19 @@ export const replica = (
   leader: "n1",
 });
 export const good = sketchStream("S", whole, { replicas: three.map((name) => replica(name, 10)) });
-export const plain = sketchSample(three, [good]);
-export const healthy: Sample = { ...plain, servers: plain.servers.map((server) => ({ ...server, version: "2.15.1" })) };
-export const withStream = (changes: Partial<ObservedStream>): Sample => sketchSample(three, [{ ...good, ...changes }]);
-export const withServers = (changes: Parameters<typeof sketchServer>[1], from = healthy): Sample => ({
+export const plain = sketchProbe(three, [good]);
+export const healthy: Probe = { ...plain, servers: plain.servers.map((server) => ({ ...server, version: "2.15.1" })) };
+export const withStream = (changes: Partial<ObservedStream>): Probe => sketchProbe(three, [{ ...good, ...changes }]);
+export const withServers = (changes: Parameters<typeof sketchServer>[1], from = healthy): Probe => ({
   ...from,
   servers: from.servers.map((server, index) => (index === 0 ? { ...server, ...changes } : server)),
 });
-export function withMeta(changes: Partial<ObservedMeta>): Sample {
+export function withMeta(changes: Partial<ObservedMeta>): Probe {
   assert.ok(isKnown(healthy.meta));
   return { ...healthy, meta: { ...healthy.meta, ...changes } };
 }
-export const jetstreamOf = (sample: Sample) => {
-  const jetstream = sample.servers[0]?.jetstream;
+export const jetstreamOf = (probe: Probe) => {
+  const jetstream = probe.servers[0]?.jetstream;
   assert.ok(jetstream && isKnown(jetstream));
   return jetstream;
 };

@@ -5,10 +5,10 @@ import {
   type OperatorWords,
   type PlanRequest,
 } from "../../src/cluster/plan/plan-request.ts";
-import type { ObservedMeta, ObservedServer, ObservedStream, Sample } from "../../src/cluster/state/cluster-state.ts";
+import type { ObservedMeta, ObservedServer, ObservedStream, Probe } from "../../src/cluster/state/cluster-state.ts";
 import { emptyLedger, type Ledger, type LedgerServer, type LedgerStream } from "../../src/cluster/state/ledger.ts";
 import { peerIdOf } from "../../src/cluster/state/peer-id.ts";
-import { type PeerSketch, sketchPeer, sketchSample, sketchServer, sketchStream } from "./sketch-cluster.ts";
+import { type PeerSketch, sketchPeer, sketchProbe, sketchServer, sketchStream } from "./sketch-cluster.ts";
 
 export const now = "2026-01-01T12:00:00.000Z";
 export const before = (ms: number): string => new Date(Date.parse(now) - ms).toISOString();
@@ -37,8 +37,8 @@ export interface Situation {
   readonly meta?: Partial<ObservedMeta>;
   readonly server?: Readonly<Record<string, Partial<ObservedServer>>>;
   /** Changes the earlier sample. */
-  readonly earlier?: (sample: Sample) => Sample | null;
-  readonly later?: (sample: Sample) => Sample;
+  readonly earlier?: (probe: Probe) => Probe | null;
+  readonly later?: (probe: Probe) => Probe;
   readonly ledger?: (ledger: Ledger) => Ledger;
 }
 
@@ -61,9 +61,9 @@ export function sketchRequest(situation: Situation): PlanRequest {
   };
 }
 
-function sampleOf(situation: Situation): Sample {
+function sampleOf(situation: Situation): Probe {
   const { servers, streams = [], offline = [], silentMs = 25_000 } = situation;
-  const sample = sketchSample(servers, streams);
+  const probe = sketchProbe(servers, streams);
   const silent = new Set(servers.filter((sketch) => sketch.startsWith("!")).map((sketch) => sketch.slice(1)));
   const answering = servers.length - silent.size;
   const led = answering * 2 > servers.length || (situation.staleLeader ?? false);
@@ -86,7 +86,7 @@ function sampleOf(situation: Situation): Sample {
   const leader = led ? (living[0] ?? null) : null;
   const size = observed.length;
   return {
-    ...sample,
+    ...probe,
     takenAt: before(1_000),
     servers: observed,
     meta: {
@@ -157,9 +157,9 @@ export function mirrorOf(origin: string, stream: ObservedStream): ObservedStream
 }
 
 /** Changes the meta group of a sample. */
-export const withMeta = (sample: Sample, change: object): Sample => ({
-  ...sample,
-  meta: { ...sample.meta, ...change } as Sample["meta"],
+export const withMeta = (probe: Probe, change: object): Probe => ({
+  ...probe,
+  meta: { ...probe.meta, ...change } as Probe["meta"],
 });
 
 /** A stream whose only replica is on a server that does not answer. */

@@ -32,7 +32,7 @@ export function registerClusterDoctor(parent: Command): void {
         "It changes nothing in the cluster, and remembers what it saw.\n" +
         "Exit code 0: nothing to fix; 3: critical findings or warnings.",
     )
-    .option("--once", "look only once, without the checks that need two looks")
+    .option("--once", "look only once, without the checks that need two probes")
     .option("--backups <dir...>", "check these backups too: of accounts or of single streams")
     .option("--deep", "also read up to 5,000 messages of each stream on every replica: see relight cluster verify")
     .option("--json", "one JSON document on stdout")

@@ -29,7 +29,7 @@ export function registerClusterVerify(parent: Command): void {
     .command("verify")
     .summary("compare the replicas of every stream; --deep reads each of them")
     .description(
-      "Compares the counters of the replicas of every stream, in two looks 12 s apart. A replica with the right counters can still\n" +
+      "Compares the counters of the replicas of every stream, in two probes 12 s apart. A replica with the right counters can still\n" +
         "be unreadable. --deep therefore reads every replica, compares them message by message, and names the sequences that cannot\n" +
         "be read, are missing or differ. It reads through short-lived consumers in memory; it changes nothing else and moves no leader.",
     )

@@ -36,7 +36,7 @@ export function registerClusterWatch(parent: Command): void {
         "nothing else is wrong, every stream on it has its quorum, another server can take each replica, and a fresh backup has every\n" +
         "stream that was only there. Otherwise it proposes the steps, with the reasons. See docs/cluster-watch.md.",
     )
-    .addOption(durationOption("--interval <time>", "time between two looks", "5s"))
+    .addOption(durationOption("--interval <time>", "time between two probes", "5s"))
     .option("--auto", "replace a dead server by itself when all these conditions are met")
     .addOption(
       durationOption(
@@ -109,16 +109,16 @@ async function watch(command: Command, flags: WatchFlags): Promise<void> {
       { signal, onEvent: (event) => output.take(event) },
     );
     const exitCode = summary.cutOff ? ExitCode.cancelled : ExitCode.ok;
-    const { looks, seconds, recoveries } = summary;
+    const { probes, seconds, recoveries } = summary;
     if (flags.json)
-      printJson(summaryJson("cluster watch", exitCode, { looks, seconds, recoveries: recoveries.length }));
+      printJson(summaryJson("cluster watch", exitCode, { looks: probes, seconds, recoveries: recoveries.length }));
     return exitCode;
   });
 }
 
 function validate({ interval, auto, ledger }: WatchFlags): void {
   if (interval < 1_000) {
-    throw new RelightError("USAGE", "--interval must be at least 1s", { hint: "Every look asks every server." });
+    throw new RelightError("USAGE", "--interval must be at least 1s", { hint: "Every probe asks every server." });
   }
   if (auto && ledger === false) {
     throw new RelightError("USAGE", "--auto needs a ledger, so it cannot be used with --no-ledger", {

@@ -35,14 +35,14 @@ export interface RenderPlanOptions {
   readonly situation?: string | null;
   /** Whether the plan is about to be carried out. */
   readonly applied?: boolean;
-  /** How many looks at the cluster the plan is made from. Default: two. */
-  readonly looks?: 1 | 2;
+  /** How many probes at the cluster the plan is made from. Default: two. */
+  readonly probes?: 1 | 2;
 }
 
 /** A plan as text: the steps in order, then what is left for a person to do. */
 export function renderClusterPlan(
   plan: ClusterPlan,
-  { situation, notSeen, ledger, color, applied, looks = 2 }: RenderPlanOptions,
+  { situation, notSeen, ledger, color, applied, probes = 2 }: RenderPlanOptions,
 ): string {
   const { mark, color: markColor } = outlooks[plan.outlook];
   const lines = [...(situation ? [situation] : []), `${paint(markColor, mark, color)}  ${readableTimes(plan.summary)}`];
@@ -58,7 +58,7 @@ export function renderClusterPlan(
   }
   lines.push(...notSeenLines(notSeen));
   const versions = plan.versions.length > 0 ? ` nats-server ${plan.versions.join(", ")}.` : "";
-  lines.push(`As of ${readableTimes(plan.takenAt)}, ${looks === 1 ? "one look" : "two looks"}.${versions}`);
+  lines.push(`As of ${readableTimes(plan.takenAt)}, ${probes === 1 ? "one probe" : "two probes"}.${versions}`);
   if (!applied) {
     lines.push(
       plan.steps.length === 0 ? "Nothing was changed." : `This is a plan only: nothing was done. ${next(plan)}`,

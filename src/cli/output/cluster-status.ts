@@ -1,6 +1,6 @@
 import type { ClusterStatus, StreamStatus } from "../../cluster/diagnose/cluster-status.ts";
 import { removedHint } from "../../cluster/diagnose/removed-and-back.ts";
-import type { ClusterState, Sample } from "../../cluster/state/cluster-state.ts";
+import type { ClusterState, Probe } from "../../cluster/state/cluster-state.ts";
 import { isKnown, knownOr } from "../../cluster/state/known.ts";
 import type { Light } from "../../cluster/state/light.ts";
 import { formatSeconds } from "../../duration.ts";
@@ -80,7 +80,7 @@ function headline(status: ClusterStatus, { later }: ClusterState, view: StatusVi
 }
 
 /** "Cluster C", "Server n1", or all clusters with JetStream that gateways join: they share the meta group. */
-function clusterNames({ servers: all, sight }: Sample): string {
+function clusterNames({ servers: all, sight }: Probe): string {
   if (sight.standalone) return ["Server", ...all.map(({ name }) => name)].join(" ");
   const withJetStream = all.filter(({ jetstream }) => !isKnown(jetstream) || jetstream.enabled);
   const names = [...new Set(withJetStream.map(({ cluster }) => knownOr(cluster, "")))]
@@ -142,7 +142,7 @@ function healthyRest(rest: number, listed: number): string {
 
 function sentence({ state, reason, settled }: StreamStatus): string {
   const works = state === "healthy" || state === "short";
-  const isNew = settled === false ? " (changed since the first look)" : "";
+  const isNew = settled === false ? " (changed since the first probe)" : "";
   return `${works ? "" : `${words[state].toUpperCase()}: `}${readableTimes(reason)}${isNew}`;
 }
 
@@ -180,11 +180,11 @@ function notes(status: ClusterStatus, { earlier, later }: ClusterState): string 
   if (status.light !== "green" && isKnown(later.sight.system) && !later.sight.standalone) {
     lines.push("Next: relight cluster plan, with the same flags. It shows the steps and changes nothing.");
   }
-  const looks =
+  const probes =
     earlier === null
-      ? "one look"
-      : `two looks, ${formatSeconds((Date.parse(later.takenAt) - Date.parse(earlier.takenAt)) / 1000)} apart`;
-  lines.push(`As of ${later.takenAt.slice(0, 19).replace("T", " ")} UTC, ${looks}.`);
+      ? "one probe"
+      : `two probes, ${formatSeconds((Date.parse(later.takenAt) - Date.parse(earlier.takenAt)) / 1000)} apart`;
+  lines.push(`As of ${later.takenAt.slice(0, 19).replace("T", " ")} UTC, ${probes}.`);
   return `${lines.join("\n")}\n`;
 }
 

@@ -10,14 +10,14 @@ import { situationLine } from "./situation-line.ts";
  * plans are reported step by step, see `RecoveryProgress`.
  */
 export function planPrinter(
-  { sample, ledger }: ApplyStart,
+  { probe, ledger }: ApplyStart,
   color: boolean,
 ): (plan: ClusterPlan, missing?: readonly string[]) => void {
   const clusterState: ClusterState = {
     format: "relight-cluster-picture",
     formatVersion: 1,
     earlier: null,
-    later: sample,
+    later: probe,
   };
   let started = false;
   let printed = false;

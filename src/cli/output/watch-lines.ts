@@ -27,7 +27,7 @@ export class WatchLines {
 
   take(event: WatchEvent): readonly string[] {
     switch (event.kind) {
-      case "looked":
+      case "probed":
         return this.#start(event);
       case "changed":
         return event.changes.map(changeLine);
@@ -62,7 +62,7 @@ export class WatchLines {
     }
   }
 
-  #start({ status }: Extract<WatchEvent, { kind: "looked" }>): readonly string[] {
+  #start({ status }: Extract<WatchEvent, { kind: "probed" }>): readonly string[] {
     if (this.#started) return [];
     this.#started = true;
     const what = `${countText(status.servers.length, "server")}, ${countText(status.streams.length, "stream")}`;

@@ -32,7 +32,7 @@ export interface ScreenTarget {
   write(text: string): unknown;
 }
 
-/** Shows the cluster on a terminal: its state, what is proposed, and past events. It is redrawn after each look. */
+/** Shows the cluster on a terminal: its state, what is proposed, and past events. It is redrawn after each probe. */
 export class WatchScreen implements Disposable {
   readonly #target: ScreenTarget;
   readonly #options: WatchScreenOptions;
@@ -52,18 +52,18 @@ export class WatchScreen implements Disposable {
     const at = new Date().toISOString().slice(11, 19);
     // The current proposal and the first state are on the screen already.
     const isFirst = event.kind === "changed" && event.changes.every(({ was }) => was === null);
-    if (event.kind !== "proposed" && event.kind !== "looked" && !isFirst) {
+    if (event.kind !== "proposed" && event.kind !== "probed" && !isFirst) {
       const dated = lines.map((line, index) => `${index === 0 ? at : "        "}  ${line}`);
       this.#events = [...this.#events, ...dated].slice(-keptLines);
     }
     if (event.kind === "lost") this.#lost = event.reason;
     if (event.kind === "back") this.#lost = null;
-    if (event.kind === "looked") this.#frame = (width) => this.#frameOf(event, view, width);
+    if (event.kind === "probed") this.#frame = (width) => this.#frameOf(event, view, width);
     this.#draw();
   }
 
   #frameOf(
-    { status, clusterState, proposal }: Extract<WatchEvent, { kind: "looked" }>,
+    { status, clusterState, proposal }: Extract<WatchEvent, { kind: "probed" }>,
     view: ProposalView,
     width: number,
   ): Frame {
@@ -74,7 +74,7 @@ export class WatchScreen implements Disposable {
     const none = !isKnown(system)
       ? "Proposed: nothing, as a plan needs the system account."
       : proposal === null && !standalone
-        ? "Proposed: nothing yet; a plan needs a second look after 12 s."
+        ? "Proposed: nothing yet; a plan needs a second probe after 12 s."
         : "Proposed: nothing.";
     const proposed = [
       ...(lines.length === 0 ? [none] : ["Proposed:", ...lines.map((line) => `  ${line}`)]),

@@ -1,7 +1,7 @@
 import { RelightError } from "../../errors.ts";
 import { checkLedger, type LedgerChoice, openLedger } from "../ledger/open-ledger.ts";
 import { observeCluster } from "../observe/observe-cluster.ts";
-import type { Sample } from "../state/cluster-state.ts";
+import type { Probe } from "../state/cluster-state.ts";
 import type { Ledger } from "../state/ledger.ts";
 import { checkNames } from "./check-names.ts";
 import { type ClusterSession, observersOf } from "./cluster-session.ts";
@@ -21,7 +21,7 @@ export interface ApplyRequest
 
 /** What is known when the recovery begins. */
 export interface ApplyStart {
-  readonly sample: Sample;
+  readonly probe: Probe;
   readonly ledger: Ledger | undefined;
   /** Backups that do not count, with the reasons. */
   readonly refused: readonly string[];
@@ -53,15 +53,15 @@ export async function applyRecovery(request: ApplyRequest, options: ApplyOptions
       hint: "If you still want to recover something here, name a ledger with --ledger.",
     });
   }
-  const sample = await observeCluster({ ...observersOf(session), signal });
-  checkNames(words, { sample, ledger: before, inBackups: savedStreams(found) });
+  const probe = await observeCluster({ ...observersOf(session), signal });
+  checkNames(words, { probe, ledger: before, inBackups: savedStreams(found) });
   const onReading = (count: number, bytes: number): void => onEvent?.({ kind: "reading-backups", count, bytes });
-  const { refused } = coversOfCluster(await proveCovers(found, sample, { signal, onReading }), sample);
-  onStart?.({ sample, ledger: before, refused });
+  const { refused } = coversOfCluster(await proveCovers(found, probe, { signal, onReading }), probe);
+  onStart?.({ probe, ledger: before, refused });
   const { session: account, others } = session;
   // `await` keeps the connections open until the recovery has ended.
   return await recoverCluster(
-    { ...rest, words, backups, system, account, others, ledger, earlier: sample },
+    { ...rest, words, backups, system, account, others, ledger, earlier: probe },
     { signal, onEvent },
   );
 }

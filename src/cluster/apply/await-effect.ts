@@ -30,7 +30,7 @@ const backMs = 5_000;
 const shown = 3;
 
 /**
- * Observes the cluster until a step has had its effect in enough looks in a row. Gives up if there is no progress for
+ * Observes the cluster until a step has had its effect in enough probes in a row. Gives up if there is no progress for
  * the time that the step allows, or for a shorter time if the cluster lost something. Returns what was seen. Throws
  * STEP_UNVERIFIED.
  */
@@ -44,15 +44,15 @@ export async function awaitEffect({
 }: AwaitedEffect): Promise<readonly string[]> {
   const { pollMs, giveUpMs, text } = step.verify;
   const began = Date.now();
-  let earlier = observer.last ?? (await observer.look());
+  let earlier = observer.last ?? (await observer.probe());
   let lackedAt = began;
   let lacked = "";
   for (let row = 0; ; ) {
     await sleep(Math.min(pollMs, 500), undefined, { signal });
-    const later = await observer.look();
+    const later = await observer.probe();
     const clusterState = { ...request.clusterState, earlier, later };
     const view = viewOf({ ...request, clusterState, now: later.takenAt });
-    const { lacks, looks: needed, copying } = judgeStep(step, before, view);
+    const { lacks, probes: needed, copying } = judgeStep(step, before, view);
     earlier = later;
     row = lacks.length === 0 ? row + 1 : 0;
     if (row >= needed) return [`${text}: seen after ${((Date.now() - began) / 1000).toFixed(1)} s`];

@@ -5,7 +5,7 @@ import { lessThanBackups } from "../plan/less-than-backup.ts";
 import type { MissingStream } from "../plan/missing-streams.ts";
 import type { BackupCover, PlanRequest } from "../plan/plan-request.ts";
 import { type View, viewOf } from "../plan/view.ts";
-import type { Sample } from "../state/cluster-state.ts";
+import type { Probe } from "../state/cluster-state.ts";
 import { coversOfCluster } from "./covers-of-cluster.ts";
 import { fetchCover } from "./fetch-cover.ts";
 import { needsConfirmation } from "./next-step.ts";
@@ -41,10 +41,10 @@ export class BackupsAtHand {
   }
 
   /** `sample` shows which cluster this is and which backups may be needed. Throws CANCELLED. */
-  async covers(sample: Sample, options: ProveCoversOptions): Promise<readonly BackupCover[]> {
-    const found = await proveCovers(this.#found, sample, { ...options, needed: this.#needed });
+  async covers(probe: Probe, options: ProveCoversOptions): Promise<readonly BackupCover[]> {
+    const found = await proveCovers(this.#found, probe, { ...options, needed: this.#needed });
     const proven = found.covers.filter(({ cover }) => cover.proven).length;
-    if (proven !== this.#proven) this.#covers = coversOfCluster(found, sample).covers;
+    if (proven !== this.#proven) this.#covers = coversOfCluster(found, probe).covers;
     this.#proven = proven;
     return [...this.#covers, ...this.#made].filter((one) => !this.#dropped.has(one));
   }
@@ -94,9 +94,9 @@ export class BackupsAtHand {
     };
   }
 
-  async #fetch(remote: RepositoryCover, sample: Sample, signal: AbortSignal | undefined): Promise<void> {
+  async #fetch(remote: RepositoryCover, probe: Probe, signal: AbortSignal | undefined): Promise<void> {
     const copy = await fetchCover(remote, this.#fetched, signal);
-    const [refusal] = coversOfCluster({ covers: [copy], refused: [] }, sample).refused;
+    const [refusal] = coversOfCluster({ covers: [copy], refused: [] }, probe).refused;
     if (refusal !== undefined) throw new RelightError("RESTORE_REFUSED", refusal);
     this.#made.push(copy.cover);
     this.#read.add(copy.cover);

@@ -1,14 +1,14 @@
 import { RelightError } from "../../errors.ts";
 import { nameList } from "../../text.ts";
 import type { OperatorWords } from "../plan/plan-request.ts";
-import type { Sample } from "../state/cluster-state.ts";
+import type { Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { type Ledger, streamKey } from "../state/ledger.ts";
 import { isMeant } from "../state/peer-id.ts";
 
 /** The facts that names are checked against. */
 export interface KnownNames {
-  readonly sample: Sample;
+  readonly probe: Probe;
   readonly ledger: Ledger | undefined;
   /** Names of the streams that have a backup. */
   readonly inBackups: readonly string[];
@@ -23,11 +23,11 @@ export function checkNames(words: OperatorWords, known: KnownNames): void {
   checkStreams(words, known);
 }
 
-function checkServers({ gone, drain }: OperatorWords, { sample, ledger }: KnownNames): void {
+function checkServers({ gone, drain }: OperatorWords, { probe, ledger }: KnownNames): void {
   // Without the system account, the servers are unknown and nothing is planned.
-  if (!isKnown(sample.sight.system)) return;
-  const members = isKnown(sample.meta) ? knownOr(sample.meta.peers, []) : [];
-  const servers = [...sample.servers, ...members, ...(ledger?.servers ?? [])];
+  if (!isKnown(probe.sight.system)) return;
+  const members = isKnown(probe.meta) ? knownOr(probe.meta.peers, []) : [];
+  const servers = [...probe.servers, ...members, ...(ledger?.servers ?? [])];
   refuseUnknown({ "--gone": gone, "--drain": drain }, (word) => servers.some((server) => isMeant(word, server)), {
     message: (names) => `no server ${names} is known in this cluster`,
     // The peer id stands for a server without a name.
@@ -35,8 +35,8 @@ function checkServers({ gone, drain }: OperatorWords, { sample, ledger }: KnownN
   });
 }
 
-function checkStreams({ released, restore }: OperatorWords, { sample, ledger, inBackups }: KnownNames): void {
-  const { accounts } = sample;
+function checkStreams({ released, restore }: OperatorWords, { probe, ledger, inBackups }: KnownNames): void {
+  const { accounts } = probe;
   const remembered = ledger?.streams ?? [];
   const streams = new Set([
     ...accounts.flatMap(({ name, streams }) => streams.map((stream) => streamKey(name, stream.name))),

@@ -3,7 +3,7 @@ import type { Manifest } from "../../formats/directory/manifest.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
 import { neverRestorable } from "../../restore/plan/never-restorable.ts";
 import type { BackupCover } from "../plan/plan-request.ts";
-import type { Sample } from "../state/cluster-state.ts";
+import type { Probe } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
 import type { BackupCovers, FoundCover } from "./read-backup-covers.ts";
 
@@ -13,7 +13,7 @@ import type { BackupCovers, FoundCover } from "./read-backup-covers.ts";
  */
 export function coversOfCluster(
   { covers, refused, inRepository = [] }: BackupCovers,
-  { servers, takenAt }: Sample,
+  { servers, takenAt }: Probe,
 ): { readonly covers: readonly BackupCover[]; readonly refused: readonly string[] } {
   const here = servers.flatMap(({ cluster }) => (typeof cluster === "string" ? [cluster] : []));
   const versions = new Map<string, ServerVersion>();

@@ -39,8 +39,8 @@ const removal = "peer-remove:n3";
 describe("the effect of a removal", () => {
   it("CA-02: is complete when the server has left every group and its streams are whole, without waiting for lost streams", () => {
     assert.deepEqual(lacks(removal, dead, healed), []);
-    const { looks } = judgeStep(stepIn(dead, removal), viewIn(dead), viewIn(healed));
-    assert.equal(looks, 3);
+    const { probes } = judgeStep(stepIn(dead, removal), viewIn(dead), viewIn(healed));
+    assert.equal(probes, 3);
   });
 
   it("is incomplete while the server is a member or a stream's peer", () => {
@@ -123,9 +123,9 @@ describe("the effect of a deletion", () => {
     const gone = { ...stub, streams: [] };
     assert.deepEqual(lacks(id, stub, gone), []);
     assert.deepEqual(lacks(id, stub, stub), ["APP/ONE is still there"]);
-    const blind: Situation["later"] = (sample) => ({
-      ...sample,
-      accounts: sample.accounts.map((account) => ({ ...account, inventory: { unseen: "no-answer" } as const })),
+    const blind: Situation["later"] = (probe) => ({
+      ...probe,
+      accounts: probe.accounts.map((account) => ({ ...account, inventory: { unseen: "no-answer" } as const })),
     });
     assert.deepEqual(lacks(id, stub, { ...gone, later: blind }), ["account APP does not list its streams"]);
   });

@@ -9,10 +9,10 @@ import { lessThanBefore } from "./less-than-before.ts";
 
 /** The progress of a step that was begun. Pure. */
 export interface Judgement {
-  /** The missing effects, for a person. Empty if this look shows that the step is done. */
+  /** The missing effects, for a person. Empty if this probe shows that the step is done. */
   readonly lacks: readonly string[];
-  /** How many looks in a row must show that the step is done. */
-  readonly looks: number;
+  /** How many probes in a row must show that the step is done. */
+  readonly probes: number;
   /** Data is being copied to a replica, which may take hours. */
   readonly copying: boolean;
 }
@@ -22,8 +22,8 @@ export interface Judgement {
  * `now` is the newest. Steps that verify themselves, such as backups, have no missing effects.
  */
 export function judgeStep(step: PlanStep, before: View, now: View): Judgement {
-  const lacking = (lacks: readonly string[], looks = 1): Judgement => {
-    return { lacks, looks, copying: lacks.length > 0 && isCopying(step, now) };
+  const lacking = (lacks: readonly string[], probes = 1): Judgement => {
+    return { lacks, probes, copying: lacks.length > 0 && isCopying(step, now) };
   };
   switch (step.verify.done) {
     case "member-gone-and-healed":

@@ -14,7 +14,7 @@ export interface EndedRun {
   /** Leftovers of the last plan. */
   readonly found: readonly LeftOver[];
   readonly plan: ClusterPlan | null;
-  /** Streams that hold less than before, or less than their backup, in the last look. */
+  /** Streams that hold less than before, or less than their backup, in the last probe. */
   readonly missing: readonly MissingStream[];
   /** Streams that were given up without a backup, because the operator released them. */
   readonly released: readonly string[];

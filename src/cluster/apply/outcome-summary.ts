@@ -5,7 +5,7 @@ export type Ending = Pick<RecoveryOutcome, "status" | "steps" | "failed" | "left
 
 /** Deviations that the operator accepted. */
 export interface Exceptions {
-  /** The streams with fewer replicas in the last look, in words. Null: none. */
+  /** The streams with fewer replicas in the last probe, in words. Null: none. */
   readonly fewer: string | null;
   /** Streams that were given up without a backup. */
   readonly released: readonly string[];

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { replicated, type Situation, sketchRequest, whole, withMeta } from "../../../test/support/sketch-situation.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
-import type { Sample } from "../state/cluster-state.ts";
+import type { Probe } from "../state/cluster-state.ts";
 import { Patience, patienceMs } from "./patience.ts";
 import { whatChanged } from "./what-changed.ts";
 
@@ -11,7 +11,7 @@ const judge = (patience: Patience, situation: Situation, atMs: number): ReturnTy
   const request = sketchRequest(situation);
   return patience.judge(planCluster(request), request.clusterState.later, atMs);
 };
-const sample = (situation: Situation): Sample => sketchRequest(situation).clusterState.later;
+const probe = (situation: Situation): Probe => sketchRequest(situation).clusterState.later;
 
 const three: Situation = { servers: ["n1", "n2", "n3"], streams: [whole()] };
 /** n3 was just killed, and its leader heard from it a moment ago. */
@@ -41,7 +41,7 @@ describe("the patience with a cluster that is losing something", () => {
     judge(patience, three, 0);
     judge(patience, struck, 1_000);
     assert.equal(judge(patience, struck, 1_000 + patienceMs), "over");
-    assert.deepEqual(patience.changes(sample(struck)), ["n3 no longer answers"]);
+    assert.deepEqual(patience.changes(probe(struck)), ["n3 no longer answers"]);
   });
 
   it("CA-09: waits for an account that briefly does not list its streams, instead of asking for a credential", () => {
@@ -56,7 +56,7 @@ describe("the patience with a cluster that is losing something", () => {
     const patience = new Patience();
     judge(patience, three, 0);
     assert.equal(judge(patience, mute, 1_000), "wait");
-    assert.deepEqual(patience.changes(sample(mute)), ["account APP no longer lists its streams"]);
+    assert.deepEqual(patience.changes(probe(mute)), ["account APP no longer lists its streams"]);
     assert.equal(judge(patience, three, 3_000), "settled");
     assert.equal(judge(patience, mute, 4_000), "wait");
     assert.equal(judge(patience, mute, 4_000 + patienceMs), "settled");
@@ -71,7 +71,7 @@ describe("the patience with a cluster that is losing something", () => {
     const patience = new Patience();
     judge(patience, three, 0);
     assert.equal(judge(patience, blind, 1_000), "wait");
-    assert.deepEqual(patience.changes(sample(blind)), ["the servers no longer answer on the system account"]);
+    assert.deepEqual(patience.changes(probe(blind)), ["the servers no longer answer on the system account"]);
   });
 
   it("CA-09: waits while the meta group elects, instead of treating it as a group without a leader", () => {
@@ -86,8 +86,8 @@ describe("the patience with a cluster that is losing something", () => {
 
   it("reports silent servers, a new meta leader, and streams that lost their leader, but no deleted streams", () => {
     const streams = ["A", "B", "C", "D"].map((name) => replicated(name, ["+n1", "+n2"], "n1"));
-    const before = sample({ servers: ["n1", "n2", "n3"], streams: [...streams, whole("GONE")] });
-    const now = sample({
+    const before = probe({ servers: ["n1", "n2", "n3"], streams: [...streams, whole("GONE")] });
+    const now = probe({
       servers: ["!n1", "n2", "n3"],
       streams: streams.map(({ name }) => replicated(name, ["-n1", "+n2"], null)),
     });

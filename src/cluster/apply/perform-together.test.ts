@@ -11,11 +11,11 @@ const steps = ["restore:APP/A", "restore:APP/B", "restore:APP/C"].map((id) => ({
 
 describe("steps that run at the same time", () => {
   it("CA-11: all end, each failure is returned, and the account is observed once for all", async () => {
-    let looks = 0;
+    let probes = 0;
     const api = {
       accountInfo: async () => ({}),
       streamNames: async () => {
-        looks++;
+        probes++;
         return [];
       },
       connection: { info: {} },
@@ -33,7 +33,7 @@ describe("steps that run at the same time", () => {
       failed.map(({ step, error }) => [step.id, error.code]),
       [["restore:APP/A", "TIMEOUT"]],
     );
-    assert.deepEqual([ended, looks], [["restore:APP/B", "restore:APP/C"], 1]);
+    assert.deepEqual([ended, probes], [["restore:APP/B", "restore:APP/C"], 1]);
   });
 
   it("CA-11: an error that ends the run prevents later steps", async () => {
@@ -48,11 +48,11 @@ describe("steps that run at the same time", () => {
     assert.equal(ended.length, 2);
   });
 
-  it("share their looks: requests during a look get the next one", async () => {
+  it("share their probes: requests during a probe get the next one", async () => {
     const unused = { account: undefined, system: undefined, earlier: undefined, signal: undefined, onWait: () => {} };
     const observer = new ClusterObserver(unused);
-    const first = observer.look();
-    const [second, third] = await Promise.all([observer.look(), observer.look()]);
+    const first = observer.probe();
+    const [second, third] = await Promise.all([observer.probe(), observer.probe()]);
     assert.equal(second, third);
     assert.notEqual(await first, second);
     assert.equal(observer.last, second);

@@ -34,7 +34,7 @@ export interface PlanningRequest {
   /** Streams ("ACCOUNT/STREAM") whose present state is correct. */
   readonly accept: readonly string[];
   readonly signal: AbortSignal;
-  /** Called before the wait for the second look. */
+  /** Called before the wait for the second probe. */
   readonly onWait: (ms: number) => void;
   /** Called before unproven archives are read, which can take long. */
   readonly onReading: (backups: number, bytes: number) => void;
@@ -69,9 +69,9 @@ export async function planRecovery(request: PlanningRequest): Promise<PlannedRec
   const inBackups = savedStreams(found);
   const clusterState = await readClusterState({
     ...observersOf(session),
-    enough: (sample) => {
-      checkNames(words, { sample, ledger: known.before, inBackups });
-      // Without the system account, a second look shows nothing new.
+    enough: (probe) => {
+      checkNames(words, { probe, ledger: known.before, inBackups });
+      // Without the system account, a second probe shows nothing new.
       return session.system === undefined;
     },
     onWait,

@@ -1,7 +1,7 @@
 import { openArchive } from "../../archive/open-archive.ts";
 import { proveArchive } from "../../archive/prove-archive.ts";
 import { asRelightError } from "../../errors.ts";
-import type { Sample } from "../state/cluster-state.ts";
+import type { Probe } from "../state/cluster-state.ts";
 import { knownOr } from "../state/known.ts";
 import { reusesSequences } from "../state/stream-identity.ts";
 import { type BackupCovers, coverFromFacts, type FoundCover } from "./read-backup-covers.ts";
@@ -17,7 +17,7 @@ export interface ProveCoversOptions {
 }
 
 /**
- * Results by archive, kept for the life of the process because a recovery asks at every look. A string is the reason
+ * Results by archive, kept for the life of the process because a recovery asks at every probe. A string is the reason
  * why the archive is no valid backup.
  */
 const proofs = new Map<string, FoundCover | string>();
@@ -29,11 +29,11 @@ const proofs = new Map<string, FoundCover | string>();
  */
 export async function proveCovers(
   { covers, refused, inRepository = [] }: BackupCovers,
-  sample: Sample,
+  probe: Probe,
   { all = false, needed = new Set(), signal, onReading }: ProveCoversOptions = {},
 ): Promise<BackupCovers> {
   const wanted = covers.filter(
-    (one) => !one.cover.proven && (all || needed.has(one.cover.stream) || mayBeNeeded(one, sample)),
+    (one) => !one.cover.proven && (all || needed.has(one.cover.stream) || mayBeNeeded(one, probe)),
   );
   const unread = wanted.filter((one) => !proofs.has(keyOf(one)));
   if (unread.length > 0) {
@@ -60,7 +60,7 @@ export async function proveCovers(
 const keyOf = ({ stored, cover }: FoundCover): string =>
   `${stored.archive} ${stored.archiveBytes} ${cover.takenAt} ${cover.account}`;
 
-function mayBeNeeded({ cover, stored }: FoundCover, { accounts }: Sample): boolean {
+function mayBeNeeded({ cover, stored }: FoundCover, { accounts }: Probe): boolean {
   const told = { ...cover, firstSeq: 0, lastTime: String(stored.state?.last_ts ?? cover.takenAt) };
   const streams = accounts.flatMap((account) => account.streams).filter(({ name }) => name === cover.stream);
   const well = streams.filter(({ leader, state }) => {

@@ -3,7 +3,7 @@ import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import type { OperatorWords, PlanRequest, Thresholds } from "../plan/plan-request.ts";
-import type { Sample } from "../state/cluster-state.ts";
+import type { Probe } from "../state/cluster-state.ts";
 
 /** What a recovery works with. Durations are in ms. */
 export interface RecoveryRequest {
@@ -29,8 +29,8 @@ export interface RecoveryRequest {
   readonly audit?: string | undefined;
   /** The directory for backups that the recovery makes. Default: beside the ledger. */
   readonly newBackups?: string;
-  /** A look taken at least 12 s ago. It saves the wait between the first two looks. */
-  readonly earlier?: Sample | undefined;
+  /** A probe taken at least 12 s ago. It saves the wait between the first two probes. */
+  readonly earlier?: Probe | undefined;
   /** Ids of the steps that may be carried out. Default: all. */
   readonly only?: ReadonlySet<string> | undefined;
   /** Asked once before each step that cannot be undone. Default: yes. */
@@ -55,7 +55,7 @@ export interface RecoveryOptions {
 }
 
 export type RecoveryEvent =
-  /** The recovery waits before it takes the second look. */
+  /** The recovery waits before it takes the second probe. */
   | { readonly kind: "looking"; readonly waitMs: number }
   /** Backups without proof, such as those of the `nats` CLI, are being read. */
   | { readonly kind: "reading-backups"; readonly count: number; readonly bytes: number }

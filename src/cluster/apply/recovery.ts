@@ -20,7 +20,7 @@ import { Patience, patienceMs } from "./patience.ts";
 import { performStep } from "./perform-step.ts";
 import { performTogether, type TargetOf } from "./perform-together.ts";
 import type { LeftOver, RecoveryOptions, RecoveryOutcome, RecoveryRequest, StepRecord } from "./recovery-request.ts";
-import { rememberLook } from "./remember-look.ts";
+import { rememberProbe } from "./remember-probe.ts";
 import { sessionOf, sessionsByAccount } from "./sessions-by-account.ts";
 import { endSharedRecovery } from "./share-recovery.ts";
 import { isAnswer, Tally } from "./tally.ts";
@@ -28,7 +28,7 @@ import { isBack, whatChanged } from "./what-changed.ts";
 
 const defaultMaxWaitMs = 900_000;
 /**
- * Steps that the meta leader does not commit: after them, the next plan needs two looks with the full gap between them.
+ * Steps that the meta leader does not commit: after them, the next plan needs two probes with the full gap between them.
  */
 const uncommitted: ReadonlySet<PlanStep["kind"]> = new Set(["back-up-first", "salvage", "step-down", "meta-rescue"]);
 
@@ -181,8 +181,8 @@ export class Recovery {
 
   /** Whether the recovery continues after this step failed. */
   async #continuesAfter(step: PlanStep, error: RelightError, { clusterState }: PlanRequest): Promise<boolean> {
-    const now = await this.#observer.look();
-    // If it was back before the request was sent, nothing has happened that is worth another look.
+    const now = await this.#observer.probe();
+    // If it was back before the request was sent, nothing has happened that is worth another probe.
     const back = error.code === "STEP_UNVERIFIED" && isBack(step, now) ? [`${step.target.server} answers again`] : [];
     const changes = [...back, ...whatChanged(clusterState.later, now)];
     const verdict = this.#tally.fail(step, error, changes.length > 0);
@@ -220,10 +220,10 @@ export class Recovery {
       signal: this.#options.signal,
       onReading: (count, bytes) => this.#options.onEvent?.({ kind: "reading-backups", count, bytes }),
     });
-    const { ledger, settled } = await rememberLook(this.#request.ledger, clusterState, {
+    const { ledger, settled } = await rememberProbe(this.#request.ledger, clusterState, {
       covers: backups,
       saved: this.#backups.streams,
-      // `accept` refers to the streams as the first look found them, so it applies only once.
+      // `accept` refers to the streams as the first probe found them, so it applies only once.
       accept: this.#plan === null ? (this.#request.accept ?? []) : [],
     });
     this.#ask(settled);

@@ -1,7 +1,7 @@
 import { forDebt } from "../plan/best-backup.ts";
 import { noteDone } from "../plan/note-done.ts";
 import type { BackupCover } from "../plan/plan-request.ts";
-import type { Sample } from "../state/cluster-state.ts";
+import type { Probe } from "../state/cluster-state.ts";
 import { knownOr } from "../state/known.ts";
 import { type Ledger, streamKey, withStream } from "../state/ledger.ts";
 import { restoredUpTo } from "../state/owed-restores.ts";
@@ -14,12 +14,12 @@ import { reusesSequences } from "../state/stream-identity.ts";
  */
 export function settleRestored(
   ledger: Ledger,
-  sample: Sample,
+  probe: Probe,
   covers: readonly BackupCover[],
 ): { readonly ledger: Ledger; readonly settled: readonly string[] } {
   let changed = ledger;
   const settled: string[] = [];
-  for (const { streams } of sample.accounts) {
+  for (const { streams } of probe.accounts) {
     for (const { account, name, state: told, leader, config } of streams) {
       const known = ledger.streams.find((one) => one.account === account && one.name === name);
       const state = knownOr(told, null);
@@ -48,7 +48,7 @@ export function settleRestored(
         lastSeq: null,
         fewerWillDo: null,
       };
-      changed = noteDone(changed, { kind: "restore", target, arguments: given }, sample.takenAt);
+      changed = noteDone(changed, { kind: "restore", target, arguments: given }, probe.takenAt);
       // The server creates the consumers last, so some may be missing.
       changed = withStream(changed, streamKey(account, name), (one) => ({
         ...one,

@@ -35,7 +35,7 @@ describe("the record of a run's steps", () => {
     assert.equal(new Tally().fail(removal, timeout, false), "stop");
   });
 
-  it("CA-09: asks for another look, once, if the cluster changed during a step", () => {
+  it("CA-09: asks for another probe, once, if the cluster changed during a step", () => {
     const tally = new Tally();
     assert.equal(tally.fail(removal, timeout, true), "look-again");
     assert.equal(tally.fail(removal, timeout, true), "stop");

@@ -1,5 +1,5 @@
 import type { PlanStep } from "../plan/cluster-plan.ts";
-import type { Sample } from "../state/cluster-state.ts";
+import type { Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
 
@@ -7,16 +7,16 @@ import { streamKey } from "../state/ledger.ts";
 const shown = 3;
 
 /**
- * What got worse between two looks, for a person: silent servers, a new meta leader, streams without their leader.
+ * What got worse between two probes, for a person: silent servers, a new meta leader, streams without their leader.
  * Pure.
  */
-export function whatChanged(before: Sample, now: Sample): readonly string[] {
+export function whatChanged(before: Probe, now: Probe): readonly string[] {
   const changes: string[] = [];
   if (isKnown(before.sight.system) && !isKnown(now.sight.system)) {
     return ["the servers no longer answer on the system account"];
   }
-  const answered = (sample: Sample): readonly string[] =>
-    sample.servers.filter(({ answers }) => answers === true).map(({ name }) => name);
+  const answered = (probe: Probe): readonly string[] =>
+    probe.servers.filter(({ answers }) => answers === true).map(({ name }) => name);
   const still = new Set(answered(now));
   for (const name of answered(before)) if (!still.has(name)) changes.push(`${name} no longer answers`);
   const led = leaderOf(before);
@@ -36,28 +36,28 @@ export function whatChanged(before: Sample, now: Sample): readonly string[] {
 }
 
 /** Whether the server that a step removes from the cluster answers again. */
-export function isBack({ kind, target }: PlanStep, { servers }: Sample): boolean {
+export function isBack({ kind, target }: PlanStep, { servers }: Probe): boolean {
   const isRemoval = kind === "peer-remove" && target.stream === null;
   return isRemoval && servers.some(({ name, answers }) => name === target.server && answers === true);
 }
 
 /** Accounts that listed their streams before, but no longer do. */
-export function unheardAccounts(before: Sample, now: Sample): readonly string[] {
-  const listing = ({ accounts }: Sample): readonly string[] =>
+export function unheardAccounts(before: Probe, now: Probe): readonly string[] {
+  const listing = ({ accounts }: Probe): readonly string[] =>
     accounts.filter(({ inventory }) => isKnown(inventory)).map(({ name }) => name);
   const still = new Set(listing(now));
   return listing(before).filter((name) => !still.has(name));
 }
 
-const leaderOf = ({ meta }: Sample): string | null => (isKnown(meta) ? meta.leader : null);
+const leaderOf = ({ meta }: Probe): string | null => (isKnown(meta) ? meta.leader : null);
 
 /** Streams that had a leader and no longer report one. Deleted streams do not count. */
-function lostLeaders(before: Sample, now: Sample): readonly string[] {
+function lostLeaders(before: Probe, now: Probe): readonly string[] {
   const led = new Set(streams(before).flatMap(([key, leader]) => (leader === null ? [] : [key])));
   return streams(now).flatMap(([key, leader]) => (leader === null && led.has(key) ? [key] : []));
 }
 
-function streams({ accounts }: Sample): readonly (readonly [key: string, leader: string | null])[] {
+function streams({ accounts }: Probe): readonly (readonly [key: string, leader: string | null])[] {
   return accounts.flatMap((account) =>
     account.streams.flatMap((stream) => {
       const { name, leader, answer } = stream;

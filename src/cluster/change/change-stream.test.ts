@@ -30,7 +30,7 @@ for (const version of clusterVersions("2.10", "2.15")) {
     });
     after(() => at?.[Symbol.asyncDispose]());
 
-    /** Retries if a leader was elected between the two looks, which happens on a busy machine. */
+    /** Retries if a leader was elected between the two probes, which happens on a busy machine. */
     async function change(wanted: StreamChange, request: Partial<ChangeStreamRequest> = {}): Promise<ChangeOutcome> {
       for (const until = Date.now() + patienceMs; ; ) {
         const outcome = await changeOnce(wanted, request);

@@ -11,7 +11,7 @@ import { recoveryPlaces } from "../ledger/recovery-places.ts";
 import { defaultGapMs } from "../observe/read-cluster-state.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import { defaultThresholds, noWords, type PlanRequest } from "../plan/plan-request.ts";
-import type { ObservedStream, Sample } from "../state/cluster-state.ts";
+import type { ObservedStream, Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { emptyLedger } from "../state/ledger.ts";
 import { type ChangeOutcome, changeFormat } from "./change-outcome.ts";
@@ -27,7 +27,7 @@ export interface ChangeStreamRequest extends Pick<RecoveryRequest, "tool" | "led
   readonly force: boolean;
   /** Only make the plan. */
   readonly dryRun: boolean;
-  /** The time between the two looks, in ms. Default: 12 s, or 2 s for a step-down, which cannot lose data. */
+  /** The time between the two probes, in ms. Default: 12 s, or 2 s for a step-down, which cannot lose data. */
   readonly gapMs?: number | undefined;
   /** Asked once before the change is made. Default: yes. */
   readonly confirm?: ((plan: ChangePlan) => Promise<boolean>) | undefined;
@@ -121,12 +121,12 @@ async function plan(
   observer: ClusterObserver,
 ): Promise<PlanRequest> {
   const asked = { backups: [], words: noWords, thresholds: defaultThresholds };
-  // Reports wrong names before the wait for the second look.
+  // Reports wrong names before the wait for the second probe.
   const first = {
     format: "relight-cluster-picture",
     formatVersion: 1,
     earlier: null,
-    later: await observer.look(),
+    later: await observer.probe(),
   } as const;
   planChange({ ...asked, clusterState: first, ledger: emptyLedger, now: first.later.takenAt }, change);
   const clusterState = await observer.clusterState(gapMs ?? (change.verb === "step-down" ? lightGapMs : defaultGapMs));
@@ -135,13 +135,13 @@ async function plan(
   return { ...asked, clusterState, ledger: known, now: new Date().toISOString() };
 }
 
-/** The step's stream in a look. */
-function streamIn(look: Sample | undefined, { target }: PlanStep): ObservedStream | undefined {
-  const account = look?.accounts.find(({ name }) => name === target.account);
+/** The step's stream in a probe. */
+function streamIn(probe: Probe | undefined, { target }: PlanStep): ObservedStream | undefined {
+  const account = probe?.accounts.find(({ name }) => name === target.account);
   return account?.streams.find(({ name }) => name === target.stream);
 }
 
-/** The leader of the step's stream in the last look. */
+/** The leader of the step's stream in the last probe. */
 function leaderNow({ last }: ClusterObserver, step: PlanStep): string | null {
   const stream = streamIn(last, step);
   return stream === undefined ? null : knownOr(stream.leader, null);

@@ -3,12 +3,12 @@ import { describe, it } from "node:test";
 import {
   type PeerSketch,
   sketchClusterState,
-  sketchSample,
+  sketchProbe,
   sketchStream,
 } from "../../../test/support/sketch-cluster.ts";
 import { isRelightError } from "../../errors.ts";
 import { defaultThresholds, noWords, type PlanRequest } from "../plan/plan-request.ts";
-import type { ObservedStream, Sample } from "../state/cluster-state.ts";
+import type { ObservedStream, Probe } from "../state/cluster-state.ts";
 import { emptyLedger } from "../state/ledger.ts";
 import { planChange } from "./plan-change.ts";
 import type { ChangePlan, StreamChange } from "./stream-change.ts";
@@ -18,7 +18,7 @@ interface Situation {
   readonly peers?: readonly PeerSketch[];
   readonly version?: string;
   readonly stream?: Partial<ObservedStream>;
-  readonly sample?: Partial<Sample>;
+  readonly probe?: Partial<Probe>;
 }
 
 const four = ["n1", "n2", "n3", "n4"];
@@ -28,16 +28,16 @@ function requestOf({
   peers = ["+n1", "+n2", "+n3"],
   version = "2.15.1",
   stream,
-  sample,
+  probe,
 }: Situation): PlanRequest {
   const sketch = sketchStream("S", { peers, leader: "n1" }, stream);
-  const plain = sketchSample(servers, [sketch], sample);
-  const look: Sample = {
+  const plain = sketchProbe(servers, [sketch], probe);
+  const versioned: Probe = {
     ...plain,
     servers: plain.servers.map((server) => (server.answers === true ? { ...server, version } : server)),
   };
   return {
-    clusterState: sketchClusterState(look),
+    clusterState: sketchClusterState(versioned),
     ledger: emptyLedger,
     backups: [],
     words: noWords,
@@ -57,7 +57,7 @@ const move = { verb: "move", server: "n3" } as const;
 const stepDown = { verb: "step-down", preferred: null } as const;
 const blind = { unseen: "no-system-credential" } as const;
 const withoutSystem: Situation = {
-  sample: { sight: { system: blind, allServersAnswered: blind, account: "APP", others: [] }, servers: [], meta: blind },
+  probe: { sight: { system: blind, allServersAnswered: blind, account: "APP", others: [] }, servers: [], meta: blind },
 };
 
 describe("planChange: peer-remove", () => {

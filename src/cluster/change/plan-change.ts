@@ -62,7 +62,7 @@ function generalBlockers(view: View, stream: StreamHealth, change: StreamChange)
     found.push(
       block(
         "no-leader",
-        `${key} did not have the same leader in two looks`,
+        `${key} did not have the same leader in two probes`,
         "See why: relight cluster status; relight cluster plan.",
       ),
     );

@@ -18,7 +18,7 @@ import { defaultGapMs } from "../observe/read-cluster-state.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
 import { defaultThresholds, type OperatorWords, type PlanRequest } from "../plan/plan-request.ts";
-import type { ClusterState, Sample } from "../state/cluster-state.ts";
+import type { ClusterState, Probe } from "../state/cluster-state.ts";
 import { isUnknown, type UnknownReason } from "../state/known.ts";
 import { emptyLedger } from "../state/ledger.ts";
 import { type ChangeOutcome, changeFormat } from "./change-outcome.ts";
@@ -36,13 +36,13 @@ export interface RemoveServerRequest
   /** Remove the server despite all blockers, unless it answers. */
   readonly force: boolean;
   readonly dryRun: boolean;
-  /** The time between the two looks, in ms. Default: 12 s. */
+  /** The time between the two probes, in ms. Default: 12 s. */
   readonly gapMs?: number | undefined;
   /** Asked once before the request is sent, with the consequences for the server's streams. Default: yes. */
   readonly confirm?: ((step: PlanStep, removal: ServerRemoval) => Promise<boolean>) | undefined;
 }
 
-/** The time between the two looks after a removal, in ms. By then, a lost R1 stream was created again, empty. */
+/** The time between the two probes after a removal, in ms. By then, a lost R1 stream was created again, empty. */
 const afterwardsGapMs = 3_000;
 
 /**
@@ -57,7 +57,7 @@ export async function removeServer(request: RemoveServerRequest, options: Change
   const { server: word, system, account, force } = request;
   const { signal, onEvent } = options;
   const words: OperatorWords = { ...request.words, gone: [word] };
-  const observerFrom = (earlier: Sample | undefined): ClusterObserver =>
+  const observerFrom = (earlier: Probe | undefined): ClusterObserver =>
     new ClusterObserver({
       account: account?.api,
       others: request.others?.map(({ api }) => api),
@@ -118,7 +118,7 @@ export async function removeServer(request: RemoveServerRequest, options: Change
   );
   const record = recovered.steps.findLast(({ id }) => id === step.id) ?? null;
   const gone = record?.state === "done";
-  // Only two looks after the removal show reliably what it left behind.
+  // Only two probes after the removal show reliably what it left behind.
   const afterwards = gone
     ? (await judge({ ...request, gapMs: afterwardsGapMs }, words, observerFrom(undefined))).plan
     : recovered.plan;
@@ -162,9 +162,9 @@ async function judge(
 ): Promise<{ readonly planned: PlanRequest; readonly plan: ClusterPlan }> {
   const { ledger: path, server: word, gapMs = defaultGapMs } = request;
   const found = await readBackupCovers(request.backups ?? [], request.repository);
-  const first = observer.last ?? (await observer.look());
+  const first = observer.last ?? (await observer.probe());
   const asked = { words, thresholds: defaultThresholds };
-  // Reports an unknown server before the wait for the second look.
+  // Reports an unknown server before the wait for the second probe.
   const known = (await readLedgerFile(path)) ?? emptyLedger;
   const once: PlanRequest = {
     ...asked,
@@ -175,8 +175,8 @@ async function judge(
   };
   if (judgeServerRemoval(word, once, planCluster(once)).server === null) throw unknown(word, once);
   let clusterState = await observer.clusterState(gapMs);
-  // Servers on a busy machine may answer too late for a look.
-  for (let looks = 0; looks < 3 && isMetaSilent(clusterState); looks++)
+  // Servers on a busy machine may answer too late for a probe.
+  for (let probes = 0; probes < 3 && isMetaSilent(clusterState); probes++)
     clusterState = await observer.clusterState(gapMs);
   const ledger = await mergeLedgerFile(path, clusterState);
   const { covers } = coversOfCluster(await proveCovers(found, clusterState.later), clusterState.later);
@@ -186,7 +186,7 @@ async function judge(
 
 const passing: ReadonlySet<UnknownReason> = new Set(["no-answer", "not-told"]);
 const isMetaSilent = ({ earlier, later }: ClusterState): boolean =>
-  [earlier, later].some((sample) => sample !== null && isUnknown(sample.meta) && passing.has(sample.meta.unseen));
+  [earlier, later].some((probe) => probe !== null && isUnknown(probe.meta) && passing.has(probe.meta.unseen));
 
 function unknown(word: string, { clusterState, ledger }: PlanRequest): RelightError {
   const names = [...new Set([...clusterState.later.servers, ...ledger.servers].map(({ name }) => name))].sort();

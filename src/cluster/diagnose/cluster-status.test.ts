@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { sketchClusterState, sketchPeer, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
+import { sketchClusterState, sketchPeer, sketchProbe, sketchStream } from "../../../test/support/sketch-cluster.ts";
 import { remembered } from "../../../test/support/sketch-situation.ts";
 import { examine } from "../doctor/examine.ts";
-import type { ObservedConsumer, Sample } from "../state/cluster-state.ts";
+import type { ObservedConsumer, Probe } from "../state/cluster-state.ts";
 import { isKnown, type Unknown } from "../state/known.ts";
 import { emptyLedger, type Ledger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
@@ -11,7 +11,7 @@ import { clusterStatus, isPlainlyHealthy } from "./cluster-status.ts";
 
 const three = ["n1", "n2", "n3"];
 const good = sketchStream("GOOD", { peers: ["+n1", "+n2", "+n3"], leader: "n1" });
-const healthy = sketchSample(three, [good]);
+const healthy = sketchProbe(three, [good]);
 const blind: Unknown = { unseen: "no-system-credential" };
 
 const consumer = (name: string, leader: string | null): ObservedConsumer => ({
@@ -41,26 +41,26 @@ describe("clusterStatus", () => {
     const state = { messages: 0, bytes: 0, firstSeq: 0, lastSeq: 0, deleted: 0 };
     const replicas = [{ server: "n2", state, lost: 0, leader: "n2" }];
     const one = sketchStream("ONE", { peers: ["+n2"], leader: "n2" }, { state, replicas });
-    const sample = sketchSample(three, [good, one]);
+    const probe = sketchProbe(three, [good, one]);
     const ledger = { ...emptyLedger, streams: [remembered("ONE", ["n2"])] };
-    assert.ok(isPlainlyHealthy(sample) && !isPlainlyHealthy(sample, ledger));
-    const [emptied, other] = clusterStatus(sketchClusterState(sample), ledger).streams;
+    assert.ok(isPlainlyHealthy(probe) && !isPlainlyHealthy(probe, ledger));
+    const [emptied, other] = clusterStatus(sketchClusterState(probe), ledger).streams;
     assert.deepEqual([emptied?.stream, emptied?.light, other?.light], ["ONE", "red", "green"]);
     assert.match(
       emptied?.reason ?? "",
       /held sequences up to 500 on .*, but is empty now, with the same creation time/,
     );
-    // One look alone may see it while it passes.
-    assert.equal(clusterStatus(sketchClusterState(sample, null), ledger).streams[0]?.light, "yellow");
+    // One probe alone may see it while it passes.
+    assert.equal(clusterStatus(sketchClusterState(probe, null), ledger).streams[0]?.light, "yellow");
   });
 
   it("puts the worst first, with the servers' own reports", () => {
     const short = sketchStream("SHORT", { peers: ["+n1", "+n2", "xn3"], leader: "n1" });
     const lost = sketchStream("LOST", { peers: ["+n1", "-n3"] });
-    const sample = sketchSample(["n1", "n2", "!n3"], [short, lost]);
-    assert.ok(isKnown(sample.meta));
+    const probe = sketchProbe(["n1", "n2", "!n3"], [short, lost]);
+    assert.ok(isKnown(probe.meta));
     const peers = [sketchPeer("+n1"), sketchPeer("+n2"), sketchPeer("xn3")];
-    const status = clusterStatus(sketchClusterState({ ...sample, meta: { ...sample.meta, peers } }));
+    const status = clusterStatus(sketchClusterState({ ...probe, meta: { ...probe.meta, peers } }));
     assert.deepEqual(
       status.streams.map(({ stream, light }) => [stream, light]),
       [
@@ -81,10 +81,10 @@ describe("clusterStatus", () => {
       ...ledger,
       servers: ledger.servers.map((one) => (one.name === "n3" ? { ...one, removedAt: "2025-12-31T00:00:00Z" } : one)),
     };
-    const told = (sample: Sample, known?: Ledger): readonly unknown[] => {
-      const status = clusterStatus(sketchClusterState(sample), known);
+    const told = (probe: Probe, known?: Ledger): readonly unknown[] => {
+      const status = clusterStatus(sketchClusterState(probe), known);
       const n3 = status.servers.find(({ server }) => server === "n3");
-      const { findings } = examine(sketchClusterState(sample), { now: sample.takenAt, ledger: known });
+      const { findings } = examine(sketchClusterState(probe), { now: probe.takenAt, ledger: known });
       const about = findings
         .filter(({ id }) => id === "D6" || id === "D14")
         .filter(({ evidence }) => evidence.some((line) => /^n3\b/.test(line)));
@@ -102,19 +102,19 @@ describe("clusterStatus", () => {
 
   it("is red if a stream works but one of its consumers does not", () => {
     const stream = { ...good, consumers: [consumer("billing", null), consumer("mail", "n2")] };
-    const [status] = clusterStatus(sketchClusterState(sketchSample(three, [stream]))).streams;
+    const [status] = clusterStatus(sketchClusterState(sketchProbe(three, [stream]))).streams;
     assert.equal(status?.light, "red");
     assert.deepEqual(status?.leaderlessConsumers, ["billing"]);
     assert.match(status?.reason ?? "", /1 of its consumers has no leader$/);
   });
 
   it("does not call something a fault because it may not see it, but says so", () => {
-    const sample: Sample = {
-      ...sketchSample([], [good]),
+    const probe: Probe = {
+      ...sketchProbe([], [good]),
       sight: { system: blind, allServersAnswered: blind, account: "APP", others: [] },
       meta: blind,
     };
-    const status = clusterStatus(sketchClusterState(sample, null));
+    const status = clusterStatus(sketchClusterState(probe, null));
     assert.deepEqual([status.light, status.meta.light], ["green", "unknown"]);
     assert.match(status.notSeen[0]?.cure ?? "", /--system-creds/);
   });
@@ -122,7 +122,7 @@ describe("clusterStatus", () => {
   it("knows a standalone server", () => {
     const alone = sketchStream("ONE", { peers: ["+n1"], leader: "n1" });
     const status = clusterStatus(
-      sketchClusterState({ ...sketchSample(["n1"], [alone]), meta: { unseen: "not-told" } }, null),
+      sketchClusterState({ ...sketchProbe(["n1"], [alone]), meta: { unseen: "not-told" } }, null),
     );
     assert.deepEqual([status.light, status.meta.reason], ["green", "none, this is a standalone server"]);
   });

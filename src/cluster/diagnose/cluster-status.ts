@@ -1,5 +1,5 @@
 import { type BlindSpot, blindSpots } from "../state/blind-spots.ts";
-import type { ClusterState, Sample } from "../state/cluster-state.ts";
+import type { ClusterState, Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { emptyLedger, type Ledger } from "../state/ledger.ts";
 import { byLight, type Light, worstLight } from "../state/light.ts";
@@ -102,13 +102,13 @@ function streamStatus(verdict: StreamVerdict, { earlier, later }: ClusterState):
   };
 }
 
-/** Whether one look already shows that all is well, so that a second one is not needed. */
-export function isPlainlyHealthy(sample: Sample, ledger?: Ledger): boolean {
+/** Whether one probe already shows that all is well, so that a second one is not needed. */
+export function isPlainlyHealthy(probe: Probe, ledger?: Ledger): boolean {
   const clusterState: ClusterState = {
     format: "relight-cluster-picture",
     formatVersion: 1,
     earlier: null,
-    later: sample,
+    later: probe,
   };
   return clusterStatus(clusterState, ledger).light === "green";
 }

@@ -1,5 +1,5 @@
 import { nameList } from "../../text.ts";
-import type { Sample } from "../state/cluster-state.ts";
+import type { Probe } from "../state/cluster-state.ts";
 import { isKnown, isUnknown } from "../state/known.ts";
 import type { Light } from "../state/light.ts";
 import { slackOf } from "../state/quorum.ts";
@@ -18,7 +18,7 @@ export interface MetaVerdict {
 }
 
 /** The group that decides where streams live: without a leader nothing can be created, moved, repaired or removed. */
-export function diagnoseMeta({ meta, servers, sight }: Sample): MetaVerdict {
+export function diagnoseMeta({ meta, servers, sight }: Probe): MetaVerdict {
   if (isUnknown(meta)) {
     const [only] = servers;
     if (sight.standalone || (only?.answers === true && servers.length === 1)) {

@@ -1,4 +1,4 @@
-import type { Sample } from "../state/cluster-state.ts";
+import type { Probe } from "../state/cluster-state.ts";
 import { isKnown, isUnknown } from "../state/known.ts";
 import type { Ledger } from "../state/ledger.ts";
 import type { Light } from "../state/light.ts";
@@ -41,8 +41,8 @@ const lights: Readonly<Record<ServerCondition, Light>> = {
 };
 
 /** The condition of one server. `ledger` tells which servers were removed. */
-export function diagnoseServer(server: ObservedServer, sample: Sample, ledger?: Ledger): ServerVerdict {
-  const { meta, servers } = sample;
+export function diagnoseServer(server: ObservedServer, probe: Probe, ledger?: Ledger): ServerVerdict {
+  const { meta, servers } = probe;
   const verdict = (condition: ServerCondition, reason: string): ServerVerdict => {
     return { server: server.name, light: lights[condition], condition, reason };
   };
@@ -60,7 +60,7 @@ export function diagnoseServer(server: ObservedServer, sample: Sample, ledger?: 
     const stranger = isKnown(meta) && isKnown(meta.peers) ? "; it is not a member of the meta group" : "";
     return verdict("silent", `does not answer${since}${stranger}`);
   }
-  const back = removedAndBack(server, sample, ledger);
+  const back = removedAndBack(server, probe, ledger);
   if (back !== null && back.kind !== "member-again") return verdict("returned", back.text);
   const { jetstream, health } = server;
   if (isKnown(jetstream) && !jetstream.enabled) {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { sketchClusterState, sketchPeer, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
+import { sketchClusterState, sketchPeer, sketchProbe, sketchStream } from "../../../test/support/sketch-cluster.ts";
 import type { PeerHealth } from "../../jetstream/keeps-up.ts";
 import type { ObservedReplica, ObservedStream, Sight } from "../state/cluster-state.ts";
 import { isKnown, type Unknown } from "../state/known.ts";
@@ -163,8 +163,8 @@ const cases: readonly Case[] = [
 describe("diagnoseStream", () => {
   for (const { title, servers = three, stream, sight, state, reason } of cases) {
     it(`${title}: ${state}`, () => {
-      const sample = sketchSample(servers, [stream], sight ? { sight } : {});
-      const verdict = diagnoseStream(stream, sample);
+      const probe = sketchProbe(servers, [stream], sight ? { sight } : {});
+      const verdict = diagnoseStream(stream, probe);
       assert.equal(verdict.state, state, verdict.reason);
       assert.match(verdict.reason, reason);
     });
@@ -174,7 +174,7 @@ describe("diagnoseStream", () => {
     const stream = sketchStream("S", whole);
     const stateWith = (standing: PeerHealth): StreamState => {
       const peers = whole.peers.map((sketch) => ({ ...sketchPeer(sketch), ...(sketch === "+n2" ? { standing } : {}) }));
-      return diagnoseStream({ ...stream, peers }, sketchSample(three, [])).state;
+      return diagnoseStream({ ...stream, peers }, sketchProbe(three, [])).state;
     };
     // Seen on healthy streams that took thousands of messages a second.
     assert.equal(stateWith({ current: false, offline: false, activeMs: 7, lag: 1 }), "healthy");
@@ -186,8 +186,8 @@ describe("diagnoseStream", () => {
 
   it("uses the leader's report if the servers cannot be asked", () => {
     const stream = sketchStream("S", { peers: ["+n1", "+n2", "-n3"], leader: "n1" });
-    const sample = sketchSample([], [stream], { sight: blind });
-    const { state, down } = diagnoseStream(stream, sample);
+    const probe = sketchProbe([], [stream], { sight: blind });
+    const { state, down } = diagnoseStream(stream, probe);
     assert.deepEqual({ state, down }, { state: "short", down: ["n3"] });
   });
 
@@ -195,15 +195,15 @@ describe("diagnoseStream", () => {
     const stream = sketchStream("S", whole);
     const ghost = { name: null, peer: "44jzkV9D", standing: { unseen: "not-told" } } as const;
     const peers = [...(stream.peers as []), ghost];
-    const verdict = diagnoseStream({ ...stream, peers }, sketchSample(three, []));
+    const verdict = diagnoseStream({ ...stream, peers }, sketchProbe(three, []));
     assert.deepEqual(verdict.down, ["an unknown peer (44jzkV9D)"]);
   });
 });
 
 describe("diagnoseStreams", () => {
-  it("says whether both samples agree", () => {
-    const good = sketchSample(three, [sketchStream("S", whole)]);
-    const bad = sketchSample(oneDown, [sketchStream("S", whole)]);
+  it("says whether both probes agree", () => {
+    const good = sketchProbe(three, [sketchStream("S", whole)]);
+    const bad = sketchProbe(oneDown, [sketchStream("S", whole)]);
     const settled = [sketchClusterState(bad), sketchClusterState(bad, good), sketchClusterState(bad, null)].map(
       (clusterState) => diagnoseStreams(clusterState)[0]?.settled,
     );
@@ -211,15 +211,15 @@ describe("diagnoseStreams", () => {
   });
 
   it("does not call a stream lost while a server does not list its streams", () => {
-    const sample = sketchSample(oneDown, [sketchStream("S", {}, { ...dead, replicas: [] })]);
-    const servers = sample.servers.map((server) => {
+    const probe = sketchProbe(oneDown, [sketchStream("S", {}, { ...dead, replicas: [] })]);
+    const servers = probe.servers.map((server) => {
       const { jetstream } = server;
       return server.name === "n1" && isKnown(jetstream)
         ? { ...server, jetstream: { ...jetstream, streams: unseen } }
         : server;
     });
-    const [stream = assert.fail()] = sample.accounts[0]?.streams ?? [];
-    const { state, reason } = diagnoseStream(stream, { ...sample, servers });
+    const [stream = assert.fail()] = probe.accounts[0]?.streams ?? [];
+    const { state, reason } = diagnoseStream(stream, { ...probe, servers });
     assert.deepEqual([state, reason], ["unknown", "it does not answer, and n1 did not list its streams"]);
   });
 });

@@ -1,5 +1,5 @@
 import { nameList } from "../../text.ts";
-import type { ClusterState, Sample } from "../state/cluster-state.ts";
+import type { ClusterState, Probe } from "../state/cluster-state.ts";
 import { isKnown, isUnknown, knownOr } from "../state/known.ts";
 import type { ObservedStream } from "../state/observed-stream.ts";
 import { quorumOf, slackOf } from "../state/quorum.ts";
@@ -30,11 +30,11 @@ export interface StreamVerdict {
   readonly down: readonly string[];
   /** Peers that are up and behind. */
   readonly behind: readonly string[];
-  /** Whether the earlier look shows the same state; null: there was none. Act only on settled states. */
+  /** Whether the earlier probe shows the same state; null: there was none. Act only on settled states. */
   readonly settled: boolean | null;
 }
 
-/** The state of every stream in the later look, in its order. */
+/** The state of every stream in the later probe, in its order. */
 export function diagnoseStreams(clusterState: ClusterState): readonly StreamVerdict[] {
   const { earlier, later } = clusterState;
   return later.accounts.flatMap(({ name, streams }) => {
@@ -51,9 +51,9 @@ export function diagnoseStreams(clusterState: ClusterState): readonly StreamVerd
 
 type Verdict = Omit<StreamVerdict, "settled">;
 
-/** The state of one stream in one look. */
-export function diagnoseStream(stream: ObservedStream, sample: Sample): Verdict {
-  const { down, behind, alive } = livingPeers(stream, sample);
+/** The state of one stream in one probe. */
+export function diagnoseStream(stream: ObservedStream, probe: Probe): Verdict {
+  const { down, behind, alive } = livingPeers(stream, probe);
   const verdict = (state: StreamState, reason: string): Verdict => {
     return { account: stream.account, stream: stream.name, state, reason, down, behind };
   };
@@ -81,7 +81,7 @@ export function diagnoseStream(stream: ObservedStream, sample: Sample): Verdict 
   switch (condition) {
     case "lost":
     case "unplaced":
-      return verdict(...describeUnheld(stream, sample));
+      return verdict(...describeUnheld(stream, probe));
     case "below-quorum": {
       const empty = count < quorum ? "" : `, but ${count - voters} of them came back empty`;
       return verdict("no-quorum", `${have}${empty}, ${quorum} are needed${silent}`);
@@ -124,7 +124,7 @@ function describeLed(stream: ObservedStream, { down, behind, wanted, peers }: Le
 }
 
 /** Describes a stream without a leader that no living server is known to hold. */
-function describeUnheld(stream: ObservedStream, { sight, servers }: Sample): readonly [StreamState, string] {
+function describeUnheld(stream: ObservedStream, { sight, servers }: Probe): readonly [StreamState, string] {
   const { answer, replicas } = stream;
   if (answer.kind === "offline") {
     return ["gone", "every server that holds it is offline"];

@@ -1,5 +1,5 @@
 import { keepsUp } from "../../jetstream/keeps-up.ts";
-import type { Sample } from "../state/cluster-state.ts";
+import type { Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import type { ObservedPeer } from "../state/observed-server.ts";
 import type { ObservedStream } from "../state/observed-stream.ts";
@@ -18,9 +18,9 @@ export interface LivingPeers {
  * notices a missing follower only after 10 s, and calls it offline after minutes. If servers cannot be asked, the
  * leader's report decides.
  */
-export function livingPeers(stream: ObservedStream, sample: Sample): LivingPeers {
+export function livingPeers(stream: ObservedStream, probe: Probe): LivingPeers {
   const replicas = knownOr(stream.replicas, []);
-  const answers = new Map(sample.servers.map((server) => [server.name, server.answers]));
+  const answers = new Map(probe.servers.map((server) => [server.name, server.answers]));
   const lives = (peer: ObservedPeer): boolean => {
     const { name } = peer;
     if (name === null) return false;

@@ -1,19 +1,19 @@
 import { nameList } from "../../text.ts";
-import type { ClusterState, ObservedMeta, Sample } from "../state/cluster-state.ts";
+import type { ClusterState, ObservedMeta, Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
 import { quorumOf } from "../state/quorum.ts";
 import type { ServerHealth } from "./server-health.ts";
 
-/** The state of the meta group in both looks. */
+/** The state of the meta group in both probes. */
 export interface MetaHealth {
   readonly kind: /** Relight sees too little to tell. */
     | "unknown"
     /** More than one server may lead: there is a partition, or there was one. */
     | "two-leaders"
-    /** The leader changed between the looks. */
+    /** The leader changed between the probes. */
     | "electing"
-    /** Neither look shows a leader. */
+    /** Neither probe shows a leader. */
     | "down"
     | "led";
   /** For a person: why it is not led. */
@@ -45,17 +45,17 @@ export function metaHealth(clusterState: ClusterState, servers: ReadonlyMap<stri
     quorum: quorumOf(size),
     living: living.map(({ name }) => name),
     rescue: later?.rescue ?? false,
-    // A healthy group also has a pending request now and then. Only if both looks show one, a change is under way.
+    // A healthy group also has a pending request now and then. Only if both probes show one, a change is under way.
     changing: [earlier, later].every((meta) => meta !== null && knownOr(meta.pending, 0) > 0),
   });
-  if (later === null || earlier === null) return judged("unknown", "the meta group was not seen in both looks");
-  for (const [meta, sample] of [
+  if (later === null || earlier === null) return judged("unknown", "the meta group was not seen in both probes");
+  for (const [meta, probe] of [
     [earlier, clusterState.earlier],
     [later, clusterState.later],
   ] as const) {
     const rivals = claimants(meta);
     if (rivals.length > 1) {
-      return judged("two-leaders", `${rivals.join(" and ")} both claim to lead the meta group (${sample?.takenAt})`);
+      return judged("two-leaders", `${rivals.join(" and ")} both claim to lead the meta group (${probe?.takenAt})`);
     }
   }
   if (sizesDiffer(later, clusterState.later)) {
@@ -89,7 +89,7 @@ export function claimants(meta: ObservedMeta): readonly string[] {
  * Whether servers disagree on the size. Empty servers do not count: after the loss of a disk they report their
  * configured size.
  */
-function sizesDiffer(meta: ObservedMeta, { servers }: Sample): boolean {
+function sizesDiffer(meta: ObservedMeta, { servers }: Probe): boolean {
   const isEmpty = (name: string): boolean => {
     const jetstream = servers.find((server) => server.name === name)?.jetstream;
     return jetstream !== undefined && isKnown(jetstream) && knownOr(jetstream.streams, 1) === 0;
@@ -117,13 +117,13 @@ export function holdReasons(
 }
 
 /**
- * Streams that two servers claim to lead, or whose replicas name different leaders in both looks: there is a partition,
- * or two groups have the same name. Different names in only one look mean an election.
+ * Streams that two servers claim to lead, or whose replicas name different leaders in both probes: there is a partition,
+ * or two groups have the same name. Different names in only one probe mean an election.
  */
-function rivalLeaders(earlier: Sample, later: Sample): readonly string[] {
-  const claimed = (sample: Sample, both: boolean): ReadonlyMap<string, readonly string[]> => {
+function rivalLeaders(earlier: Probe, later: Probe): readonly string[] {
+  const claimed = (probe: Probe, both: boolean): ReadonlyMap<string, readonly string[]> => {
     const found = new Map<string, readonly string[]>();
-    for (const account of sample.accounts) {
+    for (const account of probe.accounts) {
       for (const stream of account.streams) {
         const told = knownOr(stream.replicas, []).flatMap(({ leader }) => (leader === null ? [] : [leader]));
         const named = [...new Set(told)].sort();

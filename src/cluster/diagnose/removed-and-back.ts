@@ -1,5 +1,5 @@
 import { timeText } from "../../text.ts";
-import type { Sample } from "../state/cluster-state.ts";
+import type { Probe } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
 import type { Ledger } from "../state/ledger.ts";
 import type { ObservedServer } from "../state/observed-server.ts";
@@ -26,7 +26,7 @@ export const removedHint = "Stop it. It may come back only with a new server_nam
  * of the meta group, older versions admit it again after a moment. null: it does not answer, it was never removed, or
  * Relight sees too little.
  */
-export function removedAndBack(server: ObservedServer, { meta }: Sample, ledger?: Ledger): RemovedAndBack | null {
+export function removedAndBack(server: ObservedServer, { meta }: Probe, ledger?: Ledger): RemovedAndBack | null {
   if (server.answers !== true || !isKnown(meta) || meta.leader === null || !isKnown(meta.peers)) return null;
   const member = meta.peers.some(({ name }) => name === server.name);
   const removedAt = ledger?.servers.find(({ name }) => name === server.name)?.removedAt ?? null;

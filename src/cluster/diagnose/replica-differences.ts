@@ -22,7 +22,7 @@ const counters = ["messages", "firstSeq", "bytes"] as const;
  * How the replicas of a stream differ. The flag "current" proves nothing: it was seen on a full replica under an empty
  * leader.
  *
- * Servers answer one after the other while messages arrive, so a difference counts only if two looks under the same
+ * Servers answer one after the other while messages arrive, so a difference counts only if two probes under the same
  * leader show it. Lost messages count at once. Equal counters do not prove equal content. Pure.
  */
 export function replicaDifferences(
@@ -38,7 +38,7 @@ export function replicaDifferences(
   });
 }
 
-/** Whether a replica has the same counters as its leader in this look, or is only behind. */
+/** Whether a replica has the same counters as its leader in this probe, or is only behind. */
 export function isLikeLeader(replica: ObservedReplica, leader: ObservedReplica): boolean {
   const { state: own } = replica;
   const { state: its } = leader;

@@ -1,10 +1,10 @@
-import type { ClusterState, ObservedServer, Sample } from "../state/cluster-state.ts";
+import type { ClusterState, ObservedServer, Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import type { Ledger } from "../state/ledger.ts";
 import { isMeant } from "../state/peer-id.ts";
 import type { ClusterRules } from "../state/version-hazards.ts";
 
-/** The condition of a server, from both looks and the ledger. */
+/** The condition of a server, from both probes and the ledger. */
 export interface ServerHealth {
   /** Its name; for a ghost, its peer id. */
   readonly name: string;
@@ -118,14 +118,14 @@ function answering(seen: ObservedServer, { earlier, later }: ClusterState): "ali
   return jetstream.enabled ? "alive" : "disabled";
 }
 
-function answered(sample: Sample | null, name: string): boolean {
-  const server = sample?.servers.find((one) => one.name === name);
+function answered(probe: Probe | null, name: string): boolean {
+  const server = probe?.servers.find((one) => one.name === name);
   return server !== undefined && knownOr(server.answers, false);
 }
 
-function sinceActive(sample: Sample, health: { readonly activeMs: number | null } | null): string | null {
+function sinceActive(probe: Probe, health: { readonly activeMs: number | null } | null): string | null {
   if (health?.activeMs == null) return null;
-  return new Date(Date.parse(sample.takenAt) - health.activeMs).toISOString();
+  return new Date(Date.parse(probe.takenAt) - health.activeMs).toISOString();
 }
 
 /** The latest of these RFC 3339 times in UTC, which sort as text. */

@@ -6,7 +6,7 @@ const mute: readonly UnknownReason[] = ["no-answer", "refused"];
 
 /**
  * Names of a stream's consumers that deliver nothing: they have no leader, or did not answer. The latter must also be
- * true in the earlier look (`before`), if there is one, because a busy server may answer late once.
+ * true in the earlier probe (`before`), if there is one, because a busy server may answer late once.
  */
 export function silentConsumers({ consumers }: ObservedStream, before?: ObservedStream): readonly string[] {
   if (!isKnown(consumers)) return [];

@@ -4,7 +4,7 @@ import type {
   ObservedPeer,
   ObservedReplica,
   ObservedStream,
-  Sample,
+  Probe,
   StreamCounters,
   StreamSettings,
 } from "../state/cluster-state.ts";
@@ -16,7 +16,7 @@ import { differenceText, replicaDifferences } from "./replica-differences.ts";
 import type { ServerHealth } from "./server-health.ts";
 import { type StreamCondition, streamCondition, votersOf } from "./stream-condition.ts";
 
-/** The condition of a stream, from both looks and the ledger. Servers are named as in `ServerHealth`. */
+/** The condition of a stream, from both probes and the ledger. Servers are named as in `ServerHealth`. */
 export interface StreamHealth {
   readonly key: string;
   readonly account: string;
@@ -31,7 +31,7 @@ export interface StreamHealth {
   readonly dead: readonly string[];
   /** The number of members that it needs to go on: more than half. */
   readonly quorum: number;
-  /** The leader, if both looks show the same one, or if the stream is new; otherwise null. */
+  /** The leader, if both probes show the same one, or if the stream is new; otherwise null. */
   readonly leader: string | null;
   readonly kind: StreamCondition;
   /** It has more members than wanted, or the cluster reports a change. */
@@ -47,7 +47,7 @@ export interface StreamHealth {
   readonly remembered: LedgerStream | null;
 }
 
-/** A stream in both looks and in the ledger. */
+/** A stream in both probes and in the ledger. */
 interface KnownStream {
   readonly key: string;
   readonly account: string;
@@ -59,7 +59,7 @@ interface KnownStream {
 
 interface Surroundings {
   readonly servers: ReadonlyMap<string, ServerHealth>;
-  /** Servers that listed their streams in every look. */
+  /** Servers that listed their streams in every probe. */
   readonly listing: ReadonlySet<string>;
   /** A stream without a leader since this time will not elect one. null: empty replicas vote, too, so it may. */
   readonly overdue: string | null;
@@ -100,7 +100,7 @@ function judge(stream: KnownStream, { servers, listing, overdue }: Surroundings)
   const peers = later === null ? [] : knownOr(later.peers, []);
   const leads = later === null ? null : knownOr(later.leader, null);
   const led = earlier === null ? null : knownOr(earlier.leader, null);
-  // A stream that is new since the first look cannot have had another leader.
+  // A stream that is new since the first probe cannot have had another leader.
   const leader = leads !== null && (leads === led || earlier === null) ? leads : null;
   const replicas = [...(later === null ? [] : knownOr(later.replicas, []))].sort(
     (a, b) => b.state.lastSeq - a.state.lastSeq || b.state.messages - a.state.messages,
@@ -179,18 +179,18 @@ function findGroup(
   return null;
 }
 
-/** Servers that listed their streams in every look. */
+/** Servers that listed their streams in every probe. */
 function serversThatList(
   { earlier, later }: ClusterState,
   servers: ReadonlyMap<string, ServerHealth>,
 ): ReadonlySet<string> {
-  const samples = earlier === null ? [later] : [earlier, later];
-  const lists = (sample: Sample, name: string): boolean => {
-    const jetstream = sample.servers.find((one) => one.name === name)?.jetstream;
+  const probes = earlier === null ? [later] : [earlier, later];
+  const lists = (probe: Probe, name: string): boolean => {
+    const jetstream = probe.servers.find((one) => one.name === name)?.jetstream;
     return jetstream !== undefined && isKnown(jetstream) && jetstream.enabled && isKnown(jetstream.streams);
   };
   const alive = [...servers.values()].filter(({ kind }) => kind === "alive").map(({ name }) => name);
-  return new Set(alive.filter((name) => samples.every((sample) => lists(sample, name))));
+  return new Set(alive.filter((name) => probes.every((probe) => lists(probe, name))));
 }
 
 /**
@@ -208,9 +208,9 @@ function serversLeft(
   return remembered.servers.filter((server) => listing.has(server) && !holds(server));
 }
 
-function byKey(sample: Sample): ReadonlyMap<string, ObservedStream> {
+function byKey(probe: Probe): ReadonlyMap<string, ObservedStream> {
   return new Map(
-    sample.accounts.flatMap((account) =>
+    probe.accounts.flatMap((account) =>
       account.streams.map((stream) => [streamKey(account.name, stream.name), stream]),
     ),
   );

@@ -7,7 +7,7 @@ import type { VerifiedStream } from "../verify/verified-stream.ts";
 export interface Background {
   /** RFC 3339. */
   readonly now: string;
-  /** What Relight knew before this look. */
+  /** What Relight knew before this probe. */
   readonly ledger?: Ledger | undefined;
   readonly backups?: readonly BackupCover[] | undefined;
   /** What the replicas were found to hold. */

@@ -4,7 +4,7 @@ import { allStreams } from "../state/cluster-state.ts";
 import { type Check, finding, inEarlier, streamLabel } from "./finding.ts";
 
 /**
- * D9: replicas whose own counters differ. Messages in flight make them differ for a moment, so both looks must show it.
+ * D9: replicas whose own counters differ. Messages in flight make them differ for a moment, so both probes must show it.
  * Equal counters do not prove equal content.
  */
 export const checkDivergence: Check = {

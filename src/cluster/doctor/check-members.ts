@@ -1,5 +1,5 @@
 import { removedAndBack } from "../diagnose/removed-and-back.ts";
-import type { Sample } from "../state/cluster-state.ts";
+import type { Probe } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
 import type { Ledger } from "../state/ledger.ts";
 import type { ObservedMeta } from "../state/observed-server.ts";
@@ -13,7 +13,7 @@ export const checkMembers: Check = {
   examine: ({ later }, { ledger }) => (isKnown(later.meta) ? findings(later.meta, later, ledger) : []),
 };
 
-function findings(meta: ObservedMeta, sample: Sample, ledger: Ledger | undefined): readonly Finding[] {
+function findings(meta: ObservedMeta, probe: Probe, ledger: Ledger | undefined): readonly Finding[] {
   const found: Finding[] = [];
   const add = (severity: Finding["severity"], title: string, evidence: readonly string[], hint: string): void => {
     found.push(...finding("D6", severity, { title, evidence, cure: hint }));
@@ -50,7 +50,7 @@ function findings(meta: ObservedMeta, sample: Sample, ledger: Ledger | undefined
     "Remove a member that was replaced, or add one.",
   );
   // D14 reports servers that are known to have been removed.
-  const strangers = sample.servers.filter((server) => removedAndBack(server, sample, ledger)?.kind === "stranger");
+  const strangers = probe.servers.filter((server) => removedAndBack(server, probe, ledger)?.kind === "stranger");
   add(
     "critical",
     "These servers run JetStream but are not members of the meta group: they have just started, or they were removed and came back.",

@@ -4,7 +4,7 @@ import type { ClusterState } from "../state/cluster-state.ts";
 import { allStreams } from "../state/cluster-state.ts";
 import { type Check, type Finding, finding, inEarlier, streamLabel } from "./finding.ts";
 
-/** D7: streams that lack replicas in both looks, or are stuck in a change. */
+/** D7: streams that lack replicas in both probes, or are stuck in a change. */
 export const checkReplicas: Check = {
   id: "D7",
   title: "missing replicas, and changes that do not end",
@@ -26,7 +26,7 @@ export const checkReplicas: Check = {
       findings.push({
         id: "D7",
         severity: "warning",
-        title: "These changes made no progress between the two looks.",
+        title: "These changes made no progress between the two probes.",
         evidence: stuck,
         cure: "Look again in a few minutes. If a change still waits, its text says what it lacks.",
       });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { sketchClusterState, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
+import { sketchClusterState, sketchProbe, sketchStream } from "../../../test/support/sketch-cluster.ts";
 import {
   backup,
   consumer,
@@ -12,19 +12,19 @@ import {
   withStream,
 } from "../../../test/support/sketch-health.ts";
 import type { BackupCover } from "../plan/plan-request.ts";
-import type { Sample } from "../state/cluster-state.ts";
+import type { Probe } from "../state/cluster-state.ts";
 import type { Unknown } from "../state/known.ts";
 import { checks, examine } from "./examine.ts";
 
 describe("what the doctor does not report, and does not check", () => {
-  it("ignores a difference that only one look shows", () => {
+  it("ignores a difference that only one probe shows", () => {
     const later = withStream({ replicas: [replica("n1", 10), replica("n2", 10, 9), replica("n3", 10)] });
     assert.ok(!examine(sketchClusterState(later, healthy)).findings.some(({ id }) => id === "D9"));
   });
 
   it("D2: ignores a backup that is not proven, of another account, or possibly of another account", () => {
-    const missing = (sample: Sample, ...backups: readonly BackupCover[]): readonly string[] =>
-      examine(sketchClusterState(sample, sample), { now, backups })
+    const missing = (probe: Probe, ...backups: readonly BackupCover[]): readonly string[] =>
+      examine(sketchClusterState(probe, probe), { now, backups })
         .findings.filter(({ id, title }) => id === "D2" && title.includes("no proven backup"))
         .flatMap(({ evidence }) => evidence);
     assert.deepEqual(missing(healthy, backup(10)), []);
@@ -35,7 +35,7 @@ describe("what the doctor does not report, and does not check", () => {
     const [account] = healthy.accounts;
     assert.ok(account);
     const other = { ...account, name: "OTHER", streams: [{ ...good, account: "OTHER" }] };
-    const both: Sample = { ...healthy, accounts: [account, other] };
+    const both: Probe = { ...healthy, accounts: [account, other] };
     assert.deepEqual(missing(both, { ...backup(10), account: null }), ["APP > S", "OTHER > S"]);
   });
 
@@ -51,20 +51,20 @@ describe("what the doctor does not report, and does not check", () => {
   });
 
   it("D4: finds nothing if one replica is in another place, or if no tags tell the place", () => {
-    const at = (...places: readonly (string | null)[]): Sample => ({
+    const at = (...places: readonly (string | null)[]): Probe => ({
       ...healthy,
       servers: healthy.servers.map((server, index) => {
         const place = places[index] ?? null;
         return { ...server, tags: place === null ? [] : [place] };
       }),
     });
-    for (const sample of [at("az:a", "az:a", "az:b"), at("az:a", null, "az:b"), at(null, null, null)]) {
-      assert.ok(!examine(sketchClusterState(sample)).findings.some(({ id }) => id === "D4"));
+    for (const probe of [at("az:a", "az:a", "az:b"), at("az:a", null, "az:b"), at(null, null, null)]) {
+      assert.ok(!examine(sketchClusterState(probe)).findings.some(({ id }) => id === "D4"));
     }
   });
 
-  it("D7, D8: ignore a change that makes progress, and a consumer that had a leader in the look before", () => {
-    const hanging = (description: string): Sample =>
+  it("D7, D8: ignore a change that makes progress, and a consumer that had a leader in the probe before", () => {
+    const hanging = (description: string): Probe =>
       withStream({ desired: { peers: ["n4"], type: "catchup", description } });
     const moving = examine(sketchClusterState(hanging("30 behind"), hanging("90 behind")));
     assert.ok(!moving.findings.some(({ title }) => title.includes("no progress")));
@@ -74,20 +74,20 @@ describe("what the doctor does not report, and does not check", () => {
   });
 
   it("does not report a follower that has more only because it answered later than its leader", () => {
-    const look = (leader: number, follower: number): Sample =>
+    const probeOf = (leader: number, follower: number): Probe =>
       withStream({ replicas: [replica("n1", leader), replica("n2", follower), replica("n3", leader)] });
-    const { findings } = examine(sketchClusterState(look(900_300, 900_700), look(800_100, 800_500)));
+    const { findings } = examine(sketchClusterState(probeOf(900_300, 900_700), probeOf(800_100, 800_500)));
     assert.ok(!findings.some(({ id }) => id === "D9"));
   });
 
   it("says which checks it could not make", () => {
     const blind: Unknown = { unseen: "no-system-credential" };
-    const sample: Sample = {
-      ...sketchSample([], [sketchStream("S", whole)]),
+    const probe: Probe = {
+      ...sketchProbe([], [sketchStream("S", whole)]),
       sight: { system: blind, allServersAnswered: blind, account: "APP", others: [] },
       meta: blind,
     };
-    const { findings, passed, skipped } = examine(sketchClusterState(sample, null));
+    const { findings, passed, skipped } = examine(sketchClusterState(probe, null));
     assert.deepEqual(findings, []);
     assert.deepEqual(
       passed.map(({ id }) => id),

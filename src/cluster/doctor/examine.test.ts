@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import {
   sketchClusterState,
   sketchPeer,
-  sketchSample,
+  sketchProbe,
   sketchServer,
   sketchStream,
 } from "../../../test/support/sketch-cluster.ts";
@@ -26,7 +26,7 @@ import {
   withServers,
   withStream,
 } from "../../../test/support/sketch-health.ts";
-import type { Sample } from "../state/cluster-state.ts";
+import type { Probe } from "../state/cluster-state.ts";
 import { emptyLedger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
 import type { Background } from "./background.ts";
@@ -35,9 +35,9 @@ import type { Severity } from "./finding.ts";
 
 interface Case {
   readonly title: string;
-  readonly later: Sample;
+  readonly later: Probe;
   /** The same, unless it is said. */
-  readonly earlier?: Sample | null;
+  readonly earlier?: Probe | null;
   readonly background?: Partial<Background>;
   readonly id: string;
   readonly severity: Severity;
@@ -47,28 +47,28 @@ interface Case {
 const cases: readonly Case[] = [
   {
     title: "an R1 stream",
-    later: sketchSample(three, [sketchStream("ONE", { peers: ["+n1"], leader: "n1" })]),
+    later: sketchProbe(three, [sketchStream("ONE", { peers: ["+n1"], leader: "n1" })]),
     id: "D1",
     severity: "info",
     evidence: /^APP > ONE$/,
   },
   {
     title: "an R1 stream in memory",
-    later: sketchSample(three, [memoryOnly]),
+    later: sketchProbe(three, [memoryOnly]),
     id: "D1",
     severity: "info",
     evidence: /^APP > TMP$/,
   },
   {
     title: "an R2 stream",
-    later: sketchSample(three, [sketchStream("TWO", { peers: ["+n1", "+n2"], leader: "n1" })]),
+    later: sketchProbe(three, [sketchStream("TWO", { peers: ["+n1", "+n2"], leader: "n1" })]),
     id: "D1",
     severity: "info",
     evidence: /^APP > TWO: R2$/,
   },
   {
     title: "what a killed restore left",
-    later: sketchSample(three, [good, sketchStream("S_relight_d9CFA4WvEZKRWLzdJcP0Ki", whole)]),
+    later: sketchProbe(three, [good, sketchStream("S_relight_d9CFA4WvEZKRWLzdJcP0Ki", whole)]),
     id: "D19",
     severity: "warning",
     evidence: /^APP > S_relight_d9CFA4WvEZKRWLzdJcP0Ki, for S$/,
@@ -77,7 +77,7 @@ const cases: readonly Case[] = [
   {
     title: "all replicas in one zone",
     later: {
-      ...sketchSample([...three, "n4"], [good]),
+      ...sketchProbe([...three, "n4"], [good]),
       servers: [...three, "n4"].map((name) => sketchServer(name, { tags: [name === "n4" ? "az:b" : "az:a"] })),
     },
     id: "D4",
@@ -86,14 +86,14 @@ const cases: readonly Case[] = [
   },
   {
     title: "no slack left",
-    later: sketchSample(["n1", "n2", "!n3"], [{ ...good, replicas: [replica("n1", 10), replica("n2", 10)] }]),
+    later: sketchProbe(["n1", "n2", "!n3"], [{ ...good, replicas: [replica("n1", 10), replica("n2", 10)] }]),
     id: "D5",
     severity: "critical",
     evidence: /^meta group: 2 of 3 members are up, and 2 are needed$/,
   },
   {
     title: "streams without slack",
-    later: sketchSample(
+    later: sketchProbe(
       [...three, "n4", "!n5"],
       [{ ...good, name: "EDGE", peers: [sketchPeer("+n1"), sketchPeer("+n2"), sketchPeer("-n5")] }],
     ),
@@ -252,7 +252,7 @@ const cases: readonly Case[] = [
   },
   {
     title: "a silent server",
-    later: sketchSample(["n1", "n2", "!n3"], [good]),
+    later: sketchProbe(["n1", "n2", "!n3"], [good]),
     id: "D17",
     severity: "critical",
     evidence: /^n3$/,
@@ -297,7 +297,7 @@ const cases: readonly Case[] = [
   },
   {
     title: "an R1 stream that was created again, empty",
-    later: sketchSample(three, [
+    later: sketchProbe(three, [
       sketchStream("S", { peers: ["+n1"], leader: "n1" }, { state: empty, replicas: [replica("n1", 0)] }),
     ]),
     background: { ledger: remembered({}) },
@@ -307,7 +307,7 @@ const cases: readonly Case[] = [
   },
   {
     title: "a stream that is gone",
-    later: sketchSample(three, []),
+    later: sketchProbe(three, []),
     background: { ledger: remembered({}) },
     id: "D10",
     severity: "warning",

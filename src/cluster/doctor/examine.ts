@@ -64,14 +64,14 @@ export function examine(
   const findings: Finding[] = [];
   const passed: CheckName[] = [];
   const skipped: (CheckName & { why: string })[] = [];
-  for (const { id, title, needs, examine: look } of checks) {
+  for (const { id, title, needs, examine: run } of checks) {
     const missing = needs.find((need) => lacks(clusterState, background, need));
     if (missing !== undefined) {
       const unnamed = missing === "ledger" && clusterState.later.sight.standalone;
       skipped.push({ id, title, why: unnamed ? standaloneLedger : reasons[missing] });
       continue;
     }
-    const found = look(clusterState, background);
+    const found = run(clusterState, background);
     if (found.length === 0) passed.push({ id, title });
     findings.push(...found);
   }
@@ -81,7 +81,7 @@ export function examine(
 
 const reasons: Readonly<Record<Need, string>> = {
   "system-account": "needs a credential of the system account",
-  "two-looks": "needs two looks, some seconds apart",
+  "two-looks": "needs two probes, some seconds apart",
   ledger: "needs the ledger of an earlier run, so it works from the second run on, and not with --no-ledger",
   backups: "needs the backups: --backups <dir>",
   content: "needs every replica to be read: --deep",

@@ -44,7 +44,7 @@ export function streamLabel({ account, name }: Pick<ObservedStream, "account" | 
   return `${account} > ${name}`;
 }
 
-/** The same stream in the earlier look. */
+/** The same stream in the earlier probe. */
 export function inEarlier({ earlier }: ClusterState, stream: ObservedStream): ObservedStream | undefined {
   return streamIn(earlier, stream.account, stream.name);
 }

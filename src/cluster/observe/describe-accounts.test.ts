@@ -35,7 +35,7 @@ const without = (name: string): AccountView => ({
   streams: new Map(),
 });
 
-async function look(alone: readonly string[], leaders: Readonly<Record<string, string>>) {
+async function probeOf(alone: readonly string[], leaders: Readonly<Record<string, string>>) {
   const asked = [{ api: {} as JetStreamApi, view: account(leaders) }];
   const [observed = assert.fail()] = await describeAccounts({ system: system(alone), asked, timeoutMs: 10 });
   const streams = observed.streams.map(({ name, answer, leader }) => [name, answer.kind, leader]);
@@ -54,7 +54,7 @@ describe("the streams of an account", () => {
   });
 
   it("are all that it lists", async () => {
-    const { inventory, streams } = await look([], { ORDERS: "n1", OTHER: "n2" });
+    const { inventory, streams } = await probeOf([], { ORDERS: "n1", OTHER: "n2" });
     assert.equal(inventory, "complete");
     assert.deepEqual(streams, [
       ["ORDERS", "answered", "n1"],
@@ -63,7 +63,7 @@ describe("the streams of an account", () => {
   });
 
   it("may be incomplete if a server outside the cluster may have answered, whose own streams are left out", async () => {
-    const { inventory, streams } = await look(["leaf1"], { ORDERS: "leaf1", LOCAL: "leaf1" });
+    const { inventory, streams } = await probeOf(["leaf1"], { ORDERS: "leaf1", LOCAL: "leaf1" });
     assert.deepEqual(inventory, {
       unseen: "not-told",
       detail: "leaf1 runs standalone JetStream in the same domain as this cluster, and may have answered instead",

@@ -58,7 +58,7 @@ async function describeAccount(
   const alone = isKnown(system) ? system.alone : [];
   const names = view ? listedBy(alone, view.names) : ({ unseen: "no-account-credential" } as const);
   const known = [...(view?.streams ?? [])].filter(([name, { info }]) => held.has(name) || !isFrom(alone, info));
-  // A stream of the earlier look that no server holds any more was deleted.
+  // A stream of the earlier probe that no server holds any more was deleted.
   const told = known.filter(([, { answer }]) => answer.kind !== "not-found");
   const all = [...new Set([...told.map(([name]) => name), ...held.keys()])].sort();
   const streams: ObservedStream[] = new Array(all.length);

@@ -1,4 +1,4 @@
-import type { ObservedAccount, Sample } from "../state/cluster-state.ts";
+import type { ObservedAccount, Probe } from "../state/cluster-state.ts";
 import { isKnown, isUnknown, type Known, knownOr, type Unknown } from "../state/known.ts";
 import type { ObservedMeta, ObservedPeer, ObservedServer } from "../state/observed-server.ts";
 import { describeServers, spokenOf } from "./describe-servers.ts";
@@ -8,7 +8,7 @@ export interface ServerSources {
   readonly view: Known<SystemView>;
   readonly meta: Known<ObservedMeta>;
   readonly accounts: readonly ObservedAccount[];
-  readonly earlier: Sample | undefined;
+  readonly earlier: Probe | undefined;
 }
 
 /** All servers that answered, and those that others mention, because a dead server cannot report itself. */

@@ -1,5 +1,5 @@
 import type { NatsConnection } from "@nats-io/nats-core";
-import type { Sample } from "../state/cluster-state.ts";
+import type { Probe } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
 import { askServer } from "./ask-servers.ts";
 
@@ -12,7 +12,7 @@ interface VarzAnswer {
 /** Where the servers listen for monitoring. Servers that do not answer are left out; their errors are never thrown. */
 export async function monitoringPorts(
   system: NatsConnection,
-  { servers }: Sample,
+  { servers }: Probe,
   timeoutMs = 2_000,
 ): Promise<readonly MonitoringPort[]> {
   const asked = servers.map(async ({ name, id }): Promise<readonly MonitoringPort[]> => {

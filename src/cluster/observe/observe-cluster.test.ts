@@ -10,19 +10,19 @@ import { testedVersions } from "../../../test/support/tested-versions.ts";
 import { LocalCluster } from "../../drill/servers/local-cluster.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { diagnoseStream } from "../diagnose/diagnose-stream.ts";
-import type { ObservedStream, Sample } from "../state/cluster-state.ts";
+import type { ObservedStream, Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { observeCluster } from "./observe-cluster.ts";
 
 const settings = { pingMs: 1_500, streamMs: 1_000 };
 
-function streamOf(sample: Sample, name: string): ObservedStream {
-  const found = sample.accounts.flatMap(({ streams }) => streams).find((stream) => stream.name === name);
-  assert.ok(found, `${name} is in the cluster state: ${JSON.stringify(sample.accounts)}`);
+function streamOf(probe: Probe, name: string): ObservedStream {
+  const found = probe.accounts.flatMap(({ streams }) => streams).find((stream) => stream.name === name);
+  assert.ok(found, `${name} is in the cluster state: ${JSON.stringify(probe.accounts)}`);
   return found;
 }
 
-const stateOf = (sample: Sample, name: string): string => diagnoseStream(streamOf(sample, name), sample).state;
+const stateOf = (probe: Probe, name: string): string => diagnoseStream(streamOf(probe, name), probe).state;
 
 for (const version of testedVersions(["2.15"], "2.10")) {
   describe(`the cluster state of a cluster of ${version}`, () => {
@@ -52,34 +52,34 @@ for (const version of testedVersions(["2.15"], "2.10")) {
     });
     after(() => resources.disposeAsync());
 
-    const look = (): Promise<Sample> => observeCluster({ account: session.api, system, ...settings });
+    const probeOf = (): Promise<Probe> => observeCluster({ account: session.api, system, ...settings });
 
     /** Elections and catching up take their time. */
-    const lookUntil = (good: (sample: Sample) => boolean): Promise<Sample> =>
+    const probeUntil = (good: (probe: Probe) => boolean): Promise<Probe> =>
       eventually(async () => {
-        const sample = await look();
-        assert.ok(good(sample), JSON.stringify(sample, undefined, 1));
-        return sample;
+        const probe = await probeOf();
+        assert.ok(good(probe), JSON.stringify(probe, undefined, 1));
+        return probe;
       }, 200);
 
     it("is complete if all is well", async () => {
-      const sample = await lookUntil((one) => stateOf(one, "ORDERS") === "healthy");
-      assert.deepEqual(sample.sight, { system: "answers", allServersAnswered: true, account: "APP", others: [] });
+      const probe = await probeUntil((one) => stateOf(one, "ORDERS") === "healthy");
+      assert.deepEqual(probe.sight, { system: "answers", allServersAnswered: true, account: "APP", others: [] });
       assert.deepEqual(
-        sample.servers.map(({ name, answers, version: own }) => [name, answers, own]),
+        probe.servers.map(({ name, answers, version: own }) => [name, answers, own]),
         ["n1", "n2", "n3"].map((name) => [name, true, cluster.version]),
       );
-      const [server] = sample.servers;
+      const [server] = probe.servers;
       assert.ok(server && isKnown(server.jetstream) && server.jetstream.enabled);
       assert.equal(server.jetstream.syncIntervalMs, 120_000);
       assert.ok(server.jetstream.freeStorage > 0);
       assert.deepEqual(server.health, { ok: true, errors: [] });
 
-      assert.ok(isKnown(sample.meta) && isKnown(sample.meta.peers));
-      assert.match(sample.meta.leader ?? "", /^n[123]$/);
-      assert.deepEqual([sample.meta.size, sample.meta.quorumNeeded, sample.meta.peers.length], [3, 2, 3]);
+      assert.ok(isKnown(probe.meta) && isKnown(probe.meta.peers));
+      assert.match(probe.meta.leader ?? "", /^n[123]$/);
+      assert.deepEqual([probe.meta.size, probe.meta.quorumNeeded, probe.meta.peers.length], [3, 2, 3]);
 
-      const orders = streamOf(sample, "ORDERS");
+      const orders = streamOf(probe, "ORDERS");
       assert.ok(
         isKnown(orders.peers) && isKnown(orders.replicas) && isKnown(orders.consumers) && isKnown(orders.state),
       );
@@ -101,24 +101,24 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       assert.deepEqual([billing.name, billing.durable, billing.replicas, billing.ackFloor], ["billing", true, 3, 0]);
       assert.match(knownOr(billing.leader, null) ?? "", /^n[123]$/);
 
-      const one = streamOf(sample, "ONE");
+      const one = streamOf(probe, "ONE");
       assert.equal(one.leader, victim);
-      assert.equal(diagnoseStream(one, sample).reason, `one replica, on ${victim}`);
+      assert.equal(diagnoseStream(one, probe).reason, `one replica, on ${victim}`);
       assert.ok(isKnown(one.config) && one.config.allowDirect);
-      assert.deepEqual(JSON.parse(JSON.stringify(sample)), sample, "it is plain JSON, and no key is undefined");
+      assert.deepEqual(JSON.parse(JSON.stringify(probe)), probe, "it is plain JSON, and no key is undefined");
     });
 
     it("says what a user without the system account cannot see", async () => {
-      const sample = await observeCluster({ account: session.api, ...settings });
+      const probe = await observeCluster({ account: session.api, ...settings });
       const why = { unseen: "no-system-credential" };
-      assert.deepEqual(sample.sight, { system: why, allServersAnswered: why, account: "APP", others: [] });
-      assert.deepEqual(sample.meta, why);
+      assert.deepEqual(probe.sight, { system: why, allServersAnswered: why, account: "APP", others: [] });
+      assert.deepEqual(probe.meta, why);
       assert.deepEqual(
-        sample.servers.map(({ name, answers }) => [name, answers]),
+        probe.servers.map(({ name, answers }) => [name, answers]),
         ["n1", "n2", "n3"].map((name) => [name, why]),
       );
-      assert.deepEqual(streamOf(sample, "ORDERS").replicas, why);
-      assert.deepEqual([stateOf(sample, "ORDERS"), stateOf(sample, "ONE")], ["healthy", "healthy"]);
+      assert.deepEqual(streamOf(probe, "ORDERS").replicas, why);
+      assert.deepEqual([stateOf(probe, "ORDERS"), stateOf(probe, "ONE")], ["healthy", "healthy"]);
     });
 
     it("counts two credentials of one account once, and works with further ones alone", async () => {
@@ -147,7 +147,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
 
     it("shows a dead node at once: R3 is short of it, R1 on it is gone", async () => {
       await cluster.node(victim).kill();
-      const sample = await lookUntil(
+      const probe = await probeUntil(
         // On a busy machine the meta leader may lead and not answer yet.
         (one) =>
           isKnown(one.meta) &&
@@ -155,16 +155,16 @@ for (const version of testedVersions(["2.15"], "2.10")) {
           one.accounts.every(({ inventory }) => isKnown(inventory)) &&
           stateOf(one, "ORDERS") === "short",
       );
-      assert.equal(sample.sight.allServersAnswered, false);
-      const server = sample.servers.find(({ name }) => name === victim);
+      assert.equal(probe.sight.allServersAnswered, false);
+      const server = probe.servers.find(({ name }) => name === victim);
       assert.equal(server?.answers, false);
-      const orders = diagnoseStream(streamOf(sample, "ORDERS"), sample);
+      const orders = diagnoseStream(streamOf(probe, "ORDERS"), probe);
       assert.deepEqual(orders.down, [victim]);
       assert.match(orders.reason, new RegExp(`${victim} is down`));
-      const one = streamOf(sample, "ONE");
+      const one = streamOf(probe, "ONE");
       assert.deepEqual(one.answer, { kind: "timeout" });
       assert.deepEqual(one.replicas, []);
-      const verdict = diagnoseStream(one, sample);
+      const verdict = diagnoseStream(one, probe);
       assert.equal(verdict.state, "gone");
       assert.match(verdict.reason, new RegExp(`it was on ${victim}, which does not answer`));
 
@@ -173,18 +173,18 @@ for (const version of testedVersions(["2.15"], "2.10")) {
     });
 
     it("shows the loss of quorum, of a stream and of the meta group", async () => {
-      const before = await look();
+      const before = await probeOf();
       const second = cluster.servers.find(({ name }) => name !== victim && name !== survivor);
       await second?.kill();
       const early = await observeCluster({ account: session.api, system, earlier: before, ...settings });
       // Its leader, if that is the survivor, does not know it yet.
       assert.equal(stateOf(early, "ORDERS"), "no-quorum");
-      assert.equal(stateOf(early, "ONE"), "gone", "nobody lists the streams any more, and the look before had it");
-      const sample = await lookUntil((one) => isKnown(one.meta) && one.meta.leader === null);
-      assert.ok(isKnown(sample.meta));
-      assert.ok(sample.meta.whyNoLeader);
-      assert.equal(sample.meta.size, 3);
-      assert.match(diagnoseStream(streamOf(sample, "ORDERS"), sample).reason, /^1 of 3 replicas is up, 2 are needed/);
+      assert.equal(stateOf(early, "ONE"), "gone", "nobody lists the streams any more, and the probe before had it");
+      const probe = await probeUntil((one) => isKnown(one.meta) && one.meta.leader === null);
+      assert.ok(isKnown(probe.meta));
+      assert.ok(probe.meta.whyNoLeader);
+      assert.equal(probe.meta.size, 3);
+      assert.match(diagnoseStream(streamOf(probe, "ORDERS"), probe).reason, /^1 of 3 replicas is up, 2 are needed/);
     });
   });
 }

@@ -1,13 +1,13 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import type { Sample, Sight } from "../state/cluster-state.ts";
+import type { Probe, Sight } from "../state/cluster-state.ts";
 import { isKnown, isUnknown, type Known, knownOr, type Unknown } from "../state/known.ts";
 import { type AccountView, askStreams, listAccount } from "./account-view.ts";
 import { type AskedAccount, describeAccounts, heldStreams, ownAccount } from "./describe-accounts.ts";
 import { describeMeta } from "./describe-meta.ts";
 import { everyoneAnswered, gatherServers } from "./gather-servers.ts";
 import { type ConnectedServer, isAlone } from "./servers-here.ts";
-import { lookAsSystem, type SystemView } from "./system-view.ts";
+import { probeAsSystem, type SystemView } from "./system-view.ts";
 
 export interface ObserveOptions {
   /** The account's API. Without it only streams on living servers are seen. */
@@ -20,34 +20,34 @@ export interface ObserveOptions {
   readonly pingMs?: number | undefined;
   /** How long one stream may take to answer, in ms. Default 2000. */
   readonly streamMs?: number | undefined;
-  /** An earlier look. Its servers are reported as silent if they do not answer any more. */
-  readonly earlier?: Sample | undefined;
+  /** An earlier probe. Its servers are reported as silent if they do not answer any more. */
+  readonly earlier?: Probe | undefined;
   /**
    * Wait only for the servers that answered in `earlier`, and just a moment for other servers and for streams that did
-   * not answer then. For looks in quick succession: servers count a dead one for minutes, and each look would wait for
+   * not answer then. For probes in quick succession: servers count a dead one for minutes, and each probe would wait for
    * it.
    */
   readonly brief?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** In a brief look: how long to wait for a stream that did not answer in the look before, in ms. */
+/** In a brief probe: how long to wait for a stream that did not answer in the probe before, in ms. */
 const briefSilentMs = 500;
 
 /**
  * Looks at a cluster once. If something does not answer, the cluster state says so, and no error is thrown except CANCELLED.
  * Takes a few seconds if something is dead.
  */
-export async function observeCluster(options: ObserveOptions): Promise<Sample> {
+export async function observeCluster(options: ObserveOptions): Promise<Probe> {
   const { account, others = [], system, pingMs, streamMs = 2_000, earlier, brief, signal } = options;
   const expected = brief && earlier ? namesOfAnswering(earlier) : undefined;
   const start = Date.now();
   const noSystem: Unknown = { unseen: "no-system-credential" };
-  const looking: Promise<Known<SystemView>> = system
-    ? lookAsSystem(system, { pingMs, expected, askDomain: () => domainOf(account), signal })
+  const probing: Promise<Known<SystemView>> = system
+    ? probeAsSystem(system, { pingMs, expected, askDomain: () => domainOf(account), signal })
     : Promise.resolve(noSystem);
   const apis = account ? [account, ...others] : others;
-  const [view, ...lists] = await Promise.all([looking, ...apis.map((api) => listAccount(api, system))]);
+  const [view, ...lists] = await Promise.all([probing, ...apis.map((api) => listAccount(api, system))]);
   const asked = await Promise.all(
     lists.map((listed, index) => observeAccount(apis[index] as JetStreamApi, listed, view, options)),
   );
@@ -69,7 +69,7 @@ export async function observeCluster(options: ObserveOptions): Promise<Sample> {
 
 /**
  * Asks an account for its streams: those that it lists, those that living servers hold, and those that it had in the
- * look before.
+ * probe before.
  */
 async function observeAccount(
   api: JetStreamApi,
@@ -78,7 +78,7 @@ async function observeAccount(
   { streamMs = 2_000, earlier, brief, signal }: ObserveOptions,
 ): Promise<AskedAccount> {
   const name = knownOr(listed.account, undefined);
-  // Without a meta leader nobody lists the streams. Those on dead servers are known only from the look before.
+  // Without a meta leader nobody lists the streams. Those on dead servers are known only from the probe before.
   const known = earlier?.accounts.find((one) => one.name === name)?.streams ?? [];
   const before = known.map((stream) => stream.name);
   const silent = new Set(
@@ -115,6 +115,6 @@ async function domainOf(account: JetStreamApi | undefined): Promise<string | und
   return info?.domain;
 }
 
-function namesOfAnswering({ servers }: Sample): ReadonlySet<string> {
+function namesOfAnswering({ servers }: Probe): ReadonlySet<string> {
   return new Set(servers.filter(({ answers }) => answers === true).map(({ name }) => name));
 }

@@ -34,20 +34,20 @@ for (const version of ["2.10", "2.15"]) {
       const system = await connect(systemSettings, { environment: {} });
       resources.defer(() => system.close());
 
-      const sample = await observeCluster({ account: session.api, system });
-      assert.deepEqual([sample.sight.system, sample.sight.account], ["answers", operator.account]);
+      const probe = await observeCluster({ account: session.api, system });
+      assert.deepEqual([probe.sight.system, probe.sight.account], ["answers", operator.account]);
       assert.deepEqual(
-        sample.accounts.map(({ name, inventory, streams }) => [name, inventory, streams.map((stream) => stream.name)]),
+        probe.accounts.map(({ name, inventory, streams }) => [name, inventory, streams.map((stream) => stream.name)]),
         [[operator.account, "complete", ["ORDERS"]]],
       );
-      const [stream] = sample.accounts[0]?.streams ?? [];
+      const [stream] = probe.accounts[0]?.streams ?? [];
       assert.ok(stream && isKnown(stream.replicas));
       assert.equal(stream.replicas.length, 1);
       const status = clusterStatus({
         format: "relight-cluster-picture",
         formatVersion: 1,
         earlier: null,
-        later: sample,
+        later: probe,
       });
       assert.deepEqual([status.light, status.notSeen], ["green", []], JSON.stringify(status));
     });

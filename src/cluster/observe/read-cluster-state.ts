@@ -1,17 +1,17 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { RelightError } from "../../errors.ts";
-import type { ClusterState, Sample } from "../state/cluster-state.ts";
+import type { ClusterState, Probe } from "../state/cluster-state.ts";
 import { type ObserveOptions, observeCluster } from "./observe-cluster.ts";
 
 export interface ReadClusterStateOptions extends Omit<ObserveOptions, "earlier"> {
   /**
-   * Time between the two looks, in ms; 0: only one look. Default 12000: a leader notices a missing follower after 10 s,
-   * so that both looks cannot show the same outdated state.
+   * Time between the two probes, in ms; 0: only one probe. Default 12000: a leader notices a missing follower after 10 s,
+   * so that both probes cannot show the same outdated state.
    */
   readonly gapMs?: number | undefined;
-  /** Whether the first look is enough. The cluster state then has only one, and must not be acted on. */
-  readonly enough?: ((first: Sample) => boolean) | undefined;
-  /** Called when the first look is done and the wait begins. */
+  /** Whether the first probe is enough. The cluster state then has only one, and must not be acted on. */
+  readonly enough?: ((first: Probe) => boolean) | undefined;
+  /** Called when the first probe is done and the wait begins. */
   readonly onWait?: ((ms: number) => void) | undefined;
 }
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { isKnown, isUnknown } from "../state/known.ts";
-import { lookAsSystem } from "./system-view.ts";
+import { probeAsSystem } from "./system-view.ts";
 
 /** Two servers of a cluster, as a user sees them who may ask for these things. */
 function seenBy(allowed: RegExp): NatsConnection {
@@ -22,7 +22,7 @@ function seenBy(allowed: RegExp): NatsConnection {
 
 describe("what the servers themselves report", () => {
   it("is complete for a user that may ask for everything", async () => {
-    const view = await lookAsSystem(seenBy(/./));
+    const view = await probeAsSystem(seenBy(/./));
     assert.ok(isKnown(view));
     assert.deepEqual(
       view.servers.map(({ ping, jsz, health }) => [ping.server.name, isKnown(jsz), isKnown(health)]),
@@ -34,13 +34,13 @@ describe("what the servers themselves report", () => {
   });
 
   it("is unknown for a user that may not ask for their streams, and does not look like empty servers", async () => {
-    const view = await lookAsSystem(seenBy(/HEALTHZ/));
+    const view = await probeAsSystem(seenBy(/HEALTHZ/));
     assert.ok(isUnknown(view));
     assert.equal(view.unseen, "forbidden");
     assert.match(view.detail ?? "", /IDn1\.JSZ/);
   });
 
   it("lacks only the health for a user that may not ask for it", async () => {
-    assert.ok(isKnown(await lookAsSystem(seenBy(/JSZ/))));
+    assert.ok(isKnown(await probeAsSystem(seenBy(/JSZ/))));
   });
 });

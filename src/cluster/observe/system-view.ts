@@ -4,7 +4,7 @@ import { askServer, pingServers } from "./ask-servers.ts";
 import type { AccountDetail, HealthzAnswer, JszAnswer, StatszAnswer } from "./server-answers.ts";
 import { type ConnectedServer, serversHere } from "./servers-here.ts";
 
-/** Everything that the servers themselves reported in one look. */
+/** Everything that the servers themselves reported in one probe. */
 export interface SystemView {
   readonly servers: readonly ServerView[];
   /** Standalone servers that may have answered an account instead of this cluster. */
@@ -36,7 +36,7 @@ export interface SystemViewOptions {
 const accountsPerPage = 200;
 
 /** Asks every server for its identity, then for its replicas and its health. */
-export async function lookAsSystem(
+export async function probeAsSystem(
   system: NatsConnection,
   { pingMs = 2_000, timeoutMs = 10_000, expected, askDomain = async () => undefined, signal }: SystemViewOptions = {},
 ): Promise<Known<SystemView>> {

@@ -41,12 +41,12 @@ describe("which server can take a replica", () => {
   });
 
   it("CP-21: refuses servers that are not members, are being emptied, or did not report their storage", () => {
-    const stranger: Situation["later"] = (sample) => {
-      assert.ok("peers" in sample.meta && Array.isArray(sample.meta.peers));
-      const peers = (sample.meta.peers as readonly { readonly name: string | null }[]).filter(
+    const stranger: Situation["later"] = (probe) => {
+      assert.ok("peers" in probe.meta && Array.isArray(probe.meta.peers));
+      const peers = (probe.meta.peers as readonly { readonly name: string | null }[]).filter(
         ({ name }) => name !== "n4",
       );
-      return withMeta(sample, { peers, size: 3, quorumNeeded: 2 });
+      return withMeta(probe, { peers, size: 3, quorumNeeded: 2 });
     };
     assert.equal(against({ later: stranger }), "is not a member of the meta group");
     assert.equal(against({ words: { gone: ["n3"], drain: ["n4"] } }), "is being drained");

@@ -9,7 +9,7 @@ import {
   type Situation,
   unanswered,
 } from "../../../test/support/sketch-situation.ts";
-import type { Sample } from "../state/cluster-state.ts";
+import type { Probe } from "../state/cluster-state.ts";
 import type { LedgerStream } from "../state/ledger.ts";
 import type { BackupCover } from "./plan-request.ts";
 
@@ -85,9 +85,9 @@ describe("which backup counts", () => {
   it("CP-102: a backup without an account counts for the stream with its creation time if two accounts have one", () => {
     const theirs = remembered("ONE", ["n1"], { account: "OTHER", created: newer });
     const stream = { ...replicated("ONE", ["+n1"], "n1", { created: newer }), account: "OTHER" };
-    const withOther = (sample: Sample): Sample => ({
-      ...sample,
-      accounts: [...sample.accounts, { name: "OTHER", inventory: "complete", streams: [stream] }],
+    const withOther = (probe: Probe): Probe => ({
+      ...probe,
+      accounts: [...probe.accounts, { name: "OTHER", inventory: "complete", streams: [stream] }],
     });
     const two = (created: string | null): Situation => {
       const situation = gone({}, backup("ONE", 500, { account: null, created }));

@@ -76,7 +76,7 @@ export function coverOf(view: View, account: string, name: string, which: "last"
     return home === undefined || home.silentSince === null ? [] : [home.aliveUntil];
   });
   const aliveUntil = silent.sort().at(-1) ?? null;
-  // A baseline lacks what was published between the last look and the server's death. Without asking, that is not
+  // A baseline lacks what was published between the last probe and the server's death. Without asking, that is not
   // covered.
   const baselineYoung =
     countersAt !== null &&

@@ -197,7 +197,7 @@ export function isDeletedByRelight(view: View, key: string): boolean {
   return known?.owed != null || known?.deletedAt != null || wentWithItsHome(view, known);
 }
 
-/** The longest time from the look before a removal to the look that verified it, in ms. */
+/** The longest time from the probe before a removal to the probe that verified it, in ms. */
 const removalMs = 60_000;
 
 /** The stream was last seen just before Relight removed the last server that had it. */

@@ -32,13 +32,13 @@ const rows: readonly PlanRow[] = [
     steps: ["restore:APP/ONE blocked"],
   },
   {
-    story: "CP-62: a stream that Relight itself deleted is restored unasked, and one look is enough",
+    story: "CP-62: a stream that Relight itself deleted is restored unasked, and one probe is enough",
     situation: {
       servers: three,
       memory: [remembered("ONE", ["n3"], { deletedAt: before(3_000) })],
       backups: [backup("ONE")],
-      earlier: (sample) => ({
-        ...sample,
+      earlier: (probe) => ({
+        ...probe,
         accounts: [{ name: "APP", inventory: "complete", streams: [unanswered("ONE")] }],
       }),
     },

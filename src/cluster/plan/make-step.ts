@@ -81,7 +81,7 @@ export const condition = (code: ConditionCode, text: string): Condition => ({ co
 /** How each kind of change is checked, how often, and how long it may take: from experience with real clusters. */
 export const verifications = {
   leaderStable: {
-    text: "the same leader in three looks, every replica current",
+    text: "the same leader in three probes, every replica current",
     done: "leader-stable",
     pollMs: 500,
     giveUpMs: 30_000,
@@ -94,14 +94,14 @@ export const verifications = {
   },
   healed: {
     text:
-      "the server is in no group any more (meta group, streams, consumers); every group has a leader, and three looks show its " +
+      "the server is in no group any more (meta group, streams, consumers); every group has a leader, and three probes show its " +
       "replicas as current, except those on other dead servers; no stream that had another replica holds less than before",
     done: "member-gone-and-healed",
     pollMs: 500,
     giveUpMs: 60_000,
   },
   replicasCurrent: {
-    text: "the wanted number of replicas, all current in three looks, and no fewer messages than before",
+    text: "the wanted number of replicas, all current in three probes, and no fewer messages than before",
     done: "replicas-current",
     pollMs: 500,
     giveUpMs: 60_000,

@@ -10,7 +10,7 @@ export interface MemoryOfServer {
   readonly text: string;
 }
 
-/** Relight cannot know what was written to a server between its last look and the server's death. */
+/** Relight cannot know what was written to a server between its last probe and the server's death. */
 export function memoryOfServer(view: View, { name, lastSeen, aliveUntil }: ServerHealth): MemoryOfServer {
   if (lastSeen === null) {
     return { young: false, text: `Relight never saw ${name} alive: only the accounts' own lists tell what was on it` };

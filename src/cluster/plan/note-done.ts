@@ -71,7 +71,7 @@ function owedReplicas({ replicas, scaledFrom }: LedgerStream, step: NotedStep): 
   return step.arguments.replicas !== null && had > step.arguments.replicas ? had : null;
 }
 
-/** The durable consumers that a restored stream must have again. The next look clears those that are there. */
+/** The durable consumers that a restored stream must have again. The next probe clears those that are there. */
 function owedConsumers({ consumers, owedConsumers: before = [] }: LedgerStream): readonly OwedConsumer[] {
   const all = [...before, ...consumers.filter(({ durable }) => durable)];
   return [...new Map(all.map(({ name, ackFloor }) => [name, { name, ackFloor }])).values()];

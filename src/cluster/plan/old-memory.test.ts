@@ -37,7 +37,7 @@ describe("a plan with an old ledger", () => {
     assert.deepEqual(planLines(forgotten(700_000, { words: {} }))[0], "peer-remove:n3 ready safe");
   });
 
-  it("CP-16: says in the removal and in the notes how old the last look at a dead server is", () => {
+  it("CP-16: says in the removal and in the notes how old the last probe at a dead server is", () => {
     const old = forgotten(30_000, {
       streams: [shortOfN3(), unanswered("ONE")],
       memory: [remembered("ONE", ["n3"], { countersAt: before(3 * day) })],

@@ -45,23 +45,23 @@ const rows: readonly PlanRow[] = [
       servers: three,
       streams: [replicated("ORDERS", ["+n1", "+n2", "+n3"], "n1", { peers: inFlight })],
       memory: [remembered("ORDERS", three)],
-      later: (sample) => withMeta(sample, { pending: 1 }),
+      later: (probe) => withMeta(probe, { pending: 1 }),
     },
     outlook: "whole",
     steps: [],
   },
   {
-    story: "CP-03: nothing to do for a stream that is new since the first look",
+    story: "CP-03: nothing to do for a stream that is new since the first probe",
     situation: {
       servers: three,
       streams: [whole()],
-      earlier: (sample) => ({ ...sample, accounts: sample.accounts.map((one) => ({ ...one, streams: [] })) }),
+      earlier: (probe) => ({ ...probe, accounts: probe.accounts.map((one) => ({ ...one, streams: [] })) }),
     },
     outlook: "whole",
     steps: [],
   },
   {
-    story: "CP-04: one look is not enough to act",
+    story: "CP-04: one probe is not enough to act",
     situation: { servers: [...three, "!n4"], words: { gone: ["n4"] }, earlier: () => null },
     outlook: "wait",
     steps: ["wait:look-again waiting"],
@@ -70,7 +70,7 @@ const rows: readonly PlanRow[] = [
     story: "CP-05: nothing is planned without the servers' own answers",
     situation: {
       servers: three,
-      later: (sample) => ({ ...sample, sight: { ...sample.sight, system: { unseen: "no-system-credential" } } }),
+      later: (probe) => ({ ...probe, sight: { ...probe.sight, system: { unseen: "no-system-credential" } } }),
     },
     outlook: "hold",
     steps: ["wait:sight blocked"],
@@ -93,12 +93,12 @@ const rows: readonly PlanRow[] = [
     steps: ["wait:partition blocked"],
   },
   {
-    story: "CP-06: nothing is done if two servers claimed to lead in the earlier look",
+    story: "CP-06: nothing is done if two servers claimed to lead in the earlier probe",
     situation: {
       servers: [...three, "!n4", "n5"],
       words: { gone: ["n4"] },
-      earlier: (sample) =>
-        withMeta(sample, {
+      earlier: (probe) =>
+        withMeta(probe, {
           claims: [
             { server: "n1", leader: "n1", size: 5 },
             { server: "n5", leader: "n5", size: 5 },
@@ -145,17 +145,17 @@ const rows: readonly PlanRow[] = [
     steps: ["wait:partition blocked"],
   },
   {
-    story: "CP-06: nothing is done if replicas of one stream name different leaders in both looks",
+    story: "CP-06: nothing is done if replicas of one stream name different leaders in both probes",
     situation: { servers: three, streams: [atOdds] },
     outlook: "hold",
     steps: ["wait:partition blocked"],
   },
   {
-    story: "CP-06: different leaders in only one look are an election",
+    story: "CP-06: different leaders in only one probe are an election",
     situation: {
       servers: three,
       streams: [atOdds],
-      earlier: (sample) => ({ ...sample, accounts: sample.accounts.map((one) => ({ ...one, streams: [whole()] })) }),
+      earlier: (probe) => ({ ...probe, accounts: probe.accounts.map((one) => ({ ...one, streams: [whole()] })) }),
     },
     outlook: "whole",
     steps: [],
@@ -195,21 +195,21 @@ const rows: readonly PlanRow[] = [
     steps: ["meta-rescue:meta ready", "wait:meta later"],
   },
   {
-    story: "CP-08, CP-11: no rescue yet if the meta group had a leader in the earlier look",
+    story: "CP-08, CP-11: no rescue yet if the meta group had a leader in the earlier probe",
     situation: {
       servers: ["n1", "!n2", "!n3"],
       words: { gone: ["n2", "n3"] },
-      earlier: (sample) => withMeta(sample, { leader: "n1", whyNoLeader: null }),
+      earlier: (probe) => withMeta(probe, { leader: "n1", whyNoLeader: null }),
     },
     outlook: "wait",
     steps: ["wait:look-again waiting"],
   },
   {
-    story: "CP-08: Relight looks again if the meta leader changed between the looks",
+    story: "CP-08: Relight looks again if the meta leader changed between the probes",
     situation: {
       servers: [...three, "!n4", "n5"],
       words: { gone: ["n4"] },
-      earlier: (sample) => withMeta(sample, { leader: "n2", claims: [] }),
+      earlier: (probe) => withMeta(probe, { leader: "n2", claims: [] }),
     },
     outlook: "wait",
     steps: ["wait:look-again waiting"],
@@ -366,7 +366,7 @@ describe("the plan of a cluster", () => {
     assert.match(made.notes.join("\n"), /remove all dead servers/);
     assert.match(
       planOf({ version: "2.10.27", servers: ["n1", "n2", "!n3", "n4"], words: { gone: ["n3"] } }).notes.join("\n"),
-      /Only a new look/,
+      /Only a new probe/,
     );
   });
 });

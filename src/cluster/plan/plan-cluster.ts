@@ -132,7 +132,7 @@ function notesOf(view: View, steps: readonly PlanStep[]): readonly string[] {
     }
     if (!view.rules.removeAnswersAfterCommit) {
       notes.push(
-        "This server version confirms a removal before the cluster has agreed to it. Only a new look shows that it was done.",
+        "This server version confirms a removal before the cluster has agreed to it. Only a new probe shows that it was done.",
       );
     }
   }

@@ -91,13 +91,13 @@ const rows: readonly PlanRow[] = [
     steps: ["ask:consumer:APP/ORDERS > work blocked"],
   },
   {
-    story: "CP-04: if only one look shows a loss, Relight looks again, and calls nothing whole until then",
+    story: "CP-04: if only one probe shows a loss, Relight looks again, and calls nothing whole until then",
     situation: {
       servers: three,
       streams: [{ ...whole(), consumers: [setBack] }],
       memory: [acknowledged],
-      earlier: (sample) => ({
-        ...sample,
+      earlier: (probe) => ({
+        ...probe,
         accounts: [
           { name: "APP", inventory: "complete", streams: [{ ...whole(), consumers: [{ ...setBack, leader: null }] }] },
         ],

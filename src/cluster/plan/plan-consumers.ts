@@ -115,7 +115,7 @@ function consumerHint(view: View, floor: number | null): string {
 }
 
 /**
- * Replicas on living servers that are behind in both looks. If the leader dies, acknowledged messages are delivered
+ * Replicas on living servers that are behind in both probes. If the leader dies, acknowledged messages are delivered
  * again.
  */
 function planLaggards(view: View, stream: StreamHealth, consumer: ObservedConsumer): readonly PlanStep[] {
@@ -149,7 +149,7 @@ function planLaggards(view: View, stream: StreamHealth, consumer: ObservedConsum
   ];
 }
 
-/** Whether the earlier look shows no leader either: after a change a consumer takes some seconds to elect one. */
+/** Whether the earlier probe shows no leader either: after a change a consumer takes some seconds to elect one. */
 function leaderlessBefore(view: View, stream: StreamHealth, name: string): boolean {
   const consumer = consumerBefore(view, stream, name);
   return consumer !== undefined && isKnown(consumer.leader) && consumer.leader === null;

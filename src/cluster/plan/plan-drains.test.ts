@@ -54,7 +54,7 @@ const rows: readonly PlanRow[] = [
       servers: [...three, "n4"],
       words: { drain: ["n4"] },
       streams: [whole()],
-      later: (sample) => withMeta(sample, { size: 3, peers: three.map((name) => sketchPeer(`+${name}`)) }),
+      later: (probe) => withMeta(probe, { size: 3, peers: three.map((name) => sketchPeer(`+${name}`)) }),
     },
     outlook: "blocked",
     steps: ["ask:drain:n4 blocked"],

@@ -44,13 +44,13 @@ const rows: readonly PlanRow[] = [
     steps: ["wait:leader:APP/ONE waiting", "wait:catch-up:APP/ORDERS waiting"],
   },
   {
-    story: "CP-106: a server has not forgotten a stream if one look shows its replica",
+    story: "CP-106: a server has not forgotten a stream if one probe shows its replica",
     situation: {
       servers: three,
       streams: [forgotten()],
       memory: [behind(30_000)],
-      earlier: (sample) => ({
-        ...sample,
+      earlier: (probe) => ({
+        ...probe,
         accounts: [
           { name: "APP", inventory: "complete", streams: [replicated("ORDERS", ["+n1", "+n2", "~n3"], "n1")] },
         ],

@@ -24,14 +24,14 @@ export function serversWithoutTheirStreams(view: View): ReadonlyMap<string, read
 }
 
 function listsTwice({ request: { clusterState } }: View, server: string): boolean {
-  return [clusterState.earlier, clusterState.later].every((sample) => {
-    const jetstream = sample?.servers.find(({ name }) => name === server)?.jetstream;
+  return [clusterState.earlier, clusterState.later].every((probe) => {
+    const jetstream = probe?.servers.find(({ name }) => name === server)?.jetstream;
     return jetstream !== undefined && isKnown(jetstream) && isKnown(jetstream.streams);
   });
 }
 
 /**
- * True if both looks show it, for longer than two elections take: a replica that was just placed there appears within
+ * True if both probes show it, for longer than two elections take: a replica that was just placed there appears within
  * seconds.
  */
 function lacks({ request }: View, stream: StreamHealth, server: string): boolean {

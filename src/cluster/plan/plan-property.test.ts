@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { randomRequest } from "../../../test/support/random-situation.ts";
 import { ShippedSchemas } from "../../../test/support/shipped-schemas.ts";
 import { isLong } from "../../../test/support/tested-versions.ts";
-import type { ObservedMeta, ObservedStream, Sample } from "../state/cluster-state.ts";
+import type { ObservedMeta, ObservedStream, Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import type { ClusterPlan, PlanStep } from "./cluster-plan.ts";
 import { planCluster } from "./plan-cluster.ts";
@@ -15,25 +15,25 @@ import type { PlanRequest } from "./plan-request.ts";
 const schemas = new ShippedSchemas();
 const numRuns = isLong ? 100_000 : 3_000;
 
-const samples = ({ clusterState }: PlanRequest): readonly Sample[] =>
+const probes = ({ clusterState }: PlanRequest): readonly Probe[] =>
   clusterState.earlier === null ? [clusterState.later] : [clusterState.earlier, clusterState.later];
-const meta = (sample: Sample): ObservedMeta | null => knownOr(sample.meta, null);
-const serves = (sample: Sample, name: string): boolean =>
-  sample.servers.some(
+const meta = (probe: Probe): ObservedMeta | null => knownOr(probe.meta, null);
+const serves = (probe: Probe, name: string): boolean =>
+  probe.servers.some(
     (server) =>
       server.name === name && server.answers === true && isKnown(server.jetstream) && server.jetstream.enabled,
   );
-const talks = (sample: Sample, name: string): boolean =>
-  sample.servers.some((server) => server.name === name && server.answers === true);
+const talks = (probe: Probe, name: string): boolean =>
+  probe.servers.some((server) => server.name === name && server.answers === true);
 /** Starting servers count where the step waits for them. */
-const servesFor = (sample: Sample, plan: ClusterPlan, step: PlanStep, name: string): boolean =>
-  serves(sample, name) || (talks(sample, name) && closure(plan, step).some(({ id }) => id === `wait:starting:${name}`));
-const streamsOf = (sample: Sample): readonly ObservedStream[] => sample.accounts.flatMap(({ streams }) => streams);
+const servesFor = (probe: Probe, plan: ClusterPlan, step: PlanStep, name: string): boolean =>
+  serves(probe, name) || (talks(probe, name) && closure(plan, step).some(({ id }) => id === `wait:starting:${name}`));
+const streamsOf = (probe: Probe): readonly ObservedStream[] => probe.accounts.flatMap(({ streams }) => streams);
 
 function twoLeaders(request: PlanRequest): boolean {
-  return samples(request).some((sample) => {
-    const claims = meta(sample)?.claims.filter(({ server, leader }) => server === leader) ?? [];
-    return claims.length > 1 || streamsOf(sample).some(({ claimants }) => claimants.length > 1);
+  return probes(request).some((probe) => {
+    const claims = meta(probe)?.claims.filter(({ server, leader }) => server === leader) ?? [];
+    return claims.length > 1 || streamsOf(probe).some(({ claimants }) => claimants.length > 1);
   });
 }
 
@@ -77,7 +77,7 @@ function checkRemoval(request: PlanRequest, plan: ClusterPlan, removal: PlanStep
   const { server } = removal.target;
   const { later } = request.clusterState;
   assert.ok(server !== null && meta(later) !== null);
-  for (const sample of samples(request)) assert.ok(!talks(sample, server), `${server} answers`);
+  for (const probe of probes(request)) assert.ok(!talks(probe, server), `${server} answers`);
   const state = meta(later) as ObservedMeta;
   const peers = knownOr(state.peers, []);
   const living = peers.filter((peer) => peer.name !== null && talks(later, peer.name) && peer.name !== server).length;

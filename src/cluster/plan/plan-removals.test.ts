@@ -23,12 +23,12 @@ const rows: readonly StepsRow[] = [
     steps: ["peer-remove:n3 ready safe", "wait:healed:n3 later safe"],
   },
   {
-    story: "CP-01: a server that answered in the earlier look is not gone, even with --gone",
+    story: "CP-01: a server that answered in the earlier probe is not gone, even with --gone",
     situation: {
       servers: withSpare,
       ...n3Gone,
       streams: [shortOfN3()],
-      earlier: (sample) => ({ ...sample, servers: sample.servers.map((server) => ({ ...server, answers: true })) }),
+      earlier: (probe) => ({ ...probe, servers: probe.servers.map((server) => ({ ...server, answers: true })) }),
     },
     steps: ["wait:server:n3 waiting safe"],
   },
@@ -186,9 +186,9 @@ const rows: readonly StepsRow[] = [
       ...n3Gone,
       streams: [shortOfN3(), unanswered("SLOW")],
       memory: [remembered("SLOW", ["n1"])],
-      later: (sample) => ({
-        ...sample,
-        servers: sample.servers.map((server) =>
+      later: (probe) => ({
+        ...probe,
+        servers: probe.servers.map((server) =>
           server.name === "n1" && "enabled" in server.jetstream
             ? { ...server, jetstream: { ...server.jetstream, streams: { unseen: "no-answer" } } }
             : server,
@@ -237,15 +237,15 @@ const rows: readonly StepsRow[] = [
     story: "CP-29: a ghost of the meta group that was silent for long is removed by its id",
     situation: {
       servers: ["n1", "n2", "n3"],
-      later: (sample) =>
-        "size" in sample.meta && Array.isArray(sample.meta.peers)
+      later: (probe) =>
+        "size" in probe.meta && Array.isArray(probe.meta.peers)
           ? {
-              ...sample,
+              ...probe,
               meta: {
-                ...sample.meta,
+                ...probe.meta,
                 size: 4,
                 peers: [
-                  ...sample.meta.peers,
+                  ...probe.meta.peers,
                   {
                     name: null,
                     peer: "C7B8kAbl",
@@ -254,7 +254,7 @@ const rows: readonly StepsRow[] = [
                 ],
               },
             }
-          : sample,
+          : probe,
     },
     steps: ["peer-remove:C7B8kAbl ready safe", "wait:healed:C7B8kAbl later safe"],
   },

@@ -222,7 +222,7 @@ function conditions(view: View, server: ServerHealth): readonly Condition[] {
     ? "every stream on it has its quorum without it, or a replica with its data that answers"
     : "every stream on it has its quorum without it, or is scaled down to a replica that answers";
   return [
-    condition("one-meta-leader", "the same server leads the meta group in both looks"),
+    condition("one-meta-leader", "the same server leads the meta group in both probes"),
     condition("meta-quorum", `the meta group has its quorum without ${name}`),
     condition("server-silent", `${name} does not answer`),
     ...(server.byWord

@@ -12,16 +12,16 @@ import {
   whole,
   withMeta,
 } from "../../../test/support/sketch-situation.ts";
-import type { Sample } from "../state/cluster-state.ts";
+import type { Probe } from "../state/cluster-state.ts";
 import { knownOr } from "../state/known.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
 
 /** n4 was removed, answers again, and is no member. */
 const comeBack = (ms: number): Pick<Situation, "ledger" | "later" | "earlier"> => {
-  const without = (sample: Sample): Sample => {
-    const { meta } = sample;
+  const without = (probe: Probe): Probe => {
+    const { meta } = probe;
     const peers = "peers" in meta && Array.isArray(meta.peers) ? meta.peers.filter(({ name }) => name !== "n4") : [];
-    return withMeta(sample, { size: 3, peers });
+    return withMeta(probe, { size: 3, peers });
   };
   return {
     later: without,

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { planLines, planOf } from "../../../test/support/check-plan.ts";
 import { remembered, replicated, type Situation } from "../../../test/support/sketch-situation.ts";
-import type { Sample } from "../state/cluster-state.ts";
+import type { Probe } from "../state/cluster-state.ts";
 
-const withoutMeta = (sample: Sample): Sample => ({ ...sample, meta: { unseen: "not-told" } });
+const withoutMeta = (probe: Probe): Probe => ({ ...probe, meta: { unseen: "not-told" } });
 const alone: Situation = { servers: ["n1"], earlier: withoutMeta, later: withoutMeta };
 const one = replicated("ONE", ["+n1"], "n1");
 
@@ -21,7 +21,7 @@ describe("the plan of a standalone server", () => {
     assert.deepEqual(lines, ["ask:alone:APP/ONE blocked"]);
   });
 
-  it("CP-04: needs two looks", () => {
+  it("CP-04: needs two probes", () => {
     assert.deepEqual(planLines({ ...alone, earlier: () => null, streams: [one] }), ["wait:look-again waiting safe"]);
   });
 

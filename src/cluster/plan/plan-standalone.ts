@@ -1,4 +1,4 @@
-import type { Sample } from "../state/cluster-state.ts";
+import type { Probe } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { ask } from "./simple-steps.ts";
@@ -6,9 +6,9 @@ import type { View } from "./view.ts";
 
 /** The name of a standalone server, which has no meta group; null: this is a cluster, or too little is seen to say. */
 export function standaloneServer({ request: { clusterState } }: View): string | null {
-  const of = (sample: Sample | null): string | null => {
-    const [only] = sample?.servers ?? [];
-    const alone = sample?.servers.length === 1 && only?.answers === true && !isKnown(sample.meta);
+  const of = (probe: Probe | null): string | null => {
+    const [only] = probe?.servers ?? [];
+    const alone = probe?.servers.length === 1 && only?.answers === true && !isKnown(probe.meta);
     return alone && isKnown(only.jetstream) && only.jetstream.enabled ? only.name : null;
   };
   const name = of(clusterState.later);

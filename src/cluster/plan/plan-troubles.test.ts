@@ -295,9 +295,9 @@ describe("the plan for troubles without a dead server", () => {
       stepOf({ servers: three, ...situation }, "wait:starting:n3").why;
     const errors = ["JetStream is not current with the meta leader"];
     assert.match(why({ server: { n3: { health: { ok: false, errors } } } }), /not ready yet; .* half an hour/);
-    const earlier: Situation["earlier"] = (sample) => ({
-      ...sample,
-      servers: sample.servers.filter(({ name }) => name !== "n3"),
+    const earlier: Situation["earlier"] = (probe) => ({
+      ...probe,
+      servers: probe.servers.filter(({ name }) => name !== "n3"),
     });
     assert.match(why({ earlier }), /just begun to answer .* healthy; Relight looks once more/);
   });

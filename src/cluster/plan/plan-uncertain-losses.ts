@@ -4,7 +4,7 @@ import { makeStep, verifications } from "./make-step.ts";
 import type { View } from "./view.ts";
 
 /**
- * Waits for signs of a loss that only one look shows so far. They must not be acted on yet, but the plan must not be
+ * Waits for signs of a loss that only one probe shows so far. They must not be acted on yet, but the plan must not be
  * empty either: a consumer that the last step set back would be forgotten. `planned`: the other steps of the plan.
  */
 export function planUncertainLosses(view: View, planned: readonly PlanStep[]): readonly PlanStep[] {
@@ -16,7 +16,7 @@ export function planUncertainLosses(view: View, planned: readonly PlanStep[]): r
         kind: "wait",
         id: `sign:${streamKey(account, stream)}${consumer === null ? "" : ` > ${consumer}`}`,
         target: { account, stream, consumer },
-        why: `${text}; another look will show whether that lasts`,
+        why: `${text}; another probe will show whether that lasts`,
         verify: verifications.leaderStable,
         safe: true,
         waiting: true,

@@ -17,9 +17,9 @@ import type { ObservedStream } from "../state/cluster-state.ts";
 
 describe("the step that removes a server", () => {
   it("CP-26: removes nothing while an account's streams are not all known, unless the operator released the account", () => {
-    const blind: Situation["later"] = (sample) => ({
-      ...sample,
-      accounts: sample.accounts.map((account) => ({
+    const blind: Situation["later"] = (probe) => ({
+      ...probe,
+      accounts: probe.accounts.map((account) => ({
         ...account,
         inventory: { unseen: "no-account-credential" } as const,
       })),

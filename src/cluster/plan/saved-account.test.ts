@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { stepOf } from "../../../test/support/check-plan.ts";
 import { backup, n3Gone, type Situation, shortOfN3, withSpare } from "../../../test/support/sketch-situation.ts";
-import type { Sample } from "../state/cluster-state.ts";
+import type { Probe } from "../state/cluster-state.ts";
 import type { BackupCover } from "./plan-request.ts";
 
-const withShop = (sample: Sample): Sample => ({
-  ...sample,
-  accounts: [...sample.accounts, { name: "SHOP", inventory: { unseen: "no-account-credential" }, streams: [] }],
+const withShop = (probe: Probe): Probe => ({
+  ...probe,
+  accounts: [...probe.accounts, { name: "SHOP", inventory: { unseen: "no-account-credential" }, streams: [] }],
 });
 const situation = (...backups: readonly BackupCover[]): Situation => ({
   ...{ servers: withSpare, ...n3Gone, streams: [shortOfN3()], backups },

@@ -1,6 +1,6 @@
 import { RelightError } from "../../errors.ts";
 import { nameList } from "../../text.ts";
-import type { Sample } from "./cluster-state.ts";
+import type { Probe } from "./cluster-state.ts";
 import { isKnown } from "./known.ts";
 import { acceptStream, type Ledger, streamKey } from "./ledger.ts";
 
@@ -13,7 +13,7 @@ import { acceptStream, type Ledger, streamKey } from "./ledger.ts";
 export function acceptStreams(
   ledger: Ledger,
   keys: readonly string[],
-  { accounts, takenAt }: Sample,
+  { accounts, takenAt }: Probe,
   inBackups: readonly string[] = [],
 ): Ledger {
   const there = new Set(

@@ -1,4 +1,4 @@
-import type { ObservedStream, Sample } from "./cluster-state.ts";
+import type { ObservedStream, Probe } from "./cluster-state.ts";
 import { isKnown, isUnknown, type Unknown, type UnknownReason } from "./known.ts";
 
 /** A part of the cluster that Relight could not see. */
@@ -30,8 +30,8 @@ function hiddenConsumers(consumers: ObservedStream["consumers"]): readonly Unkno
     .slice(0, 1);
 }
 
-/** Everything that a look could not see, so that nobody takes the missing parts for healthy. */
-export function blindSpots({ sight, meta, servers, accounts }: Sample): readonly BlindSpot[] {
+/** Everything that a probe could not see, so that nobody takes the missing parts for healthy. */
+export function blindSpots({ sight, meta, servers, accounts }: Probe): readonly BlindSpot[] {
   const spots: BlindSpot[] = [];
   // Some facts only the leader of the meta group knows. Looking again does not help while there is none.
   const headless =

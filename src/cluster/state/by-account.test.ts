@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { sketchSample } from "../../../test/support/sketch-cluster.ts";
+import { sketchProbe } from "../../../test/support/sketch-cluster.ts";
 import { byAccount } from "./by-account.ts";
 import type { Sight } from "./cluster-state.ts";
 
 const seenBy = (sight: Partial<Sight>): { readonly sight: Sight } => {
-  const sample = sketchSample(["n1"], []);
-  return { sight: { ...sample.sight, ...sight } };
+  const probe = sketchProbe(["n1"], []);
+  return { sight: { ...probe.sight, ...sight } };
 };
 const unknown = { unseen: "forbidden" } as const;
 

@@ -1,4 +1,4 @@
-import type { Sample } from "./cluster-state.ts";
+import type { Probe } from "./cluster-state.ts";
 import { knownOr } from "./known.ts";
 
 /** Stands for an account whose name is not known, because its user may not ask for it. */
@@ -9,7 +9,7 @@ export const nameless = "(this account)";
  * first counts.
  */
 export function byAccount<Each>(
-  { sight }: Pick<Sample, "sight">,
+  { sight }: Pick<Probe, "sight">,
   { account, others = [] }: { readonly account?: Each | undefined; readonly others?: readonly Each[] | undefined },
 ): ReadonlyMap<string, Each> {
   const told = [...(account === undefined ? [] : [sight.account]), ...sight.others];

@@ -9,8 +9,8 @@ export type * from "./observed-stream.ts";
 /**
  * What Relight saw of a cluster: plain JSON data. Diagnosis and plan are pure functions of it.
  *
- * A cluster state has two looks, because one can mislead: a leader that was cut off claims to lead for up to 24 s, replicas
- * lag for a moment, and moving streams pass through odd states. Act only on what both looks show.
+ * A cluster state has two probes, because one can mislead: a leader that was cut off claims to lead for up to 24 s, replicas
+ * lag for a moment, and moving streams pass through odd states. Act only on what both probes show.
  *
  * `null` means that there is none. An `Unknown` means that it could not be seen, and says why. No key is ever left out.
  * Times are RFC 3339 by Relight's clock, spans are in ms, sizes in bytes.
@@ -18,13 +18,13 @@ export type * from "./observed-stream.ts";
 export interface ClusterState {
   readonly format: "relight-cluster-picture";
   readonly formatVersion: 1;
-  /** The earlier look; null: only one was taken, which is enough to show the cluster but never to act on it. */
-  readonly earlier: Sample | null;
-  readonly later: Sample;
+  /** The earlier probe; null: only one was taken, which is enough to show the cluster but never to act on it. */
+  readonly earlier: Probe | null;
+  readonly later: Probe;
 }
 
-/** One look at the cluster, which took `tookMs`. */
-export interface Sample {
+/** One probe at the cluster, which took `tookMs`. */
+export interface Probe {
   readonly takenAt: string;
   readonly tookMs: number;
   readonly sight: Sight;
@@ -66,7 +66,7 @@ export interface ObservedAccount {
   readonly streams: readonly ObservedStream[];
 }
 
-/** All streams of a sample. */
-export function allStreams({ accounts }: Sample): readonly ObservedStream[] {
+/** All streams of a probe. */
+export function allStreams({ accounts }: Probe): readonly ObservedStream[] {
   return accounts.flatMap(({ streams }) => streams);
 }

@@ -1,4 +1,4 @@
-import type { Sample } from "./cluster-state.ts";
+import type { Probe } from "./cluster-state.ts";
 import { isKnown, knownOr } from "./known.ts";
 import { type Ledger, type LedgerStream, streamKey } from "./ledger.ts";
 import { isSameStream } from "./stream-identity.ts";
@@ -11,9 +11,9 @@ import { isSameStream } from "./stream-identity.ts";
  * If half of all streams with messages disappear at once, that is no ordinary deletion: they count as lost, and a
  * person decides.
  */
-export function deletedStreams(ledger: Ledger, sample: Sample): ReadonlySet<string> {
+export function deletedStreams(ledger: Ledger, probe: Probe): ReadonlySet<string> {
   const remembered = ledger.streams.filter(({ goneOnRequestAt }) => goneOnRequestAt == null);
-  const gone = remembered.filter((known) => isNotThere(known, sample) && wasDeletedOnRequest(ledger, known, sample));
+  const gone = remembered.filter((known) => isNotThere(known, probe) && wasDeletedOnRequest(ledger, known, probe));
   const full = gone.filter(heldSomething);
   const everyday = full.length < 2 || full.length * 2 < remembered.filter(heldSomething).length;
   return new Set((everyday ? gone : gone.filter((known) => !heldSomething(known))).map(keyOf));
@@ -26,7 +26,7 @@ const heldSomething = ({ counters }: LedgerStream): boolean => (counters?.lastSe
  * Whether a complete list of its account lacks the stream. Streams that Relight itself deletes or restores do not
  * count.
  */
-function isNotThere(known: LedgerStream, { accounts }: Sample): boolean {
+function isNotThere(known: LedgerStream, { accounts }: Probe): boolean {
   const { account, name, created, deletedAt, restoringAt, owed } = known;
   if (deletedAt !== null || restoringAt !== null || owed != null) return false;
   const own = accounts.find((one) => one.name === account);
@@ -37,10 +37,10 @@ function isNotThere(known: LedgerStream, { accounts }: Sample): boolean {
 }
 
 /** Whether all servers have been running since the baseline was seen. `seenAt` may be later, and of another stream. */
-function wasDeletedOnRequest({ servers }: Ledger, known: LedgerStream, sample: Sample): boolean {
+function wasDeletedOnRequest({ servers }: Ledger, known: LedgerStream, probe: Probe): boolean {
   const { countersAt } = known;
   const since = new Map(servers.map(({ name, process }) => [name, process ?? null]));
-  const answering = sample.servers.filter(({ answers }) => knownOr(answers, false));
+  const answering = probe.servers.filter(({ answers }) => knownOr(answers, false));
   if (countersAt === null) return false;
   const ran = answering.every(({ name, id }) => {
     const process = since.get(name) ?? null;

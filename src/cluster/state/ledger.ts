@@ -42,12 +42,12 @@ export interface LedgerServer {
   readonly tags: readonly string[];
   /** When it last answered Relight; null: it never did. */
   readonly lastSeen: string | null;
-  /** The first look in which it did not answer any more; null: it answers. Older ledgers do not say. */
+  /** The first probe in which it did not answer any more; null: it answers. Older ledgers do not say. */
   readonly missedAt?: string | null;
   /** When Relight removed it from the meta group; null: never. */
   readonly removedAt: string | null;
   /**
-   * The process that answered last, and the first look that saw it. A restart changes the id. null: it never answered.
+   * The process that answered last, and the first probe that saw it. A restart changes the id. null: it never answered.
    */
   readonly process?: { readonly id: string; readonly since: string } | null;
 }
@@ -214,7 +214,7 @@ export function withEntry(
 }
 
 /**
- * Forgets the baseline of a stream, so that the next look sets a new one. For a stream that was restored, that was
+ * Forgets the baseline of a stream, so that the next probe sets a new one. For a stream that was restored, that was
  * deleted or emptied on purpose, or whose loss the operator accepts.
  */
 export function acceptStream(ledger: Ledger, key: string, at?: string): Ledger {

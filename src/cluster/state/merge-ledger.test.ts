@@ -10,7 +10,7 @@ import {
 } from "../../../test/support/sketch-situation.ts";
 import { makeStep, verifications } from "../plan/make-step.ts";
 import { noteBegun, noteDone } from "../plan/note-done.ts";
-import type { Sample } from "./cluster-state.ts";
+import type { Probe } from "./cluster-state.ts";
 import { acceptStream, emptyLedger, findStream, type Ledger } from "./ledger.ts";
 import { mergeLedger } from "./merge-ledger.ts";
 
@@ -52,7 +52,7 @@ describe("the ledger", () => {
       ledger.servers.find(({ name }) => name === "n3")?.missedAt;
     const first = merge(emptyLedger, { servers: ["n1", "n2", "!n3"] });
     assert.equal(missed(first), first.updatedAt);
-    const later = (sample: Sample): Sample => ({ ...sample, takenAt: "2026-01-01T12:00:09.000Z" });
+    const later = (probe: Probe): Probe => ({ ...probe, takenAt: "2026-01-01T12:00:09.000Z" });
     assert.equal(missed(merge(first, { servers: ["n1", "n2", "!n3"], later })), first.updatedAt);
     assert.equal(missed(merge(first, { servers: three })), null);
   });

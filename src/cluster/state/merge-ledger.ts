@@ -5,7 +5,7 @@ import type {
   ObservedConsumer,
   ObservedServer,
   ObservedStream,
-  Sample,
+  Probe,
   StreamCounters,
 } from "./cluster-state.ts";
 import { deletedStreams } from "./deleted-streams.ts";
@@ -27,25 +27,25 @@ import { creationTimes, isSameHistory, isSameStream, knownTimes } from "./stream
 const forgottenMs = 604_800_000;
 
 /**
- * Adds one more look to the ledger. Nothing is forgotten just because it was not seen, and a baseline never goes back:
+ * Adds one more probe to the ledger. Nothing is forgotten just because it was not seen, and a baseline never goes back:
  * if the cluster state shows less than before, the ledger keeps the proof of the loss. The exception is `deletedStreams`.
  */
 export function mergeLedger(ledger: Ledger, clusterState: ClusterState): Ledger {
-  const sample = clusterState.later;
+  const probe = clusterState.later;
   const servers = new Map(ledger.servers.map((server) => [server.name, server]));
-  const members = isKnown(sample.meta) ? knownOr(sample.meta.peers, []).map(({ peer }) => peer) : [];
-  for (const server of sample.servers) {
-    servers.set(server.name, mergeServer(servers.get(server.name), server, members.includes(server.peer), sample));
+  const members = isKnown(probe.meta) ? knownOr(probe.meta.peers, []).map(({ peer }) => peer) : [];
+  for (const server of probe.servers) {
+    servers.set(server.name, mergeServer(servers.get(server.name), server, members.includes(server.peer), probe));
   }
-  const deleted = deletedStreams({ ...ledger, servers: [...servers.values()] }, sample);
+  const deleted = deletedStreams({ ...ledger, servers: [...servers.values()] }, probe);
   const streams = new Map<string, LedgerStream>();
   for (const known of ledger.streams) {
     const key = streamKey(known.account, known.name);
-    const goneOnRequestAt = known.goneOnRequestAt ?? (deleted.has(key) ? sample.takenAt : null);
-    const longAgo = goneOnRequestAt !== null && Date.parse(sample.takenAt) - Date.parse(goneOnRequestAt) > forgottenMs;
+    const goneOnRequestAt = known.goneOnRequestAt ?? (deleted.has(key) ? probe.takenAt : null);
+    const longAgo = goneOnRequestAt !== null && Date.parse(probe.takenAt) - Date.parse(goneOnRequestAt) > forgottenMs;
     if (!longAgo) streams.set(key, { ...known, goneOnRequestAt });
   }
-  for (const { streams: seen } of sample.accounts) {
+  for (const { streams: seen } of probe.accounts) {
     for (const stream of seen) {
       const key = streamKey(stream.account, stream.name);
       const known = streams.get(key);
@@ -53,15 +53,15 @@ export function mergeLedger(ledger: Ledger, clusterState: ClusterState): Ledger 
       if (stream.answer.kind === "not-found" && known?.goneOnRequestAt != null) continue;
       // A removed server that is back serves its old copy for a moment, until it learns that it has to delete it.
       if (known?.owed != null && servers.get(knownOr(stream.leader, null) ?? "")?.removedAt != null) continue;
-      streams.set(key, mergeStream(known, stream, sample));
+      streams.set(key, mergeStream(known, stream, probe));
     }
   }
-  const made = Object.fromEntries([...deleted].map((key) => [key, sample.takenAt]));
+  const made = Object.fromEntries([...deleted].map((key) => [key, probe.takenAt]));
   return {
     ...ledger,
     accepted: deleted.size > 0 ? { ...ledger.accepted, ...made } : ledger.accepted,
     deletedOnRequest: deleted.size > 0 ? { ...ledger.deletedOnRequest, ...made } : ledger.deletedOnRequest,
-    updatedAt: sample.takenAt,
+    updatedAt: probe.takenAt,
     servers: [...servers.values()].sort((a, b) => order(a.name, b.name)),
     streams: [...streams.values()].sort((a, b) => order(a.account, b.account) || order(a.name, b.name)),
   };
@@ -71,7 +71,7 @@ function mergeServer(
   known: LedgerServer | undefined,
   seen: ObservedServer,
   member: boolean,
-  { takenAt }: Sample,
+  { takenAt }: Probe,
 ): LedgerServer {
   const answers = knownOr(seen.answers, false);
   const process = known?.process ?? null;
@@ -89,8 +89,8 @@ function mergeServer(
   };
 }
 
-function mergeStream(before: LedgerStream | undefined, seen: ObservedStream, sample: Sample): LedgerStream {
-  const at = sample.takenAt;
+function mergeStream(before: LedgerStream | undefined, seen: ObservedStream, probe: Probe): LedgerStream {
+  const at = probe.takenAt;
   const times = creationTimes(seen);
   // If a deleted stream's name is in use again, that is a new stream, unless its identity shows that it is the old one.
   const isBack = before?.created == null || (times.length > 0 && isSameStream(before, seen));
@@ -128,7 +128,7 @@ function mergeStream(before: LedgerStream | undefined, seen: ObservedStream, sam
     !isKnown(seen.leader) &&
     isKnown(seen.replicas) &&
     seen.replicas.length === 0 &&
-    sample.servers.some(({ name, answers }) => knownOr(answers, false) && known?.servers.includes(name));
+    probe.servers.some(({ name, answers }) => knownOr(answers, false) && known?.servers.includes(name));
   const leaderless = (isKnown(seen.leader) && leader === null && servers.length > 0) || unheld;
   const behind = leader !== null && peers.some(({ standing }) => isKnown(standing) && !keepsUp(standing));
   const moving = seen.desired !== null || (config !== undefined && peers.length > config.replicas);

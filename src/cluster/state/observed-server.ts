@@ -3,7 +3,7 @@ import type { Known } from "./known.ts";
 
 /**
  * A server that answers, or that is only known from others: as a member of the meta group, a stream's peer, or from the
- * earlier look.
+ * earlier probe.
  */
 export interface ObservedServer {
   readonly name: string;
@@ -12,9 +12,9 @@ export interface ObservedServer {
    * is not.
    */
   readonly peer: string;
-  /** Whether it answered the PING of this look. Unknown: Relight could not ask, which says nothing about the server. */
+  /** Whether it answered the PING of this probe. Unknown: Relight could not ask, which says nothing about the server. */
   readonly answers: Known<boolean>;
-  /** When it last answered in either sample; null: in neither. RFC 3339, by Relight's clock. */
+  /** When it last answered in either probe; null: in neither. RFC 3339, by Relight's clock. */
   readonly lastSeen: string | null;
   /** The id of the running process; a restart gives a new one. */
   readonly id: Known<string>;

@@ -3,7 +3,7 @@ import { keepsUp } from "../../jetstream/keeps-up.ts";
 import { isKnown, type Known, knownOr } from "./known.ts";
 import type { ObservedPeer } from "./observed-server.ts";
 
-/** A stream in one look, from its own account (STREAM.INFO), from the servers with a replica (JSZ), or both. */
+/** A stream in one probe, from its own account (STREAM.INFO), from the servers with a replica (JSZ), or both. */
 export interface ObservedStream {
   readonly account: string;
   readonly name: string;

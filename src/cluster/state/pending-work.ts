@@ -36,7 +36,7 @@ export function withSharedWork(own: Ledger, other: Ledger, { isOpen }: { readonl
     if (isPending(theirs) || wasShared.has(keyOf(theirs)) || isNewer) streams.set(keyOf(theirs), theirs);
   }
   const servers = new Map(own.servers.map((server) => [server.name, server]));
-  // A removal that was undone since is cleared by the next look.
+  // A removal that was undone since is cleared by the next probe.
   for (const server of other.servers) if (server.removedAt !== null) servers.set(server.name, server);
   return {
     ...own,

@@ -46,7 +46,7 @@ describe("signs that something was lost", () => {
     assert.match(anew(499), /was created again on [^;]*$/);
   });
 
-  it("RG-03: nothing is certain without a leader, from one look, or while a replica holds more", () => {
+  it("RG-03: nothing is certain without a leader, from one probe, or while a replica holds more", () => {
     const empty = replicated("ONE", ["+n1"], "n1", { lastSeq: 0 });
     assert.deepEqual(kinds({ servers: three, memory, streams: [unanswered("ONE")] }), []);
     assert.deepEqual(kinds({ servers: three, memory, streams: [empty], earlier: () => null }), ["emptied false"]);
@@ -57,18 +57,18 @@ describe("signs that something was lost", () => {
       servers: three,
       memory,
       streams: [empty],
-      earlier: (sample) => ({
-        ...sample,
-        accounts: sample.accounts.map((account) => ({ ...account, streams: [replicated("ONE", ["+n1"], "n1")] })),
+      earlier: (probe) => ({
+        ...probe,
+        accounts: probe.accounts.map((account) => ({ ...account, streams: [replicated("ONE", ["+n1"], "n1")] })),
       }),
     });
     assert.deepEqual(passing, ["emptied false"]);
   });
 
   it("RG-04: a stream counts as gone only if the inventory is complete", () => {
-    const blind: Situation["later"] = (sample) => ({
-      ...sample,
-      accounts: sample.accounts.map((account) => ({ ...account, inventory: { unseen: "no-answer" } as const })),
+    const blind: Situation["later"] = (probe) => ({
+      ...probe,
+      accounts: probe.accounts.map((account) => ({ ...account, inventory: { unseen: "no-answer" } as const })),
     });
     assert.deepEqual(kinds({ servers: three, memory, later: blind }), []);
   });

@@ -1,4 +1,4 @@
-import type { ClusterState, ObservedStream, Sample, StreamCounters } from "./cluster-state.ts";
+import type { ClusterState, ObservedStream, Probe, StreamCounters } from "./cluster-state.ts";
 import { isKnown, knownOr } from "./known.ts";
 import { type Ledger, type LedgerStream, streamKey } from "./ledger.ts";
 import { isPaid, owedText } from "./owed-restores.ts";
@@ -24,7 +24,7 @@ export interface Regression {
   /** For a person. */
   readonly text: string;
   /**
-   * Both looks show it, and no living replica holds more. Otherwise it may pass: a stream with 500 messages was seen to
+   * Both probes show it, and no living replica holds more. Otherwise it may pass: a stream with 500 messages was seen to
    * report none for a moment.
    */
   readonly certain: boolean;
@@ -41,15 +41,15 @@ export function regressions(
   });
   const ledger: Ledger = { ...everything, streams: missed };
   const { earlier, later } = clusterState;
-  const before = earlier === null ? [] : inSample(ledger, earlier);
+  const before = earlier === null ? [] : inProbe(ledger, earlier);
   const labelled = ({ kind, account, stream, consumer }: Regression): string =>
     JSON.stringify([kind, account, stream, consumer]);
   const sure = new Set(before.filter(({ certain }) => certain).map(labelled));
-  // If Relight itself deleted a stream to restore it, one look is enough.
+  // If Relight itself deleted a stream to restore it, one probe is enough.
   const deleted = new Set(
     ledger.streams.filter(({ deletedAt }) => deletedAt !== null).map(({ account, name }) => streamKey(account, name)),
   );
-  return inSample(ledger, later).map((found) => ({
+  return inProbe(ledger, later).map((found) => ({
     ...found,
     certain:
       found.certain &&
@@ -57,11 +57,11 @@ export function regressions(
   }));
 }
 
-function inSample(ledger: Ledger, sample: Sample): readonly Regression[] {
+function inProbe(ledger: Ledger, probe: Probe): readonly Regression[] {
   const found: Regression[] = [];
-  const complete = new Set(sample.accounts.filter(({ inventory }) => isKnown(inventory)).map(({ name }) => name));
+  const complete = new Set(probe.accounts.filter(({ inventory }) => isKnown(inventory)).map(({ name }) => name));
   const streams = new Map(
-    sample.accounts.flatMap((account) =>
+    probe.accounts.flatMap((account) =>
       account.streams.map((stream) => [streamKey(account.name, stream.name), stream]),
     ),
   );

@@ -6,7 +6,7 @@ import type { ClusterState } from "../state/cluster-state.ts";
 import type { Ledger } from "../state/ledger.ts";
 import type { Notify } from "./notice.ts";
 
-/** The ledger, for operations that only look: when it cannot be used, they say so and go on. */
+/** The ledger, for operations that only probe: when it cannot be used, they say so and go on. */
 export interface ClusterMemory {
   /** What was known before this run; undefined when there is no ledger that can be read. */
   readonly before: Ledger | undefined;

@@ -8,10 +8,10 @@ import {
   type VerifyClusterOptions,
   verifyCluster,
 } from "../verify/verify-cluster.ts";
-import type { ClusterLook } from "./cluster-look.ts";
+import type { ProbeRequest } from "./probe-request.ts";
 import { tellNoStreams } from "./tell-no-streams.ts";
 
-export type CompareRequest = ClusterLook & Omit<VerifyClusterOptions, "clusterState" | "account" | "others">;
+export type CompareRequest = ProbeRequest & Omit<VerifyClusterOptions, "clusterState" | "account" | "others">;
 
 export interface ComparedReplicas {
   readonly result: VerifiedCluster;

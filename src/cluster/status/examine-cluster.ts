@@ -9,11 +9,11 @@ import { monitoringPorts } from "../observe/monitoring-ports.ts";
 import { readClusterState } from "../observe/read-cluster-state.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
 import { verifyCluster } from "../verify/verify-cluster.ts";
-import type { RememberedLook } from "./cluster-look.ts";
 import { openClusterMemory } from "./cluster-memory.ts";
+import type { RememberedProbeRequest } from "./probe-request.ts";
 import { tellNoStreams } from "./tell-no-streams.ts";
 
-export interface ExamineRequest extends RememberedLook {
+export interface ExamineRequest extends RememberedProbeRequest {
   /** Backups to examine, too. */
   readonly backups: readonly string[] | undefined;
   /** A repository whose last backups count too. */

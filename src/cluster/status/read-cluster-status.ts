@@ -3,8 +3,8 @@ import { type ClusterStatus, clusterStatus, isPlainlyHealthy } from "../diagnose
 import { checkLedger } from "../ledger/open-ledger.ts";
 import { readClusterState } from "../observe/read-cluster-state.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
-import type { RememberedLook } from "./cluster-look.ts";
 import { openClusterMemory } from "./cluster-memory.ts";
+import type { RememberedProbeRequest } from "./probe-request.ts";
 import { tellNoStreams } from "./tell-no-streams.ts";
 
 /** Looks again only when something is wrong. Throws what connecting and reading the ledger throw. */
@@ -15,7 +15,7 @@ export async function readClusterStatus({
   signal,
   onWait,
   onNotice,
-}: RememberedLook): Promise<{ readonly status: ClusterStatus; readonly clusterState: ClusterState }> {
+}: RememberedProbeRequest): Promise<{ readonly status: ClusterStatus; readonly clusterState: ClusterState }> {
   await checkLedger(ledger);
   await using session = await connect();
   const memory = await openClusterMemory(ledger, session, onNotice);

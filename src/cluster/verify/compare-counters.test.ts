@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { sketchClusterState, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
-import type { ObservedReplica, ObservedStream, Sample } from "../state/cluster-state.ts";
+import { sketchClusterState, sketchProbe, sketchStream } from "../../../test/support/sketch-cluster.ts";
+import type { ObservedReplica, ObservedStream, Probe } from "../state/cluster-state.ts";
 import { compareCounters } from "./compare-counters.ts";
 import type { VerifiedStream } from "./verified-stream.ts";
 
@@ -13,11 +13,11 @@ const replica = (server: string, lastSeq = 10, messages = lastSeq, lost = 0): Ob
   leader: "n1",
 });
 
-function look(replicas: ObservedStream["replicas"], changes: Partial<ObservedStream> = {}, servers = three): Sample {
+function probeOf(replicas: ObservedStream["replicas"], changes: Partial<ObservedStream> = {}, servers = three): Probe {
   const stream = sketchStream("S", { peers: ["+n1", "+n2", "+n3"], leader: "n1" });
-  return sketchSample(servers, [{ ...stream, replicas, ...changes }]);
+  return sketchProbe(servers, [{ ...stream, replicas, ...changes }]);
 }
-function compare(later: Sample, earlier: Sample | null = later): VerifiedStream {
+function compare(later: Probe, earlier: Probe | null = later): VerifiedStream {
   const stream = later.accounts[0]?.streams[0];
   assert.ok(stream);
   return compareCounters(sketchClusterState(later, earlier), stream);
@@ -27,47 +27,47 @@ const verdicts = ({ replicas }: VerifiedStream): object =>
 
 describe("compareCounters", () => {
   it("proves equal counters, but not equal content", () => {
-    const found = compare(look(three.map((name) => replica(name))));
+    const found = compare(probeOf(three.map((name) => replica(name))));
     assert.equal(found.verdict, "proven");
     assert.equal(found.content, null);
     assert.deepEqual(verdicts(found), { n1: "proven", n2: "proven", n3: "proven" });
   });
 
-  it("finds a replica whose counters differ in both looks", () => {
-    const found = compare(look([replica("n1"), replica("n2", 10, 9), replica("n3")]));
+  it("finds a replica whose counters differ in both probes", () => {
+    const found = compare(probeOf([replica("n1"), replica("n2", 10, 9), replica("n3")]));
     assert.equal(found.verdict, "damaged");
     assert.equal(found.reason, "n2 has 9 messages, but its leader has 10");
     assert.deepEqual(verdicts(found), { n1: "proven", n2: "damaged", n3: "proven" });
   });
 
-  it("does not prove a stream from one look, or while its counters change", () => {
-    const whole = look(three.map((name) => replica(name)));
-    const off = (by: number): Sample => look([replica("n1"), replica("n2", 10, 10 - by), replica("n3")]);
+  it("does not prove a stream from one probe, or while its counters change", () => {
+    const whole = probeOf(three.map((name) => replica(name)));
+    const off = (by: number): Probe => probeOf([replica("n1"), replica("n2", 10, 10 - by), replica("n3")]);
     assert.equal(compare(off(1), whole).verdict, "unproven");
     assert.equal(compare(off(1), null).verdict, "unproven");
     assert.equal(compare(off(1), off(2)).verdict, "unproven");
   });
 
   it("finds a follower that has more than its leader, and lost messages", () => {
-    const ahead = compare(look([replica("n1", 0), replica("n2", 500), replica("n3", 0)]));
+    const ahead = compare(probeOf([replica("n1", 0), replica("n2", 500), replica("n3", 0)]));
     assert.equal(ahead.reason, "n2 ends at 500, but its leader n1 at 0");
-    const lost = compare(look([replica("n1"), replica("n2"), replica("n3", 10, 10, 3)]), null);
+    const lost = compare(probeOf([replica("n1"), replica("n2"), replica("n3", 10, 10, 3)]), null);
     assert.equal(lost.reason, "n3 reports that 3 of its messages are lost");
   });
 
-  it("finds a server that answers but lacks its replica in both looks", () => {
-    const found = compare(look([replica("n1"), replica("n2")]));
+  it("finds a server that answers but lacks its replica in both probes", () => {
+    const found = compare(probeOf([replica("n1"), replica("n2")]));
     assert.equal(found.reason, "n3 answers, but has no replica of it");
-    assert.equal(compare(look([replica("n1"), replica("n2")]), null).verdict, "unproven");
+    assert.equal(compare(probeOf([replica("n1"), replica("n2")]), null).verdict, "unproven");
   });
 
   it("does not prove a stream with a silent server, with no or two leaders, or without the system account", () => {
-    const silent = compare(look([replica("n1"), replica("n2")], {}, ["n1", "n2", "!n3"]));
+    const silent = compare(probeOf([replica("n1"), replica("n2")], {}, ["n1", "n2", "!n3"]));
     assert.equal(silent.verdict, "unproven");
     assert.match(silent.reason, /^n3 did not report its replica/);
     const all = three.map((name) => replica(name));
-    assert.match(compare(look(all, { leader: null })).reason, /it has no leader/);
-    assert.match(compare(look(all, { claimants: ["n1", "n2"] })).reason, /both claim to lead/);
-    assert.match(compare(look({ unseen: "no-system-credential" })).reason, /system account/);
+    assert.match(compare(probeOf(all, { leader: null })).reason, /it has no leader/);
+    assert.match(compare(probeOf(all, { claimants: ["n1", "n2"] })).reason, /both claim to lead/);
+    assert.match(compare(probeOf({ unseen: "no-system-credential" })).reason, /system account/);
   });
 });

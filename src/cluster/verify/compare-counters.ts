@@ -6,13 +6,13 @@ import {
   replicaDifferences,
   replicaOn,
 } from "../diagnose/replica-differences.ts";
-import type { ClusterState, ObservedStream, Sample } from "../state/cluster-state.ts";
+import type { ClusterState, ObservedStream, Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { streamIn } from "../state/stream-in.ts";
 import { type VerifiedReplica, type VerifiedStream, worstOf } from "./verified-stream.ts";
 
 /**
- * Compares the replicas of a stream by their counters, in two looks, because messages in flight make them differ for a
+ * Compares the replicas of a stream by their counters, in two probes, because messages in flight make them differ for a
  * moment. Equal counters do not prove equal content, but a lasting difference means a loss. Pure.
  */
 export function compareCounters(clusterState: ClusterState, seen: ObservedStream): VerifiedStream {
@@ -61,14 +61,14 @@ function judgeReplica(
   server: string,
   stream: ObservedStream,
   before: ObservedStream | undefined,
-  sample: Sample,
+  probe: Probe,
 ): VerifiedReplica {
   const own = replicaOn(stream, server);
   const leader = leaderOf(stream);
   const differences = replicaDifferences(before, stream).filter(({ replica }) => replica === own);
   const counters = differences.map(differenceText);
-  // The server of a new replica may hold nothing of it for a moment, so both looks must show that it is missing.
-  if (!own && leader && answers(sample, server) && before && !replicaOn(before, server)) {
+  // The server of a new replica may hold nothing of it for a moment, so both probes must show that it is missing.
+  if (!own && leader && answers(probe, server) && before && !replicaOn(before, server)) {
     counters.push("answers, but has no replica of it");
   }
   const settled = isAbreast(stream, server) && (!own || !leader || isLikeLeader(own, leader));
@@ -94,8 +94,8 @@ function peersOf({ peers, leader }: ObservedStream): readonly string[] {
   return named.length > 0 || led === null ? named : [led];
 }
 
-function answers(sample: Sample, server: string): boolean {
-  return sample.servers.some(({ name, answers }) => name === server && answers === true);
+function answers(probe: Probe, server: string): boolean {
+  return probe.servers.some(({ name, answers }) => name === server && answers === true);
 }
 
 /** Whether a follower has everything that its leader has, except messages in flight. True if that is not known. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { sketchClusterState, sketchSample, sketchServer, sketchStream } from "../../../test/support/sketch-cluster.ts";
+import { sketchClusterState, sketchProbe, sketchServer, sketchStream } from "../../../test/support/sketch-cluster.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
 import { repairSteps } from "./repair-steps.ts";
 import type { Verdict, VerifiedReplica, VerifiedStream } from "./verified-stream.ts";
@@ -28,8 +28,8 @@ function clusterState(version = "2.15.1", storage: "file" | "memory" = "file", s
   const stream = sketchStream("S", { peers: ["+n1", "+n2", "+n3"], leader: "n1" });
   assert.ok("replicas" in stream.config);
   const config = { ...stream.config, storage };
-  const sample = sketchSample(servers, [{ ...stream, config }]);
-  return sketchClusterState({ ...sample, servers: servers.map((name) => sketchServer(name, { version })) });
+  const probe = sketchProbe(servers, [{ ...stream, config }]);
+  return sketchClusterState({ ...probe, servers: servers.map((name) => sketchServer(name, { version })) });
 }
 
 describe("cureOf", () => {

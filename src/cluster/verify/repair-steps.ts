@@ -3,7 +3,7 @@ import { nameList } from "../../text.ts";
 import { candidates } from "../plan/candidates.ts";
 import { defaultThresholds, noWords } from "../plan/plan-request.ts";
 import { viewOf } from "../plan/view.ts";
-import type { ClusterState, ObservedStream, Sample } from "../state/cluster-state.ts";
+import type { ClusterState, ObservedStream, Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { emptyLedger, streamKey } from "../state/ledger.ts";
 import { quorumOf } from "../state/quorum.ts";
@@ -73,7 +73,7 @@ export function repairSteps(verified: VerifiedStream, { later }: ClusterState): 
 }
 
 /** A server that could take a replica; null: none can. */
-function takerOf({ account, stream }: VerifiedStream, later: Sample): string | null {
+function takerOf({ account, stream }: VerifiedStream, later: Probe): string | null {
   const clusterState: ClusterState = { format: "relight-cluster-picture", formatVersion: 1, earlier: later, later };
   const request = { ledger: emptyLedger, backups: [], words: noWords, thresholds: defaultThresholds };
   const view = viewOf({ ...request, clusterState, now: later.takenAt });

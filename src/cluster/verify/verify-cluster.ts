@@ -2,7 +2,7 @@ import { isRelightError, RelightError } from "../../errors.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { byAccount } from "../state/by-account.ts";
-import type { ClusterState, ObservedStream, Sample } from "../state/cluster-state.ts";
+import type { ClusterState, ObservedStream, Probe } from "../state/cluster-state.ts";
 import { allStreams } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { compareCounters } from "./compare-counters.ts";
@@ -11,7 +11,7 @@ import { type Verdict, type VerifiedStream, worstOf } from "./verified-stream.ts
 import { verifyStream } from "./verify-stream.ts";
 
 export interface VerifyClusterOptions {
-  /** Two looks. One is enough if the content is read. */
+  /** Two probes. One is enough if the content is read. */
   readonly clusterState: ClusterState;
   /** The streams to verify: "ORDERS", or "APP/ORDERS" if several accounts have one. Empty: all. */
   readonly streams: readonly string[];
@@ -64,8 +64,8 @@ export async function verifyCluster(options: VerifyClusterOptions): Promise<Veri
 }
 
 /** The streams with these names, or all. Throws STREAM_NOT_FOUND for an unknown name. */
-export function chosenStreams(look: Sample, wanted: readonly string[]): readonly ObservedStream[] {
-  const all = allStreams(look);
+export function chosenStreams(probe: Probe, wanted: readonly string[]): readonly ObservedStream[] {
+  const all = allStreams(probe);
   if (wanted.length === 0) return all;
   const fits = ({ account, name }: ObservedStream, word: string): boolean =>
     word === name || word === `${account}/${name}`;

@@ -124,7 +124,7 @@ function withContent(
   };
 }
 
-/** True if nothing was published, removed or elected between two looks. Then the differences are real. */
+/** True if nothing was published, removed or elected between two probes. Then the differences are real. */
 function isUnchanged(before: StreamInfo, after: StreamInfo): boolean {
   const { state: a } = before;
   const { state: b } = after;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { sketchClusterState, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
+import { sketchClusterState, sketchProbe, sketchStream } from "../../../test/support/sketch-cluster.ts";
 import type { ObservedStream, StreamCounters } from "../state/cluster-state.ts";
 import { compareCounters } from "./compare-counters.ts";
 import type { VerifiedStream } from "./verified-stream.ts";
@@ -21,7 +21,7 @@ function counted(...ends: readonly number[]): VerifiedStream {
     { peers: ["+n1", "+n2", "+n3"], leader: "n1" },
     { replicas, state: replicas[0]?.state ?? assert.fail() },
   );
-  return compareCounters(sketchClusterState(sketchSample(three, [stream])), stream);
+  return compareCounters(sketchClusterState(sketchProbe(three, [stream])), stream);
 }
 
 describe("a stream whose content cannot be read", () => {

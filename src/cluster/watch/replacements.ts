@@ -40,7 +40,7 @@ export class Replacements {
     this.#options = options;
   }
 
-  /** Called at every look, because a server's addresses must be known before it dies. */
+  /** Called at every probe, because a server's addresses must be known before it dies. */
   async learn(system: NatsConnection | undefined): Promise<void> {
     if (this.#request.auto && system) await this.#addresses.learn(system);
   }

@@ -1,4 +1,4 @@
-import type { Sample } from "../state/cluster-state.ts";
+import type { Probe } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
 
 /**
@@ -6,36 +6,36 @@ import { isKnown } from "../state/known.ts";
  * was last asked but not when it died.
  */
 export interface Sightings {
-  /** When the last look was taken; null: none was. RFC 3339. */
-  readonly lookedAt: string | null;
+  /** When the last probe was taken; null: none was. RFC 3339. */
+  readonly probedAt: string | null;
   readonly servers: ReadonlyMap<string, ServerSightings>;
 }
 
 export interface ServerSightings {
-  /** The last look in which it answered; null: it has not since the watch began. */
+  /** The last probe in which it answered; null: it has not since the watch began. */
   readonly answeredAt: string | null;
-  /** The first look since which it has not answered in any; null: it answered in the last one. */
+  /** The first probe since which it has not answered in any; null: it answered in the last one. */
   readonly silentSince: string | null;
 }
 
-export const noSightings: Sightings = { lookedAt: null, servers: new Map() };
+export const noSightings: Sightings = { probedAt: null, servers: new Map() };
 
-/** After a gap of this length between looks, in ms, a server may have been up in between: its silence starts again. */
+/** After a gap of this length between probes, in ms, a server may have been up in between: its silence starts again. */
 export const blindMs = 60_000;
 
 /**
- * Adds a look. If it saw no servers at all, for example because the connection was lost, every silence starts again.
+ * Adds a probe. If it saw no servers at all, for example because the connection was lost, every silence starts again.
  * Pure.
  */
-export function noteSightings(sightings: Sightings, sample: Sample): Sightings {
-  const { takenAt, sight } = sample;
+export function noteSightings(sightings: Sightings, probe: Probe): Sightings {
+  const { takenAt, sight } = probe;
   if (!isKnown(sight.system)) {
     const servers = [...sightings.servers].map(([name, one]) => [name, { ...one, silentSince: null }] as const);
     return { ...sightings, servers: new Map(servers) };
   }
-  const blind = sightings.lookedAt === null || Date.parse(takenAt) - Date.parse(sightings.lookedAt) > blindMs;
+  const blind = sightings.probedAt === null || Date.parse(takenAt) - Date.parse(sightings.probedAt) > blindMs;
   const servers = new Map(sightings.servers);
-  for (const { name, answers } of sample.servers) {
+  for (const { name, answers } of probe.servers) {
     const known = servers.get(name);
     const answered = isKnown(answers) && answers;
     const since = blind ? null : (known?.silentSince ?? null);
@@ -44,5 +44,5 @@ export function noteSightings(sightings: Sightings, sample: Sample): Sightings {
       silentSince: answered ? null : (since ?? takenAt),
     });
   }
-  return { lookedAt: takenAt, servers };
+  return { probedAt: takenAt, servers };
 }

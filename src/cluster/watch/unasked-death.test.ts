@@ -34,7 +34,7 @@ const rows: readonly UnaskedRow[] = [
     against: ["not-silent-enough"],
   },
   {
-    story: "UN-04: not for a server that answered in the last look",
+    story: "UN-04: not for a server that answered in the last probe",
     sightings: { silentSince: null },
     against: ["not-silent-enough"],
   },

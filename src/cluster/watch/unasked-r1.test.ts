@@ -64,7 +64,7 @@ const rows: readonly UnaskedRow[] = [
     situation: {
       ...withLostR1(),
       backups: [backup("ONE")],
-      later: (sample) => ({ ...sample, sight: { ...sample.sight, account: "OTHER" } }),
+      later: (probe) => ({ ...probe, sight: { ...probe.sight, account: "OTHER" } }),
     },
     against: ["account"],
   },

@@ -59,11 +59,11 @@ const rows: readonly UnaskedRow[] = [
     against: [],
   },
   {
-    story: "UN-08: not unless both looks list the streams of every account",
+    story: "UN-08: not unless both probes list the streams of every account",
     situation: {
-      earlier: (sample) => ({
-        ...sample,
-        accounts: sample.accounts.map((account) => ({ ...account, inventory: { unseen: "no-answer" } as const })),
+      earlier: (probe) => ({
+        ...probe,
+        accounts: probe.accounts.map((account) => ({ ...account, inventory: { unseen: "no-answer" } as const })),
       }),
     },
     against: ["inventory"],

@@ -71,7 +71,7 @@ const kinds: ReadonlySet<PlanStep["kind"]> = new Set([
 /** How many living members the meta group must keep: with two, the next failure would cost the quorum. */
 const leastMembers = 3;
 
-/** The longest time between the last look at an R1 stream and the last answer of its server, in ms. */
+/** The longest time between the last probe at an R1 stream and the last answer of its server, in ms. */
 const baselineMs = 30_000;
 
 /**

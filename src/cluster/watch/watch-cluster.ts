@@ -4,10 +4,10 @@ import { announcedServers } from "../../jetstream/connection/announced-servers.t
 import { clusterStatus } from "../diagnose/cluster-status.ts";
 import { mergeLedgerFile } from "../ledger/ledger-file.ts";
 import { observeCluster } from "../observe/observe-cluster.ts";
-import { SampleTrail } from "../observe/sample-trail.ts";
+import { ProbeHistory } from "../observe/probe-history.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
 import { defaultThresholds, noWords, type PlanRequest } from "../plan/plan-request.ts";
-import type { ClusterState, Sample } from "../state/cluster-state.ts";
+import type { ClusterState, Probe } from "../state/cluster-state.ts";
 import { isKnown, isUnknown } from "../state/known.ts";
 import { emptyLedger, type Ledger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
@@ -49,14 +49,14 @@ class Watch implements AsyncDisposable {
   readonly #replacements: Replacements;
   readonly #began = Date.now();
   #connections: WatchConnections | null;
-  readonly #trail = new SampleTrail();
+  readonly #history = new ProbeHistory();
   #sightings = noSightings;
   #things: readonly WatchedThing[] | null = null;
   #proposed = "";
   /** The client URLs that the cluster announced. The given servers may be the ones that die. */
   #told: readonly string[] = [];
   #lostAt: number | null = null;
-  #looks = 0;
+  #probes = 0;
   readonly #troubles = new Set<string>();
   /** Why the ledger could not be written. Empty if it could. */
   #unwritten = "";
@@ -79,7 +79,7 @@ class Watch implements AsyncDisposable {
       const began = Date.now();
       try {
         const connections = await this.#open();
-        if (connections !== null) cutOff = await this.#look(connections);
+        if (connections !== null) cutOff = await this.#probe(connections);
         const next = connections === null ? retryMs : this.#request.intervalMs;
         await sleep(Math.max(0, began + next - Date.now()), undefined, { signal });
       } catch (error) {
@@ -87,7 +87,7 @@ class Watch implements AsyncDisposable {
       }
     }
     const seconds = (Date.now() - this.#began) / 1000;
-    return { looks: this.#looks, seconds, recoveries: this.#replacements.outcomes, cutOff };
+    return { probes: this.#probes, seconds, recoveries: this.#replacements.outcomes, cutOff };
   }
 
   /** Returns the connections, and replaces them if they were closed for good. Null if no connection is possible now. */
@@ -111,23 +111,23 @@ class Watch implements AsyncDisposable {
   }
 
   /** Looks once and acts on it. Returns true if the watch was ended during a recovery. */
-  async #look(connections: WatchConnections): Promise<boolean> {
+  async #probe(connections: WatchConnections): Promise<boolean> {
     const { account, system } = connections;
     const others = connections.others?.map(({ api }) => api);
     const { signal } = this.#options;
-    const last = this.#trail.last;
-    const sample = await observeCluster({ account, others, system, earlier: last, brief: last !== undefined, signal });
-    this.#looks += 1;
-    this.#sightings = noteSightings(this.#sightings, sample);
-    if (isSilent(sample, connections)) {
-      const { system: seen } = sample.sight;
+    const last = this.#history.last;
+    const probe = await observeCluster({ account, others, system, earlier: last, brief: last !== undefined, signal });
+    this.#probes += 1;
+    this.#sightings = noteSightings(this.#sightings, probe);
+    if (isSilent(probe, connections)) {
+      const { system: seen } = probe.sight;
       this.#lost(isUnknown(seen) && system ? (seen.detail ?? "no server answers") : "JetStream does not answer");
       return false;
     }
     this.#found();
     await this.#replacements.learn(system);
-    const clusterState = this.#trail.clusterState(sample);
-    this.#trail.add(sample);
+    const clusterState = this.#history.clusterState(probe);
+    this.#history.add(probe);
     const ledger = await this.#remember(clusterState, system !== undefined);
     const status = clusterStatus(clusterState, ledger ?? undefined);
     const things = watchedThings(status);
@@ -135,9 +135,9 @@ class Watch implements AsyncDisposable {
     this.#things = things;
     const planned = await this.#planned(clusterState, ledger, system !== undefined);
     const proposal = planned && (await this.#propose(planned));
-    const at = sample.takenAt;
+    const at = probe.takenAt;
     if (changes.length > 0) this.#say({ kind: "changed", at, changes });
-    this.#say({ kind: "looked", status, clusterState, proposal });
+    this.#say({ kind: "probed", status, clusterState, proposal });
     if (proposal === null || planned === null) return false;
     const signature = proposalSignature(proposal);
     if (signature !== this.#proposed) this.#say({ kind: "proposed", at, proposal });
@@ -147,7 +147,7 @@ class Watch implements AsyncDisposable {
       backups: this.#backups.paths,
     });
     if (acted === null) return false;
-    this.#trail.clear();
+    this.#history.clear();
     return acted.status === "cancelled";
   }
 
@@ -164,7 +164,7 @@ class Watch implements AsyncDisposable {
       this.#unwritten = "";
       return merged;
     } catch (error) {
-      if (this.#looks === 1) throw error;
+      if (this.#probes === 1) throw error;
       const { message, hint } = asRelightError(error);
       if (message !== this.#unwritten)
         this.#say({ kind: "trouble", at: new Date().toISOString(), text: message, hint });
@@ -235,7 +235,7 @@ function isClosed({ system, account }: WatchConnections): boolean {
 }
 
 /** True if nobody answers on these connections. Either the connection is lost or the cluster is. */
-function isSilent({ sight, accounts }: Sample, { system }: WatchConnections): boolean {
+function isSilent({ sight, accounts }: Probe, { system }: WatchConnections): boolean {
   if (system) return !isKnown(sight.system);
   return accounts.every(({ inventory }) => !isKnown(inventory));
 }

@@ -24,7 +24,7 @@ export interface WatchRequest {
   readonly first: WatchConnections;
   /** Opens new connections after the old ones were closed for good. Also tries the announced servers. */
   readonly open: (told: readonly string[]) => Promise<WatchConnections>;
-  /** The time between the starts of two looks. */
+  /** The time between the starts of two probes. */
   readonly intervalMs: number;
   /** How long a server must be silent to count as gone, for proposals and for automatic steps. */
   readonly goneAfterMs: number;
@@ -53,9 +53,9 @@ export interface Proposal {
 }
 
 export type WatchEvent =
-  /** Sent after every look. `proposal` is null without the system account, and until two looks are far enough apart. */
+  /** Sent after every probe. `proposal` is null without the system account, and until two probes are far enough apart. */
   | {
-      readonly kind: "looked";
+      readonly kind: "probed";
       readonly status: ClusterStatus;
       readonly clusterState: ClusterState;
       readonly proposal: Proposal | null;
@@ -77,7 +77,7 @@ export type WatchEvent =
 
 /** The result of a watch. */
 export interface WatchSummary {
-  readonly looks: number;
+  readonly probes: number;
   readonly seconds: number;
   /** The automatic recoveries, in order. */
   readonly recoveries: readonly RecoveryOutcome[];

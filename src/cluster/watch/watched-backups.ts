@@ -4,7 +4,7 @@ import { coversOfCluster } from "../apply/covers-of-cluster.ts";
 import { proveCovers } from "../apply/prove-covers.ts";
 import { type BackupCovers, readBackupCovers } from "../apply/read-backup-covers.ts";
 import type { BackupCover } from "../plan/plan-request.ts";
-import type { Sample } from "../state/cluster-state.ts";
+import type { Probe } from "../state/cluster-state.ts";
 
 /** How old the backups' data may be while they matter, in ms. New backups may be made during a watch. */
 const youngMs = 30_000;
@@ -33,7 +33,7 @@ export class WatchedBackups {
   }
 
   /** The usable backups of this cluster. If reading them fails, there are none for now. */
-  async covers(sample: Sample): Promise<readonly BackupCover[]> {
+  async covers(probe: Probe): Promise<readonly BackupCover[]> {
     if (this.wanted && Date.now() - this.#readAt > youngMs) {
       try {
         await this.open();
@@ -44,7 +44,7 @@ export class WatchedBackups {
         this.#onTrouble(message, hint);
       }
     }
-    const { covers, refused } = coversOfCluster(await proveCovers(this.#found, sample), sample);
+    const { covers, refused } = coversOfCluster(await proveCovers(this.#found, probe), probe);
     for (const text of refused) {
       this.#onTrouble(`not counted as a backup: ${text}`, "Make a new backup with: relight account backup.");
     }

@@ -1,27 +1,27 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { type PeerSketch, sketchPeer, sketchSample, sketchStream } from "../../../test/support/sketch-cluster.ts";
+import { type PeerSketch, sketchPeer, sketchProbe, sketchStream } from "../../../test/support/sketch-cluster.ts";
 import { clusterStatus } from "../diagnose/cluster-status.ts";
-import type { ObservedStream, Sample } from "../state/cluster-state.ts";
+import type { ObservedStream, Probe } from "../state/cluster-state.ts";
 import { type WatchedThing, watchedChanges, watchedThings } from "./watched-things.ts";
 
 const orders = (...peers: readonly PeerSketch[]): ObservedStream =>
   sketchStream("ORDERS", { peers, leader: "n1", replicas: 3 });
 const whole = orders("+n1", "+n2", "+n3");
-const things = (later: Sample, earlier: Sample | null = null): readonly WatchedThing[] =>
+const things = (later: Probe, earlier: Probe | null = null): readonly WatchedThing[] =>
   watchedThings(clusterStatus({ format: "relight-cluster-picture", formatVersion: 1, earlier, later }));
 const names = ["n1", "n2", "n3"];
-const well = sketchSample(names, [whole]);
+const well = sketchProbe(names, [whole]);
 const changes = (before: readonly WatchedThing[] | null, now: readonly WatchedThing[]): readonly string[] =>
   watchedChanges(before, now).map(({ subject, name, was, light, vanished }) => {
     return `${subject} ${name} ${was} ${vanished ? "vanished" : light}`;
   });
 
 describe("what a watch reports", () => {
-  it("WA-03: is nothing while all stays well, and in the first look everything that is not well", () => {
+  it("WA-03: is nothing while all stays well, and in the first probe everything that is not well", () => {
     assert.deepEqual(changes(null, things(well)), []);
     assert.deepEqual(changes(things(well), things(well)), []);
-    const short = sketchSample(["n1", "n2", "!n3"], [orders("+n1", "+n2", "-n3")]);
+    const short = sketchProbe(["n1", "n2", "!n3"], [orders("+n1", "+n2", "-n3")]);
     assert.deepEqual(changes(null, things(short)), [
       "meta meta null yellow",
       "server n3 null red",
@@ -30,7 +30,7 @@ describe("what a watch reports", () => {
   });
 
   it("WA-03: is each change once, also when things are well again", () => {
-    const short = things(sketchSample(["n1", "n2", "!n3"], [orders("+n1", "+n2", "-n3")]));
+    const short = things(sketchProbe(["n1", "n2", "!n3"], [orders("+n1", "+n2", "-n3")]));
     const first = ["meta meta green yellow", "server n3 green red", "stream APP/ORDERS green yellow"];
     assert.deepEqual(changes(things(well), short), first);
     assert.deepEqual(changes(short, short), []);
@@ -39,13 +39,13 @@ describe("what a watch reports", () => {
 
   it("WA-03: is not a reason in which only the time differs", () => {
     const dead = (seenAt: string, activeMs: number): readonly WatchedThing[] => {
-      const sample = sketchSample(["n1", "n2", "!n3"], [whole]);
+      const probe = sketchProbe(["n1", "n2", "!n3"], [whole]);
       const silent = { ...sketchPeer("-n3"), standing: { current: false, offline: false, activeMs, lag: 0 } };
-      assert.ok("peers" in sample.meta);
+      assert.ok("peers" in probe.meta);
       return things({
-        ...sample,
-        servers: sample.servers.map((one) => (one.name === "n3" ? { ...one, lastSeen: seenAt } : one)),
-        meta: { ...sample.meta, peers: [sketchPeer("+n1"), sketchPeer("+n2"), silent] },
+        ...probe,
+        servers: probe.servers.map((one) => (one.name === "n3" ? { ...one, lastSeen: seenAt } : one)),
+        meta: { ...probe.meta, peers: [sketchPeer("+n1"), sketchPeer("+n2"), silent] },
       });
     };
     const before = dead("2026-01-01T00:00:00Z", 12_000);
@@ -56,14 +56,14 @@ describe("what a watch reports", () => {
     assert.deepEqual(changes(before, dead("2026-01-01T00:00:05Z", 17_000)), []);
   });
 
-  it("WA-04: is a replica that is behind in two looks, not in one", () => {
-    const lagging = sketchSample(names, [orders("+n1", "+n2", "~n3")]);
+  it("WA-04: is a replica that is behind in two probes, not in one", () => {
+    const lagging = sketchProbe(names, [orders("+n1", "+n2", "~n3")]);
     assert.deepEqual(changes(things(well), things(lagging, well)), []);
     assert.deepEqual(changes(things(well), things(lagging, lagging)), ["stream APP/ORDERS green yellow"]);
   });
 
   it("WA-03: is a stream that is new or has vanished", () => {
-    const none = things(sketchSample(names, []));
+    const none = things(sketchProbe(names, []));
     assert.deepEqual(changes(none, things(well)), ["stream APP/ORDERS null green"]);
     assert.deepEqual(changes(things(well), none), ["stream APP/ORDERS green vanished"]);
   });

@@ -39,7 +39,7 @@ function ofStream(status: StreamStatus): WatchedThing {
   const thing = { subject: "stream", name: `${account}/${stream}`, light, reason } as const;
   const silent = light === "red" ? status.leaderlessConsumers : [];
   const healthy = stateOf("healthy", null, silent);
-  // A busy stream often has a replica that is behind in just one look.
+  // A busy stream often has a replica that is behind in just one probe.
   const passing = state === "short" && down.length === 0 && behind.length > 0 && settled !== true && light === "yellow";
   if (passing) return { ...thing, light: "green", state: healthy };
   return { ...thing, state: state === "healthy" ? healthy : stateOf(state, null, [...down, ...behind]) };
@@ -48,7 +48,7 @@ function ofStream(status: StreamStatus): WatchedThing {
 const stateOf = (state: string, detail: string | null, names: readonly string[]): string =>
   [state, detail ?? "", ...names].join(" ");
 
-/** What changed since the look before. Of the first look: what is not well. Pure. */
+/** What changed since the probe before. Of the first probe: what is not well. Pure. */
 export function watchedChanges(
   before: readonly WatchedThing[] | null,
   now: readonly WatchedThing[],

@@ -14,7 +14,7 @@ import { readContent, type StreamContent } from "../stream-content.ts";
 import type { DrillEvent, DrillReport, DrillStep, LostReplica } from "./drill-report.ts";
 import { openDrillSessions } from "./drill-sessions.ts";
 import { drillStreams, publish } from "./drill-streams.ts";
-import { lookUntilMissed } from "./missed-server.ts";
+import { probeUntilMissed } from "./missed-server.ts";
 import { recoverDrill } from "./recover-drill.ts";
 
 export interface DrillOptions {
@@ -103,7 +103,7 @@ async function runDrill(options: DrillOptions): Promise<DrillReport> {
     added.set(stream.name, await publish(api.connection, stream, { from, count: writtenMeanwhile, signal }));
     onEvent({ kind: "written", stream: stream.name, messages: writtenMeanwhile });
   }
-  const earlier = await lookUntilMissed({ account: api, system: sessions.system }, victim, signal);
+  const earlier = await probeUntilMissed({ account: api, system: sessions.system }, victim, signal);
   const missed = secondsSince(killed);
   onEvent({ kind: "missed", server: victim, seconds: missed, waitMs: defaultGapMs });
   await pause(defaultGapMs - (Date.now() - Date.parse(earlier.takenAt)), signal);

@@ -16,7 +16,7 @@ export type DrillEvent =
   | { readonly kind: "backed-up"; readonly streams: number; readonly bytes: number; readonly seconds: number }
   | { readonly kind: "killed"; readonly server: string; readonly lost: readonly LostReplica[] }
   | { readonly kind: "written"; readonly stream: string; readonly messages: number }
-  /** The cluster noticed that the server is down. `waitMs`: time until the second look. */
+  /** The cluster noticed that the server is down. `waitMs`: time until the second probe. */
   | { readonly kind: "missed"; readonly server: string; readonly seconds: number; readonly waitMs: number }
   | { readonly kind: "declared-gone"; readonly server: string }
   | { readonly kind: "step"; readonly step: DrillStep }

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type ObserveOptions, observeCluster } from "../../cluster/observe/observe-cluster.ts";
-import type { Sample } from "../../cluster/state/cluster-state.ts";
+import type { Probe } from "../../cluster/state/cluster-state.ts";
 import { isKnown, knownOr } from "../../cluster/state/known.ts";
 import { RelightError } from "../../errors.ts";
 
@@ -11,11 +11,11 @@ const patienceMs = 60_000;
  * quorum must no longer call it current, which takes ten seconds. Throws SERVER_START_FAILED if that does not happen,
  * and CANCELLED.
  */
-export async function lookUntilMissed(options: ObserveOptions, server: string, signal: AbortSignal): Promise<Sample> {
+export async function probeUntilMissed(options: ObserveOptions, server: string, signal: AbortSignal): Promise<Probe> {
   const until = Date.now() + patienceMs;
   for (;;) {
-    const sample = await observeCluster({ ...options, signal });
-    if (misses(sample, server)) return sample;
+    const probe = await observeCluster({ ...options, signal });
+    if (misses(probe, server)) return probe;
     if (Date.now() > until) {
       throw new RelightError(
         "SERVER_START_FAILED",
@@ -26,7 +26,7 @@ export async function lookUntilMissed(options: ObserveOptions, server: string, s
   }
 }
 
-function misses({ servers, meta }: Sample, server: string): boolean {
+function misses({ servers, meta }: Probe, server: string): boolean {
   const silent = servers.some(({ name, answers }) => name === server && knownOr(answers, true) === false);
   if (!silent || !isKnown(meta) || meta.leader === null || meta.leader === server) return false;
   const member = knownOr(meta.peers, []).find(({ name }) => name === server);

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { recoverCluster } from "../../cluster/apply/recover-cluster.ts";
 import { noWords } from "../../cluster/plan/plan-request.ts";
-import type { Sample } from "../../cluster/state/cluster-state.ts";
+import type { Probe } from "../../cluster/state/cluster-state.ts";
 import type { DrillStep } from "./drill-report.ts";
 import type { DrillSessions } from "./drill-sessions.ts";
 
@@ -16,8 +16,8 @@ export interface DrillRecovery {
   readonly directory: string;
   /** The server that will not come back. */
   readonly gone: string;
-  /** A look taken when the server was already silent. */
-  readonly earlier: Sample;
+  /** A probe taken when the server was already silent. */
+  readonly earlier: Probe;
   readonly tool: string;
   readonly signal: AbortSignal;
   readonly onStep: (step: DrillStep) => void;

@@ -15,7 +15,7 @@ import { readClusterState } from "../../../src/cluster/observe/read-cluster-stat
 import type { ClusterPlan } from "../../../src/cluster/plan/cluster-plan.ts";
 import { planCluster } from "../../../src/cluster/plan/plan-cluster.ts";
 import { defaultThresholds, noWords, type OperatorWords } from "../../../src/cluster/plan/plan-request.ts";
-import type { Sample } from "../../../src/cluster/state/cluster-state.ts";
+import type { Probe } from "../../../src/cluster/state/cluster-state.ts";
 import { isKnown, knownOr } from "../../../src/cluster/state/known.ts";
 import { LocalCluster, type LocalClusterOptions } from "../../../src/drill/servers/local-cluster.ts";
 import type { Tolerances } from "../compare-streams.ts";
@@ -154,9 +154,9 @@ export class RecoveryScene implements AsyncDisposable {
     this.#backups.push(backup);
   }
 
-  /** Looks until the meta leader reports these servers as offline or not current. The sample contains its report. */
-  async missed(...names: readonly string[]): Promise<Sample> {
-    return await this.sample(({ meta, servers }) => {
+  /** Probes until the meta leader reports these servers as offline or not current. The probe contains its report. */
+  async missed(...names: readonly string[]): Promise<Probe> {
+    return await this.probe(({ meta, servers }) => {
       const silent = names.every((name) => servers.some((one) => one.name === name && one.answers === false));
       if (!silent || !isKnown(meta) || meta.leader === null) return false;
       const peers = knownOr(meta.peers, []);
@@ -167,10 +167,10 @@ export class RecoveryScene implements AsyncDisposable {
     });
   }
 
-  /** Looks until the sample is right. */
-  async sample(right: (sample: Sample) => boolean = () => true, ...names: readonly string[]): Promise<Sample> {
+  /** Probes until the result is right. */
+  async probe(right: (probe: Probe) => boolean = () => true, ...names: readonly string[]): Promise<Probe> {
     await using connections = await this.open(...names);
-    let earlier: Sample | undefined;
+    let earlier: Probe | undefined;
     return await eventually(async () => {
       earlier = await observeCluster({ account: connections.session.api, system: connections.system, earlier });
       assert.ok(right(earlier), `never seen so: ${JSON.stringify(earlier.meta)}`);
@@ -181,7 +181,7 @@ export class RecoveryScene implements AsyncDisposable {
   /** What `relight cluster status` says about a server, once the server answers. */
   async statusOf(server: string): Promise<ServerVerdict> {
     const ledger = await readLedgerFile(this.ledger);
-    const later = await this.sample(({ servers }) =>
+    const later = await this.probe(({ servers }) =>
       servers.some(({ name, answers }) => name === server && answers === true),
     );
     const clusterState = { format: "relight-cluster-picture", formatVersion: 1, earlier: null, later } as const;
@@ -251,7 +251,7 @@ export class RecoveryScene implements AsyncDisposable {
   }
 }
 
-/** `earlier`: an earlier look, so that the first plan need not wait for a second one. */
+/** `earlier`: an earlier probe, so that the first plan need not wait for a second one. */
 export interface RecoverOptions
   extends Partial<Pick<RecoveryRequest, "earlier" | "maxWaitMs" | "thresholds" | "only">> {
   /** The nodes to connect to. Default: all running ones. */

@@ -40,10 +40,10 @@ async function restoreFrom(scene: RecoveryScene, stream: string, sources?: reado
 /** Waits until the stream has received nothing for two seconds. */
 async function settled(scene: RecoveryScene, stream: string): Promise<StreamFacts> {
   const nc = await scene.connect();
-  const look = (): Promise<StreamFacts> => jsRequest<StreamFacts>(nc, `STREAM.INFO.${stream}`);
-  for (let before = await look(); ; ) {
+  const read = (): Promise<StreamFacts> => jsRequest<StreamFacts>(nc, `STREAM.INFO.${stream}`);
+  for (let before = await read(); ; ) {
     await new Promise((resolve) => setTimeout(resolve, 2_000));
-    const now = await look();
+    const now = await read();
     if (now.state.last_seq === before.state.last_seq && now.state.messages > 300) return now;
     before = now;
   }

@@ -24,7 +24,7 @@ async function damage(scene: RecoveryScene): Promise<LocalServer> {
   const server = scene.cluster.node(await scene.loadThreeAndOne());
   const admin = await scene.administer();
   const leads = async (): Promise<boolean> => {
-    const { meta } = await scene.sample(({ meta: seen }) => isKnown(seen) && seen.leader !== null);
+    const { meta } = await scene.probe(({ meta: seen }) => isKnown(seen) && seen.leader !== null);
     return isKnown(meta) && meta.leader === server.name;
   };
   // A new leader would send its own snapshot to every server.
@@ -56,7 +56,7 @@ for (const version of ["2.9", "2.10"]) {
         assert.equal(early.outlook, "hold", JSON.stringify(early.steps));
         assert.match(early.summary, new RegExp(`more than one server may lead .*APP/THREE: .*${server.name}`));
       }
-      await scene.sample(({ accounts }) => {
+      await scene.probe(({ accounts }) => {
         const streams = accounts.flatMap((account) => account.streams);
         const one = streams.find(({ name }) => name === "ONE");
         return one !== undefined && Array.isArray(one.replicas) && one.replicas.length === 0;
@@ -70,7 +70,7 @@ for (const version of ["2.9", "2.10"]) {
       assert.deepEqual(stuck.steps, []);
       assert.equal(stuck.left[0]?.step, `ask:memory:${server.name}`);
       // 2.9 often fills the deleted replica only in part. Relight must then say so.
-      const { accounts } = await scene.sample(() => true);
+      const { accounts } = await scene.probe(() => true);
       const replicas = accounts.flatMap(({ streams }) => streams).find(({ name }) => name === "LATER")?.replicas;
       const isShort = Array.isArray(replicas) && replicas.some(({ state }) => state.messages < state.lastSeq);
       if (version === "2.9" && isShort)

@@ -32,7 +32,7 @@ describe("a cluster of 2.15 with a lost meta leader and a member that came back 
     await scene.cluster.add();
     await scene.cluster.ready();
     await scene.remember();
-    const { meta } = await scene.sample(({ meta: seen }) => isKnown(seen) && seen.leader !== null);
+    const { meta } = await scene.probe(({ meta: seen }) => isKnown(seen) && seen.leader !== null);
     const dead = (isKnown(meta) ? meta.leader : null) ?? "";
     const wiped = dead === "n1" ? "n2" : "n1";
     await Promise.all([scene.cluster.node(dead).terminate("SIGTERM"), scene.cluster.wipe(wiped)]);

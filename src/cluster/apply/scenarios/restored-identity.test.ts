@@ -25,7 +25,7 @@ for (const version of clusterVersions("2.10")) {
 
       const stateNow = async (): Promise<ClusterState> => {
         await on.elected("ORDERS");
-        return { format: "relight-cluster-picture", formatVersion: 1, earlier: null, later: await on.look() };
+        return { format: "relight-cluster-picture", formatVersion: 1, earlier: null, later: await on.probe() };
       };
       const first = await stateNow();
       const ledger = mergeLedger(emptyLedger, first);

@@ -11,13 +11,13 @@ import { isKnown } from "../../state/known.ts";
 
 /** Removes the meta leader, like an administrator who does not know that it leads. */
 async function removeLeader(scene: RecoveryScene): Promise<string> {
-  const { meta } = await scene.sample(({ meta: seen }) => isKnown(seen) && seen.leader !== null);
+  const { meta } = await scene.probe(({ meta: seen }) => isKnown(seen) && seen.leader !== null);
   const leader = isKnown(meta) ? (meta.leader ?? "") : "";
   const rest = scene.cluster.servers.map(({ name }) => name).filter((name) => name !== leader);
   // From 2.11 on, the leader that decided a removal answers it. This one is no longer the leader, so only the state
   // shows the result.
   await jsRequest(await scene.administer(...rest), "SERVER.REMOVE", { peer: leader }).catch(() => undefined);
-  await scene.sample(
+  await scene.probe(
     ({ meta: seen }) => {
       if (!isKnown(seen) || seen.leader === null || seen.leader === leader || !isKnown(seen.peers)) return false;
       return seen.peers.every(({ name }) => name !== leader);

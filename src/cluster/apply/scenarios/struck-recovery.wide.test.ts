@@ -96,7 +96,7 @@ describe("a recovery during which more goes wrong", () => {
     await on.fillOneOn(victim, "ONE");
     await on.system.request("$JS.API.META.LEADER.STEPDOWN", JSON.stringify({ placement: { preferred: leader } }));
     const leads = async (): Promise<boolean> => {
-      const { meta } = await on.look();
+      const { meta } = await on.probe();
       return "leader" in meta && meta.leader === leader;
     };
     while (!(await leads())) await sleep(200);

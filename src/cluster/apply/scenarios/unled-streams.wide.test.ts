@@ -29,7 +29,7 @@ const thresholds = { ...defaultThresholds, electionMs: 8_000 };
 async function sever(scene: RecoveryScene, names: readonly string[]): Promise<readonly string[]> {
   const others = scene.cluster.servers.map(({ name }) => name).filter((name) => !names.includes(name));
   scene.proxies?.sever(...names);
-  await scene.sample(({ meta }) => isKnown(meta) && others.includes(meta.leader ?? ""), ...others);
+  await scene.probe(({ meta }) => isKnown(meta) && others.includes(meta.leader ?? ""), ...others);
   return others;
 }
 
@@ -77,7 +77,7 @@ for (const version of ["2.10", "2.15"]) {
       await scene.remember();
       const group = [cluster.leader ?? "", ...(cluster.replicas ?? []).map(({ name }) => name)];
       const from = await sever(scene, group);
-      await scene.sample(
+      await scene.probe(
         ({ accounts }) => {
           const stream = accounts.flatMap(({ streams }) => streams).find(({ name }) => name === "FIVE");
           const consumers = stream === undefined ? [] : knownOr(stream.consumers, []);

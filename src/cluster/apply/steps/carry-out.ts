@@ -26,7 +26,7 @@ const carriers: Readonly<Record<Exclude<StepKind, "wait" | "ask" | "add-node">, 
 };
 
 /**
- * Carries out a step once. The next looks show whether it took effect. Throws the server's error if the step is
+ * Carries out a step once. The next probes show whether it took effect. Throws the server's error if the step is
  * refused.
  */
 export function carryOut(context: StepContext): Promise<CarriedOut> {

@@ -13,7 +13,7 @@ const silence: ReadonlySet<ErrorCode> = new Set(["TIMEOUT", "STREAM_OFFLINE", "J
  */
 export async function deleteStub(context: StepContext): Promise<CarriedOut> {
   const { api } = accountOf(context);
-  const info = await lookAt(context);
+  const info = await infoOf(context);
   const seen = typeof info === "string" ? info : await saveMessages(context, info);
   // Delete the stream even if it was not found: on 2.10, an interrupted restore leaves a name that is listed and taken.
   try {
@@ -27,7 +27,7 @@ export async function deleteStub(context: StepContext): Promise<CarriedOut> {
 const keyOf = ({ step: { target } }: StepContext): string => `${target.account}/${target.stream}`;
 
 /** The stream, or why there is none. Throws if a stream with a leader does not answer: it may hold new messages. */
-async function lookAt(context: StepContext): Promise<StreamInfo | string> {
+async function infoOf(context: StepContext): Promise<StreamInfo | string> {
   const { api } = accountOf(context);
   const stream = streamOf(context);
   const isLed = context.view.streamsByKey.get(keyOf(context))?.leader != null;

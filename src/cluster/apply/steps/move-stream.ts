@@ -87,7 +87,7 @@ function behind(what: string, cluster: ClusterInfo | null | undefined): string {
 }
 
 /**
- * Waits until two looks in a row show that nothing is missing. Throws STEP_UNVERIFIED if there is no progress for too
+ * Waits until two probes in a row show that nothing is missing. Throws STEP_UNVERIFIED if there is no progress for too
  * long.
  */
 async function until({ step, signal, say }: StepContext, lacking: () => Promise<string>): Promise<void> {

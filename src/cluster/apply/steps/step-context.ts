@@ -32,7 +32,7 @@ export interface StepContext {
   readonly say: (text: string) => void;
 }
 
-/** What was learned while a step was carried out. The next look shows whether it took effect. */
+/** What was learned while a step was carried out. The next probe shows whether it took effect. */
 export interface CarriedOut {
   readonly evidence: readonly string[];
   /** Backups that the step made. */
@@ -43,7 +43,7 @@ export interface CarriedOut {
 const answerMs = 4_000;
 
 /**
- * Sends one JetStream API request. A missing answer is not an error, since the next look shows whether the request took
+ * Sends one JetStream API request. A missing answer is not an error, since the next probe shows whether the request took
  * effect. Throws API errors such as API_ERROR. Nothing was changed then.
  */
 export async function ask(api: JetStreamApi, subject: string, body?: unknown): Promise<string> {
@@ -53,7 +53,7 @@ export async function ask(api: JetStreamApi, subject: string, body?: unknown): P
   } catch (error) {
     const unknown = error instanceof RelightError && (error.code === "TIMEOUT" || error.code === "CONNECTION_LOST");
     if (!unknown || api.connection.isClosed()) throw error;
-    return `${api.prefix}.${subject} was not answered within ${answerMs / 1000} s; the next look shows whether it took effect`;
+    return `${api.prefix}.${subject} was not answered within ${answerMs / 1000} s; the next probe shows whether it took effect`;
   }
 }
 

@@ -13,7 +13,7 @@ import type { ClusterDocument, ClusterStep, PageState } from "../api.ts";
 export interface ClusterSource {
   readonly clusterState: ClusterState;
   readonly ledger: Ledger;
-  /** As it was before this look. */
+  /** As it was before this probe. */
   readonly known: Ledger | undefined;
   readonly plan: ClusterPlan;
 }

@@ -14,7 +14,7 @@ import { ServerTable } from "./server-table.tsx";
 const duration = "This takes about 15 s …";
 
 export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
-  // A look takes its time, so there is another one only when somebody asks, or has recovered the cluster.
+  // A probe takes its time, so there is another one only when somebody asks, or has recovered the cluster.
   const [looks, setLooks] = useState(0);
   const { query } = place.value;
   const job = query.get("job");

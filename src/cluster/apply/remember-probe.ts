@@ -7,28 +7,28 @@ import { mergeLedger } from "../state/merge-ledger.ts";
 import type { LeftOver } from "./recovery-request.ts";
 import { settleRestored } from "./settle-restored.ts";
 
-interface LookContext {
+interface RememberContext {
   readonly covers: readonly BackupCover[];
   /** Names of the streams that have any backup. */
   readonly saved: readonly string[];
   readonly accept: readonly string[];
 }
 
-export interface RememberedLook {
+export interface RememberedProbe {
   readonly ledger: Ledger;
   /** Interrupted restores that turned out to be complete, for a person to check. */
   readonly settled: readonly LeftOver[];
 }
 
 /**
- * Adds a look and the operator's accepted streams to the ledger's file. Throws USAGE (the ledger belongs to another
+ * Adds a probe and the operator's accepted streams to the ledger's file. Throws USAGE (the ledger belongs to another
  * cluster), LOCKED, FILE_SYSTEM.
  */
-export async function rememberLook(
+export async function rememberProbe(
   path: string,
   clusterState: ClusterState,
-  { covers, saved, accept }: LookContext,
-): Promise<RememberedLook> {
+  { covers, saved, accept }: RememberContext,
+): Promise<RememberedProbe> {
   let settled: readonly LeftOver[] = [];
   const ledger = await changeLedgerFile(path, (known) => {
     refuseForeignLedger(path, known, clusterState);

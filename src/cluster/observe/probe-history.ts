@@ -1,0 +1,35 @@
+import type { ClusterState, Probe } from "../state/cluster-state.ts";
+import { defaultGapMs } from "./read-cluster-state.ts";
+
+/** The latest probes. It keeps as many as a later cluster state may still need as its earlier probe. */
+export class ProbeHistory {
+  #probes: readonly Probe[] = [];
+
+  get first(): Probe | undefined {
+    return this.#probes[0];
+  }
+
+  get last(): Probe | undefined {
+    return this.#probes.at(-1);
+  }
+
+  add(probe: Probe): void {
+    // One probe that is old enough for any cluster state is enough. Older ones are dropped.
+    const old = this.#probes.findLastIndex(
+      ({ takenAt }) => Date.parse(takenAt) <= Date.parse(probe.takenAt) - defaultGapMs,
+    );
+    this.#probes = [...this.#probes.slice(Math.max(0, old)), probe];
+  }
+
+  /** Puts a probe together with the latest one that is at least `gapMs` older. */
+  clusterState(later: Probe, gapMs = defaultGapMs): ClusterState {
+    const at = Date.parse(later.takenAt);
+    const earlier = this.#probes.findLast(({ takenAt }) => Date.parse(takenAt) <= at - gapMs) ?? null;
+    return { format: "relight-cluster-picture", formatVersion: 1, earlier, later };
+  }
+
+  /** Forgets all probes, so that no later cluster state uses them. */
+  clear(): void {
+    this.#probes = [];
+  }
+}
