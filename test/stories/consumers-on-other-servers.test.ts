@@ -6,7 +6,7 @@ import type { NatsConnection } from "@nats-io/nats-core";
 import { connect } from "@nats-io/transport-node";
 import { readBackup, type StoredStream } from "../../src/archive/read-backup.ts";
 import { backupStream } from "../../src/backup/stream/backup-stream.ts";
-import { readBackupCovers } from "../../src/cluster/apply/read-backup-covers.ts";
+import { findBackups } from "../../src/cluster/apply/find-backups.ts";
 import { LocalServer } from "../../src/drill/servers/local-server.ts";
 import type { ConsumerInfo } from "../../src/jetstream/api-types.ts";
 import type { Session } from "../../src/jetstream/session.ts";
@@ -99,8 +99,8 @@ for (const version of scenarioVersions(["2.9", "2.10", "2.14"], ["2.14"])) {
     });
 
     it("counts as backed up in a recovery", async () => {
-      const { covers } = await readBackupCovers([stored.path]);
-      assert.deepEqual(covers[0]?.cover.consumers, [
+      const { backups } = await findBackups([stored.path]);
+      assert.deepEqual(backups[0]?.backup.consumers, [
         { name: "away", ackFloor: 10 },
         { name: "memory", ackFloor: 0 },
       ]);

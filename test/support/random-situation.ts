@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import type { BackupCover, PlanRequest } from "../../src/cluster/plan/plan-request.ts";
+import type { PlanRequest, UsableBackup } from "../../src/cluster/plan/plan-request.ts";
 import type { ObservedStream, Probe } from "../../src/cluster/state/cluster-state.ts";
 import type { LedgerStream } from "../../src/cluster/state/ledger.ts";
 import type { PeerSketch } from "./sketch-cluster.ts";
@@ -64,7 +64,7 @@ export const randomRequest: fc.Arbitrary<PlanRequest> = fc
     const living = servers.filter((name) => !silent.includes(name));
     const streams: ObservedStream[] = [];
     const memory: LedgerStream[] = [];
-    const backups: BackupCover[] = [];
+    const backups: UsableBackup[] = [];
     const released: string[] = [];
     for (const [index, stream] of draft.streams.entries()) {
       const name = `S${index}`;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { BackupCover } from "../../src/cluster/plan/plan-request.ts";
+import type { UsableBackup } from "../../src/cluster/plan/plan-request.ts";
 import type {
   ObservedConsumer,
   ObservedMeta,
@@ -51,7 +51,7 @@ export const ghost = { name: null, peer: "44jzkV9D", standing: { unseen: "not-to
 
 export const now = "2026-01-01T12:00:00Z";
 export const empty = { messages: 0, bytes: 0, firstSeq: 0, lastSeq: 0, deleted: 0 };
-export const backup = (lastSeq: number): BackupCover => ({
+export const backup = (lastSeq: number): UsableBackup => ({
   account: "APP",
   stream: "S",
   path: "./all/S",

@@ -1,9 +1,9 @@
 import {
-  type BackupCover,
   defaultThresholds,
   noWords,
   type OperatorWords,
   type PlanRequest,
+  type UsableBackup,
 } from "../../src/cluster/plan/plan-request.ts";
 import type { ObservedMeta, ObservedServer, ObservedStream, Probe } from "../../src/cluster/state/cluster-state.ts";
 import { emptyLedger, type Ledger, type LedgerServer, type LedgerStream } from "../../src/cluster/state/ledger.ts";
@@ -32,7 +32,7 @@ export interface Situation {
   readonly silentMs?: number;
   readonly streams?: readonly ObservedStream[];
   readonly memory?: readonly LedgerStream[];
-  readonly backups?: readonly BackupCover[];
+  readonly backups?: readonly UsableBackup[];
   readonly words?: Partial<OperatorWords>;
   readonly meta?: Partial<ObservedMeta>;
   readonly server?: Readonly<Record<string, Partial<ObservedServer>>>;
@@ -233,7 +233,7 @@ export const rememberingServer =
     ],
   });
 
-export function backup(stream: string, lastSeq = 500, changes: Partial<BackupCover> = {}): BackupCover {
+export function backup(stream: string, lastSeq = 500, changes: Partial<UsableBackup> = {}): UsableBackup {
   return {
     account: "APP",
     stream,

@@ -5,11 +5,11 @@ import type { Probe } from "../state/cluster-state.ts";
 import type { Ledger } from "../state/ledger.ts";
 import { checkNames } from "./check-names.ts";
 import { type ClusterSession, observersOf } from "./cluster-session.ts";
-import { coversOfCluster } from "./covers-of-cluster.ts";
-import { proveCovers } from "./prove-covers.ts";
-import { readBackupCovers, savedStreams } from "./read-backup-covers.ts";
+import { findBackups, savedStreams } from "./find-backups.ts";
+import { proveBackups } from "./prove-backups.ts";
 import { recoverCluster } from "./recover-cluster.ts";
 import type { RecoveryOptions, RecoveryOutcome, RecoveryRequest } from "./recovery-request.ts";
+import { usableBackups } from "./usable-backups.ts";
 
 /** The operator's request, before Relight connects or checks anything. */
 export interface ApplyRequest
@@ -39,7 +39,7 @@ export async function applyRecovery(request: ApplyRequest, options: ApplyOptions
   const { connect, words, backups, ...rest } = request;
   const { signal, onEvent, onStart } = options;
   await checkLedger(request.ledger);
-  const found = await readBackupCovers(backups, request.repository);
+  const found = await findBackups(backups, request.repository);
   await using session = await connect();
   const { system } = session;
   if (!system) {
@@ -56,7 +56,7 @@ export async function applyRecovery(request: ApplyRequest, options: ApplyOptions
   const probe = await observeCluster({ ...observersOf(session), signal });
   checkNames(words, { probe, ledger: before, inBackups: savedStreams(found) });
   const onReading = (count: number, bytes: number): void => onEvent?.({ kind: "reading-backups", count, bytes });
-  const { refused } = coversOfCluster(await proveCovers(found, probe, { signal, onReading }), probe);
+  const { refused } = usableBackups(await proveBackups(found, probe, { signal, onReading }), probe);
   onStart?.({ probe, ledger: before, refused });
   const { session: account, others } = session;
   // `await` keeps the connections open until the recovery has ended.

@@ -22,11 +22,11 @@ import { planCluster } from "../plan/plan-cluster.ts";
 import { viewOf } from "../plan/view.ts";
 import { emptyLedger } from "../state/ledger.ts";
 import { BackupsAtHand } from "./backups-at-hand.ts";
-import { coversOfCluster } from "./covers-of-cluster.ts";
 import { withEarlierBackups } from "./earlier-backups.ts";
-import { dropFetched } from "./fetch-cover.ts";
+import { dropFetched } from "./fetch-backup.ts";
+import { findBackups } from "./find-backups.ts";
 import { planWithDoubts } from "./plan-recovery.ts";
-import { readBackupCovers } from "./read-backup-covers.ts";
+import { usableBackups } from "./usable-backups.ts";
 
 // 2.9 does not name the account, so its backups fit the sketched cluster.
 const story = await RepositoryStory.start("2.9");
@@ -43,8 +43,11 @@ await story.backUp();
 /** The removal of the server of ONE, as it is planned once the backups were read. */
 async function removal() {
   const gone = { servers: withSpare, ...n3Gone, streams: [unanswered("ONE")] };
-  const atHand = new BackupsAtHand(await readBackupCovers([], repository), new Set(), fetched);
-  const situation = async () => ({ ...gone, backups: await atHand.covers(sketchRequest(gone).clusterState.later, {}) });
+  const atHand = new BackupsAtHand(await findBackups([], repository), new Set(), fetched);
+  const situation = async () => ({
+    ...gone,
+    backups: await atHand.backups(sketchRequest(gone).clusterState.later, {}),
+  });
   const first = await situation();
   const request = sketchRequest(first);
   const { spoiled } = await atHand.secure(stepOf(first, "peer-remove:n3"), planCluster(request), request, {});
@@ -58,15 +61,15 @@ describe("the backups of a recovery", () => {
   it("CA-16: are copied from a repository before a removal, and stay until they are restored", async () => {
     const ledger = noteBegun(emptyLedger, (await removal()).step, now);
     await dropFetched(fetched, ledger);
-    const { covers } = await withEarlierBackups({ covers: [], refused: [] }, ledger, server.path("none"));
-    const { account, messages, path, takenAt } = covers[0]?.cover ?? assert.fail();
+    const { backups } = await withEarlierBackups({ backups: [], refused: [] }, ledger, server.path("none"));
+    const { account, messages, path, takenAt } = backups[0]?.backup ?? assert.fail();
     assert.deepEqual([account, messages, takenAt], ["APP", 20, ledger.streams[0]?.owed?.takenAt]);
     await dropFetched(fetched, emptyLedger);
     assert.equal(existsSync(path), false);
   });
 
   it("CA-16: are reported before a removal if the repository has lost their messages", async () => {
-    const { inRepository = [] } = await readBackupCovers([], repository);
+    const { inRepository = [] } = await findBackups([], repository);
     for (const { entry } of inRepository) {
       for (const { pack } of (await repository.readRecord(entry.record)).segments)
         await rm(server.path(`repository/packs/${pack}`));
@@ -75,8 +78,8 @@ describe("the backups of a recovery", () => {
   });
 
   it("CP-116: show that a stream was created again and backed up since, until a person accepts that", async () => {
-    const found = await readBackupCovers([], repository);
-    const { covers: backups } = coversOfCluster(found, sketchRequest(emptied).clusterState.later);
+    const found = await findBackups([], repository);
+    const { backups } = usableBackups(found, sketchRequest(emptied).clusterState.later);
     const times = { "APP/ONE": "2999-01-01T00:00:00.000Z" };
     const steps = (changes: Partial<Situation>): readonly string[] =>
       planWithDoubts(sketchRequest({ ...emptied, backups, ...changes })).steps.map(({ id }) => id);
@@ -88,16 +91,16 @@ describe("the backups of a recovery", () => {
   });
 
   it("count only in their own domain", async () => {
-    const found = await readBackupCovers([], repository);
+    const found = await findBackups([], repository);
     const { later } = sketchRequest(emptied).clusterState;
     const inHub = { ...later, servers: later.servers.map((one) => ({ ...one, domain: "hub" })) };
     const inRepository = found.inRepository?.map((one) => ({ ...one, entry: { ...one.entry, account: "@hub" } })) ?? [];
-    assert.equal(coversOfCluster(found, inHub).covers.length, 0);
-    assert.equal(coversOfCluster({ ...found, inRepository }, inHub).covers.length, 2);
+    assert.equal(usableBackups(found, inHub).backups.length, 0);
+    assert.equal(usableBackups({ ...found, inRepository }, inHub).backups.length, 2);
   });
 
   it("show a loss even if they cannot be restored", async () => {
-    const atHand = new BackupsAtHand(await readBackupCovers([server.path("one")]), new Set(), fetched);
+    const atHand = new BackupsAtHand(await findBackups([server.path("one")]), new Set(), fetched);
     assert.equal(atHand.missedWithoutBackup(viewOf(sketchRequest(emptied)))[0]?.key, "APP/ONE");
   });
 

@@ -3,54 +3,54 @@ import { shellCommand } from "../../shell-command.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import { lessThanBackups } from "../plan/less-than-backup.ts";
 import type { MissingStream } from "../plan/missing-streams.ts";
-import type { BackupCover, PlanRequest } from "../plan/plan-request.ts";
+import type { PlanRequest, UsableBackup } from "../plan/plan-request.ts";
 import { type View, viewOf } from "../plan/view.ts";
 import type { Probe } from "../state/cluster-state.ts";
-import { coversOfCluster } from "./covers-of-cluster.ts";
-import { fetchCover } from "./fetch-cover.ts";
+import { fetchBackup } from "./fetch-backup.ts";
+import { type FoundBackups, savedStreams } from "./find-backups.ts";
+import type { RepositoryBackup } from "./find-in-repository.ts";
 import { needsConfirmation } from "./next-step.ts";
-import { type ProveCoversOptions, proveCovers } from "./prove-covers.ts";
-import { type BackupCovers, savedStreams } from "./read-backup-covers.ts";
+import { type ProveBackupsOptions, proveBackups } from "./prove-backups.ts";
 import type { LeftOver, RecoveryOptions } from "./recovery-request.ts";
-import type { RepositoryCover } from "./repository-covers.ts";
 import { reliedOn, type SpoiledBackup, spoiledBackups } from "./spoiled-backups.ts";
+import { usableBackups } from "./usable-backups.ts";
 
 /**
  * The backups that a run may restore from: those given for this cluster and those made by the run, without the damaged
  * ones.
  */
 export class BackupsAtHand {
-  readonly #found: BackupCovers;
+  readonly #found: FoundBackups;
   #proven = -1;
-  #covers: readonly BackupCover[] = [];
-  readonly #made: BackupCover[] = [];
+  #backups: readonly UsableBackup[] = [];
+  readonly #made: UsableBackup[] = [];
   /** Backups whose archives were read in full. */
-  readonly #read = new Set<BackupCover>();
+  readonly #read = new Set<UsableBackup>();
   /** Backups that are damaged, or whose copies took their place. */
-  readonly #dropped = new Set<BackupCover>();
+  readonly #dropped = new Set<UsableBackup>();
 
   readonly #needed: ReadonlySet<string>;
   /** The directory for copies from a repository. */
   readonly #fetched: string;
 
   /** `needed`: names of streams whose backups are needed although the streams look healthy. */
-  constructor(found: BackupCovers, needed: ReadonlySet<string>, fetched: string) {
+  constructor(found: FoundBackups, needed: ReadonlySet<string>, fetched: string) {
     this.#fetched = fetched;
     this.#found = found;
     this.#needed = needed;
   }
 
   /** `sample` shows which cluster this is and which backups may be needed. Throws CANCELLED. */
-  async covers(probe: Probe, options: ProveCoversOptions): Promise<readonly BackupCover[]> {
-    const found = await proveCovers(this.#found, probe, { ...options, needed: this.#needed });
-    const proven = found.covers.filter(({ cover }) => cover.proven).length;
-    if (proven !== this.#proven) this.#covers = coversOfCluster(found, probe).covers;
+  async backups(probe: Probe, options: ProveBackupsOptions): Promise<readonly UsableBackup[]> {
+    const found = await proveBackups(this.#found, probe, { ...options, needed: this.#needed });
+    const proven = found.backups.filter(({ backup }) => backup.proven).length;
+    if (proven !== this.#proven) this.#backups = usableBackups(found, probe).backups;
     this.#proven = proven;
-    return [...this.#covers, ...this.#made].filter((one) => !this.#dropped.has(one));
+    return [...this.#backups, ...this.#made].filter((one) => !this.#dropped.has(one));
   }
 
-  add(covers: readonly BackupCover[]): void {
-    this.#made.push(...covers.map((cover): BackupCover => ({ ...cover, role: "single" })));
+  add(backups: readonly UsableBackup[]): void {
+    this.#made.push(...backups.map((backup): UsableBackup => ({ ...backup, role: "single" })));
   }
 
   /**
@@ -64,51 +64,51 @@ export class BackupsAtHand {
     options: RecoveryOptions,
   ): Promise<{ readonly spoiled: readonly LeftOver[]; readonly changed: boolean }> {
     if (!needsConfirmation(step) && step.kind !== "restore") return { spoiled: [], changed: false };
-    const unread = new Set(reliedOn(plan, viewOf(planned)).filter((cover) => !this.#read.has(cover)));
-    const remote = (this.#found.inRepository ?? []).filter(({ cover }) => unread.has(cover));
+    const unread = new Set(reliedOn(plan, viewOf(planned)).filter((backup) => !this.#read.has(backup)));
+    const remote = (this.#found.inRepository ?? []).filter(({ backup }) => unread.has(backup));
     const spoiled: SpoiledBackup[] = [];
     for (const one of remote) {
-      const { cover } = one;
-      unread.delete(cover);
-      this.#dropped.add(cover);
-      options.onEvent?.({ kind: "progress", step, text: `reading ${cover.path}`, seconds: 0 });
+      const { backup } = one;
+      unread.delete(backup);
+      this.#dropped.add(backup);
+      options.onEvent?.({ kind: "progress", step, text: `reading ${backup.path}`, seconds: 0 });
       try {
         await this.#fetch(one, planned.clusterState.later, options.signal);
       } catch (error) {
         options.signal?.throwIfAborted();
-        spoiled.push({ cover, error: asRelightError(error) });
+        spoiled.push({ backup, error: asRelightError(error) });
       }
     }
     // A restore proves its own archive.
     const local = needsConfirmation(step) ? [...unread] : [];
     spoiled.push(...(await spoiledBackups(local, options.signal)));
-    for (const cover of local) this.#read.add(cover);
-    for (const { cover } of spoiled) this.#dropped.add(cover);
+    for (const backup of local) this.#read.add(backup);
+    for (const { backup } of spoiled) this.#dropped.add(backup);
     return {
       changed: remote.length + spoiled.length > 0,
-      spoiled: spoiled.map(({ cover, error }) => ({
-        step: `backup:${cover.path}`,
+      spoiled: spoiled.map(({ backup, error }) => ({
+        step: `backup:${backup.path}`,
         text: `not counted as a backup: ${error.message}`,
         cure: error.hint,
       })),
     };
   }
 
-  async #fetch(remote: RepositoryCover, probe: Probe, signal: AbortSignal | undefined): Promise<void> {
-    const copy = await fetchCover(remote, this.#fetched, signal);
-    const [refusal] = coversOfCluster({ covers: [copy], refused: [] }, probe).refused;
+  async #fetch(remote: RepositoryBackup, probe: Probe, signal: AbortSignal | undefined): Promise<void> {
+    const copy = await fetchBackup(remote, this.#fetched, signal);
+    const [refusal] = usableBackups({ backups: [copy], refused: [] }, probe).refused;
     if (refusal !== undefined) throw new RelightError("RESTORE_REFUSED", refusal);
-    this.#made.push(copy.cover);
-    this.#read.add(copy.cover);
+    this.#made.push(copy.backup);
+    this.#read.add(copy.backup);
   }
 
   /** Streams that hold less than a backup that cannot be restored. Such a backup still shows that something is lost. */
   missedWithoutBackup({ request }: View): readonly MissingStream[] {
     const counted = new Set(request.backups.map(({ stream }) => stream));
     const clusters = request.clusterState.later.servers.map(({ cluster }) => cluster);
-    const backups = this.#found.covers
-      .filter(({ cover, cluster }) => !counted.has(cover.stream) && (cluster === null || clusters.includes(cluster)))
-      .map(({ cover }) => ({ ...cover, proven: true }));
+    const backups = this.#found.backups
+      .filter(({ backup, cluster }) => !counted.has(backup.stream) && (cluster === null || clusters.includes(cluster)))
+      .map(({ backup }) => ({ ...backup, proven: true }));
     return lessThanBackups(viewOf({ ...request, backups })).map(({ key, text, backup }) => ({
       key,
       text: `${text}; that backup cannot be restored as it is`,

@@ -3,23 +3,25 @@ import { readdir } from "node:fs/promises";
 import { resolve } from "node:path";
 import { asRelightError } from "../../errors.ts";
 import type { Ledger } from "../state/ledger.ts";
-import { type BackupCovers, type FoundCover, readBackupCovers } from "./read-backup-covers.ts";
+import { type DirectoryBackup, type FoundBackups, findBackups } from "./find-backups.ts";
 
 /**
  * Adds the backups that earlier runs made in `newBackups`, and those that they still owe a restore from. The operator
  * need not name them again. One that cannot be read does not count.
  */
 export async function withEarlierBackups(
-  given: BackupCovers,
+  given: FoundBackups,
   ledger: Ledger | undefined,
   newBackups: string,
-): Promise<BackupCovers> {
-  const covers = [...given.covers];
+): Promise<FoundBackups> {
+  const backups = [...given.backups];
   const refused = [...given.refused];
   const add = async (path: string): Promise<void> => {
     try {
-      const found = await readBackupCovers([path]);
-      covers.push(...found.covers.map((one): FoundCover => ({ ...one, cover: { ...one.cover, role: "single" } })));
+      const found = await findBackups([path]);
+      backups.push(
+        ...found.backups.map((one): DirectoryBackup => ({ ...one, backup: { ...one.backup, role: "single" } })),
+      );
       refused.push(...found.refused);
     } catch (error) {
       refused.push(asRelightError(error).message);
@@ -29,14 +31,15 @@ export async function withEarlierBackups(
   if (names.some((name) => !name.startsWith("."))) await add(newBackups);
   for (const { account, name, owed } of ledger?.streams ?? []) {
     if (owed == null) continue;
-    const isOwed = ({ cover }: FoundCover): boolean => cover.stream === name && resolve(cover.path) === owed.backup;
+    const isOwed = ({ backup }: DirectoryBackup): boolean =>
+      backup.stream === name && resolve(backup.path) === owed.backup;
     // The plan names a backup that is not there any more.
-    if (!covers.some(isOwed) && existsSync(owed.backup)) await add(owed.backup);
-    const at = covers.findIndex(isOwed);
-    const found = covers[at];
+    if (!backups.some(isOwed) && existsSync(owed.backup)) await add(owed.backup);
+    const at = backups.findIndex(isOwed);
+    const found = backups[at];
     // A directory does not name its account, and only a manifest has the creation time.
     if (found)
-      covers[at] = { ...found, cover: { ...found.cover, account, created: found.cover.created ?? owed.created } };
+      backups[at] = { ...found, backup: { ...found.backup, account, created: found.backup.created ?? owed.created } };
   }
-  return { ...given, covers, refused };
+  return { ...given, backups, refused };
 }

@@ -5,7 +5,7 @@ import { changeLedgerFile } from "../ledger/ledger-file.ts";
 import type { SharedRecovery } from "../ledger/shared-recovery.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import { noteBegun, noteDone } from "../plan/note-done.ts";
-import type { BackupCover, PlanRequest } from "../plan/plan-request.ts";
+import type { PlanRequest, UsableBackup } from "../plan/plan-request.ts";
 import { viewOf } from "../plan/view.ts";
 import { emptyLedger, findStream, type Ledger, type LedgerStream, streamKey } from "../state/ledger.ts";
 import type { GivenUpStream } from "../state/owed-restores.ts";
@@ -36,7 +36,7 @@ export interface StepExecution {
 
 export interface StepResult {
   readonly record: StepRecord;
-  readonly covers: readonly BackupCover[];
+  readonly backups: readonly UsableBackup[];
   readonly error: RelightError | null;
 }
 
@@ -65,7 +65,7 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
   await log.write({ event: "step-begun", step });
   options.onEvent?.({ kind: "step-begun", step });
   const undoNote = await noteBefore(request.ledger, step);
-  let covers: readonly BackupCover[] = [];
+  let backups: readonly UsableBackup[] = [];
   let error: RelightError | null = null;
   let begun = false;
   let sent = false;
@@ -93,7 +93,7 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
       say,
     });
     sent = true;
-    covers = done.covers ?? [];
+    backups = done.backups ?? [];
     evidence.push(...done.evidence);
     const effect = { step, before: view, request: planned, observer, signal: options.signal, onLack: say };
     if (step.verify.done !== "backup-proven") evidence.push(...(await withoutEffect(step, awaitEffect(effect))));
@@ -130,7 +130,7 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
     outcome: error === null ? "done and verified" : `${error.code}: ${error.message}`,
   });
   options.onEvent?.({ kind: "step-ended", step: record });
-  return { record, covers, error };
+  return { record, backups, error };
 }
 
 /** A step-down counts as done even if no leader was elected. The next plan continues from there. */

@@ -18,10 +18,10 @@ import { mergeLedger } from "../state/merge-ledger.ts";
 import { unsettledStreams } from "../state/owed-restores.ts";
 import { checkNames } from "./check-names.ts";
 import { type ClusterSession, observersOf } from "./cluster-session.ts";
-import { coversOfCluster } from "./covers-of-cluster.ts";
 import { withEarlierBackups } from "./earlier-backups.ts";
-import { proveCovers } from "./prove-covers.ts";
-import { readBackupCovers, savedStreams } from "./read-backup-covers.ts";
+import { findBackups, savedStreams } from "./find-backups.ts";
+import { proveBackups } from "./prove-backups.ts";
+import { usableBackups } from "./usable-backups.ts";
 
 /** The operator's request for a plan. */
 export interface PlanningRequest {
@@ -55,7 +55,7 @@ export interface PlannedRecovery {
 export async function planRecovery(request: PlanningRequest): Promise<PlannedRecovery> {
   const { words, accept, signal, onWait, onReading } = request;
   await checkLedger(request.ledger);
-  const given = await readBackupCovers(request.backups, request.repository);
+  const given = await findBackups(request.backups, request.repository);
   await using session = await request.connect();
   const connection = session.system ?? session.account?.connection;
   if (!connection?.info?.cluster) {
@@ -83,8 +83,8 @@ export async function planRecovery(request: PlanningRequest): Promise<PlannedRec
       ? mergeLedger(emptyLedger, clusterState)
       : await mergeLedgerFile(file.path, clusterState, accept, inBackups);
   const needed = unsettledStreams(known.before, words.restore);
-  const proven = await proveCovers(found, clusterState.later, { needed, signal, onReading });
-  const { covers: backups, refused } = coversOfCluster(proven, clusterState.later);
+  const proven = await proveBackups(found, clusterState.later, { needed, signal, onReading });
+  const { backups, refused } = usableBackups(proven, clusterState.later);
   const now = new Date().toISOString();
   const plan = planWithDoubts({ clusterState, ledger, backups, words, thresholds: defaultThresholds, now });
   return { plan: withNotes(plan, known.path !== null, refused), clusterState, ledger, file };

@@ -216,12 +216,12 @@ export class Recovery {
   /** Makes a new plan. Returns it with the request that it was made from. */
   async #replan(): Promise<{ readonly plan: ClusterPlan; readonly planned: PlanRequest }> {
     const clusterState = await this.#observer.clusterState(this.#gapMs);
-    const backups = await this.#backups.covers(clusterState.later, {
+    const backups = await this.#backups.backups(clusterState.later, {
       signal: this.#options.signal,
       onReading: (count, bytes) => this.#options.onEvent?.({ kind: "reading-backups", count, bytes }),
     });
     const { ledger, settled } = await rememberProbe(this.#request.ledger, clusterState, {
-      covers: backups,
+      backups,
       saved: this.#backups.streams,
       // `accept` refers to the streams as the first probe found them, so it applies only once.
       accept: this.#plan === null ? (this.#request.accept ?? []) : [],
@@ -260,7 +260,7 @@ export class Recovery {
     targetOf: TargetOf,
   ): Promise<RelightError | null> {
     const account = sessionOf(step, planned.clusterState.later, this.#request);
-    const { record, covers, error } = await performStep(step, {
+    const { record, backups, error } = await performStep(step, {
       request: { ...this.#request, account },
       target: account && (() => targetOf(account)),
       options: this.#options,
@@ -272,7 +272,7 @@ export class Recovery {
       restored: this.#restoredIn(step.target.account ?? ""),
     });
     this.#steps.push(record);
-    this.#backups.add(covers);
+    this.#backups.add(backups);
     if (error !== null) return error;
     this.#tally.done.add(step.id);
     for (const { account: of, stream, backup } of step.givesUp)

@@ -1,5 +1,5 @@
 import { changeLedgerFile, refuseForeignLedger } from "../ledger/ledger-file.ts";
-import type { BackupCover } from "../plan/plan-request.ts";
+import type { UsableBackup } from "../plan/plan-request.ts";
 import { acceptStreams } from "../state/accept-streams.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
 import type { Ledger } from "../state/ledger.ts";
@@ -8,7 +8,7 @@ import type { LeftOver } from "./recovery-request.ts";
 import { settleRestored } from "./settle-restored.ts";
 
 interface RememberContext {
-  readonly covers: readonly BackupCover[];
+  readonly backups: readonly UsableBackup[];
   /** Names of the streams that have any backup. */
   readonly saved: readonly string[];
   readonly accept: readonly string[];
@@ -27,12 +27,12 @@ export interface RememberedProbe {
 export async function rememberProbe(
   path: string,
   clusterState: ClusterState,
-  { covers, saved, accept }: RememberContext,
+  { backups, saved, accept }: RememberContext,
 ): Promise<RememberedProbe> {
   let settled: readonly LeftOver[] = [];
   const ledger = await changeLedgerFile(path, (known) => {
     refuseForeignLedger(path, known, clusterState);
-    const restored = settleRestored(known, clusterState.later, covers);
+    const restored = settleRestored(known, clusterState.later, backups);
     settled = restored.settled.map((key) => ({
       step: `restore:${key}`,
       text: `${key} was restored by a run that was interrupted, and has received messages since`,

@@ -1,6 +1,6 @@
 import { forDebt } from "../plan/best-backup.ts";
 import { noteDone } from "../plan/note-done.ts";
-import type { BackupCover } from "../plan/plan-request.ts";
+import type { UsableBackup } from "../plan/plan-request.ts";
 import type { Probe } from "../state/cluster-state.ts";
 import { knownOr } from "../state/known.ts";
 import { type Ledger, streamKey, withStream } from "../state/ledger.ts";
@@ -15,7 +15,7 @@ import { reusesSequences } from "../state/stream-identity.ts";
 export function settleRestored(
   ledger: Ledger,
   probe: Probe,
-  covers: readonly BackupCover[],
+  backups: readonly UsableBackup[],
 ): { readonly ledger: Ledger; readonly settled: readonly string[] } {
   let changed = ledger;
   const settled: string[] = [];
@@ -25,24 +25,24 @@ export function settleRestored(
       const state = knownOr(told, null);
       if (known?.restoringAt == null || state === null || knownOr(leader, null) === null) continue;
       const { owed } = known;
-      const own = covers
+      const own = backups
         .filter((one) => one.stream === name && (one.account === null || one.account === account))
         .sort((a, b) => b.lastSeq - a.lastSeq);
       // Backups go on during a recovery, so the one that reaches furthest may not be the one that was restored.
-      const cover = owed ? forDebt(own, owed) : own[0];
-      if (cover === undefined) continue;
+      const backup = owed ? forDebt(own, owed) : own[0];
+      if (backup === undefined) continue;
       const meanwhile = owed?.meanwhile ?? [];
-      const since = state.lastSeq - restoredUpTo({ lastSeq: cover.lastSeq, meanwhile });
-      const sent = meanwhile.reduce((sum, one) => sum + one.messages, cover.messages);
-      if (since <= 0 || state.messages < sent + since || reusesSequences(state, cover.trace)) continue;
+      const since = state.lastSeq - restoredUpTo({ lastSeq: backup.lastSeq, meanwhile });
+      const sent = meanwhile.reduce((sum, one) => sum + one.messages, backup.messages);
+      if (since <= 0 || state.messages < sent + since || reusesSequences(state, backup.trace)) continue;
       const replicas = "replicas" in config ? config.replicas : null;
       const target = { server: null, peer: null, account, stream: name, consumer: null };
       const given = {
         replicas,
         quorumNeeded: null,
         backup: null,
-        created: cover.created,
-        takenAt: cover.takenAt,
+        created: backup.created,
+        takenAt: backup.takenAt,
         newer: null,
         preferred: null,
         lastSeq: null,
@@ -52,9 +52,9 @@ export function settleRestored(
       // The server creates the consumers last, so some may be missing.
       changed = withStream(changed, streamKey(account, name), (one) => ({
         ...one,
-        owedConsumers: [...(cover.consumers ?? []), ...(one.owedConsumers ?? [])],
+        owedConsumers: [...(backup.consumers ?? []), ...(one.owedConsumers ?? [])],
       }));
-      if (cover.consumers === null) settled.push(streamKey(account, name));
+      if (backup.consumers === null) settled.push(streamKey(account, name));
     }
   }
   return { ledger: changed, settled };

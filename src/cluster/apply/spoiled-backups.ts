@@ -2,25 +2,25 @@ import { proveArchive } from "../../archive/prove-archive.ts";
 import { readBackup } from "../../archive/read-backup.ts";
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { ClusterPlan } from "../plan/cluster-plan.ts";
-import { coverOf } from "../plan/cover.ts";
-import type { BackupCover } from "../plan/plan-request.ts";
+import { coverageOf } from "../plan/coverage.ts";
+import type { UsableBackup } from "../plan/plan-request.ts";
 import type { View } from "../plan/view.ts";
 
 /**
  * The backups that make a plan's risky steps safe: those it restores from, and those that replace lost replicas. Pure.
  */
-export function reliedOn({ steps }: ClusterPlan, view: View): readonly BackupCover[] {
+export function reliedOn({ steps }: ClusterPlan, view: View): readonly UsableBackup[] {
   const restored = new Set(
     steps.flatMap((step) => [step.arguments.backup, ...step.givesUp.map(({ backup }) => backup?.backup)]),
   );
   const standIns = view.streams
     .filter(({ kind }) => kind === "lost" || kind === "unplaced" || kind === "below-quorum" || kind === "leaderless")
-    .map(({ account, name }) => coverOf(view, account, name).backup);
+    .map(({ account, name }) => coverageOf(view, account, name).backup);
   return view.request.backups.filter((one) => restored.has(one.path) || standIns.includes(one));
 }
 
 export interface SpoiledBackup {
-  readonly cover: BackupCover;
+  readonly backup: UsableBackup;
   readonly error: RelightError;
 }
 
@@ -29,19 +29,19 @@ export interface SpoiledBackup {
  * unreadable, and a removal may give up the disk with the only other copy. Throws CANCELLED.
  */
 export async function spoiledBackups(
-  covers: readonly BackupCover[],
+  backups: readonly UsableBackup[],
   signal: AbortSignal | undefined,
 ): Promise<readonly SpoiledBackup[]> {
   const spoiled: SpoiledBackup[] = [];
-  for (const cover of covers) {
+  for (const backup of backups) {
     try {
-      const stored = (await readBackup(cover.path)).filter(({ stream }) => stream === cover.stream);
+      const stored = (await readBackup(backup.path)).filter(({ stream }) => stream === backup.stream);
       if (stored.length === 0)
-        throw new RelightError("BACKUP_NOT_FOUND", `${cover.path} no longer holds a backup of ${cover.stream}`);
+        throw new RelightError("BACKUP_NOT_FOUND", `${backup.path} no longer holds a backup of ${backup.stream}`);
       for (const one of stored) await proveArchive(one, { signal });
     } catch (error) {
       if (signal?.aborted || !isRelightError(error)) throw error;
-      spoiled.push({ cover, error });
+      spoiled.push({ backup, error });
     }
   }
   return spoiled;

@@ -5,13 +5,13 @@ import { FileLock } from "../../system/files/file-lock.ts";
 import { shortNameList } from "../../text.ts";
 import { AuditLog } from "../apply/audit-log.ts";
 import { ClusterObserver } from "../apply/cluster-observer.ts";
-import { coversOfCluster } from "../apply/covers-of-cluster.ts";
+import { findBackups } from "../apply/find-backups.ts";
 import { performStep } from "../apply/perform-step.ts";
-import { proveCovers } from "../apply/prove-covers.ts";
-import { readBackupCovers } from "../apply/read-backup-covers.ts";
+import { proveBackups } from "../apply/prove-backups.ts";
 import { recoverCluster } from "../apply/recover-cluster.ts";
 import type { RecoveryRequest } from "../apply/recovery-request.ts";
 import { openSharedRecovery } from "../apply/share-recovery.ts";
+import { usableBackups } from "../apply/usable-backups.ts";
 import { mergeLedgerFile, readLedgerFile } from "../ledger/ledger-file.ts";
 import { recoveryPlaces } from "../ledger/recovery-places.ts";
 import { defaultGapMs } from "../observe/read-cluster-state.ts";
@@ -161,7 +161,7 @@ async function judge(
   observer: ClusterObserver,
 ): Promise<{ readonly planned: PlanRequest; readonly plan: ClusterPlan }> {
   const { ledger: path, server: word, gapMs = defaultGapMs } = request;
-  const found = await readBackupCovers(request.backups ?? [], request.repository);
+  const found = await findBackups(request.backups ?? [], request.repository);
   const first = observer.last ?? (await observer.probe());
   const asked = { words, thresholds: defaultThresholds };
   // Reports an unknown server before the wait for the second probe.
@@ -179,8 +179,8 @@ async function judge(
   for (let probes = 0; probes < 3 && isMetaSilent(clusterState); probes++)
     clusterState = await observer.clusterState(gapMs);
   const ledger = await mergeLedgerFile(path, clusterState);
-  const { covers } = coversOfCluster(await proveCovers(found, clusterState.later), clusterState.later);
-  const planned: PlanRequest = { ...asked, clusterState, ledger, backups: covers, now: new Date().toISOString() };
+  const { backups } = usableBackups(await proveBackups(found, clusterState.later), clusterState.later);
+  const planned: PlanRequest = { ...asked, clusterState, ledger, backups, now: new Date().toISOString() };
   return { planned, plan: planCluster(planned) };
 }
 

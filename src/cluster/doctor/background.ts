@@ -1,5 +1,5 @@
 import type { MonitoringPort } from "../observe/monitoring-ports.ts";
-import type { BackupCover } from "../plan/plan-request.ts";
+import type { UsableBackup } from "../plan/plan-request.ts";
 import type { Ledger } from "../state/ledger.ts";
 import type { VerifiedStream } from "../verify/verified-stream.ts";
 
@@ -9,7 +9,7 @@ export interface Background {
   readonly now: string;
   /** What Relight knew before this probe. */
   readonly ledger?: Ledger | undefined;
-  readonly backups?: readonly BackupCover[] | undefined;
+  readonly backups?: readonly UsableBackup[] | undefined;
   /** What the replicas were found to hold. */
   readonly verified?: readonly VerifiedStream[] | undefined;
   /** Where the servers listen for monitoring over HTTP. */

@@ -1,5 +1,5 @@
 import { beganAgain } from "../plan/less-than-backup.ts";
-import type { BackupCover } from "../plan/plan-request.ts";
+import type { UsableBackup } from "../plan/plan-request.ts";
 import { defaultThresholds } from "../plan/plan-request.ts";
 import { allStreams } from "../state/cluster-state.ts";
 import { knownOr } from "../state/known.ts";
@@ -65,11 +65,11 @@ export const checkBackups: Check = {
 
 /** Those that reach furthest come first. */
 function backupsOf(
-  backups: readonly BackupCover[],
+  backups: readonly UsableBackup[],
   account: string,
   name: string,
   alone: boolean,
-): readonly BackupCover[] {
+): readonly UsableBackup[] {
   return backups
     .filter(({ stream, proven, role }) => stream === name && proven && role !== "superseded")
     .filter((one) => one.account === account || (one.account === null && alone))

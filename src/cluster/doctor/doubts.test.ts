@@ -11,7 +11,7 @@ import {
   whole,
   withStream,
 } from "../../../test/support/sketch-health.ts";
-import type { BackupCover } from "../plan/plan-request.ts";
+import type { UsableBackup } from "../plan/plan-request.ts";
 import type { Probe } from "../state/cluster-state.ts";
 import type { Unknown } from "../state/known.ts";
 import { checks, examine } from "./examine.ts";
@@ -23,7 +23,7 @@ describe("what the doctor does not report, and does not check", () => {
   });
 
   it("D2: ignores a backup that is not proven, of another account, or possibly of another account", () => {
-    const missing = (probe: Probe, ...backups: readonly BackupCover[]): readonly string[] =>
+    const missing = (probe: Probe, ...backups: readonly UsableBackup[]): readonly string[] =>
       examine(sketchClusterState(probe, probe), { now, backups })
         .findings.filter(({ id, title }) => id === "D2" && title.includes("no proven backup"))
         .flatMap(({ evidence }) => evidence);

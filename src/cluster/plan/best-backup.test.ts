@@ -16,7 +16,7 @@ import {
 import { emptyLedger } from "../state/ledger.ts";
 import { missingStreams } from "./missing-streams.ts";
 import { noteBegun } from "./note-done.ts";
-import type { BackupCover } from "./plan-request.ts";
+import type { UsableBackup } from "./plan-request.ts";
 import { viewOf } from "./view.ts";
 
 const created = "2026-01-01T00:00:00Z";
@@ -29,7 +29,7 @@ const empty = replicated("ONE", ["+n1"], "n1", { lastSeq: 0 });
 describe("the backup that a stream comes back from", () => {
   const gone: Situation = { servers: withSpare, ...n3Gone, streams: [unanswered("ONE")], backups: [own] };
   const { streams: memory } = noteBegun(emptyLedger, stepOf(gone, "peer-remove:n3"), before(30_000));
-  const removed = (...backups: BackupCover[]): Situation => ({ servers: three, streams: [empty], memory, backups });
+  const removed = (...backups: UsableBackup[]): Situation => ({ servers: three, streams: [empty], memory, backups });
 
   it("CP-113: is not the longer one of an earlier stream, before or after the removal", () => {
     assert.equal(stepOf({ ...gone, backups: [earlier, own] }, "restore:APP/ONE").arguments.backup, own.path);
@@ -50,7 +50,7 @@ describe("the backup that a stream comes back from", () => {
 
 describe("a loss that only a backup shows", () => {
   const trace = { messages: 500, firstSeq: 1, lastSeq: 500, firstTime: before(8e6), lastTime: before(4e6) };
-  const refilled = (firstSeq: number, changes: Partial<BackupCover> = {}): Situation => {
+  const refilled = (firstSeq: number, changes: Partial<UsableBackup> = {}): Situation => {
     const state = { messages: 300, bytes: 1, firstSeq, lastSeq: 900, deleted: 0, firstTime: before(60_000) };
     return {
       servers: three,
@@ -68,7 +68,7 @@ describe("a loss that only a backup shows", () => {
 
   it("CP-114: is not a stream whose limits removed the old messages, or a restored memory stream", () => {
     assert.deepEqual(missing(refilled(501)), []);
-    const settings = { ...empty.config, storage: "memory" } as BackupCover["settings"];
+    const settings = { ...empty.config, storage: "memory" } as UsableBackup["settings"];
     assert.deepEqual(missing(refilled(1, { settings, created: earlier.created })), []);
   });
 

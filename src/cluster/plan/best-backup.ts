@@ -2,7 +2,7 @@ import { isAmong } from "../../jetstream/created-time.ts";
 import type { StreamCounters } from "../state/cluster-state.ts";
 import type { OwedRestore } from "../state/ledger.ts";
 import { isBackupOf, isSameHistory, reusesSequences } from "../state/stream-identity.ts";
-import type { BackupCover } from "./plan-request.ts";
+import type { UsableBackup } from "./plan-request.ts";
 import type { View } from "./view.ts";
 
 /** What the ledger knows of a stream. */
@@ -22,10 +22,10 @@ export function bestBackup(
   account: string,
   name: string,
   { times, baseline, owed }: KnownStream,
-): { readonly backup: BackupCover | null; readonly own: boolean } {
+): { readonly backup: UsableBackup | null; readonly own: boolean } {
   const alone = (view.owners.get(name)?.size ?? 0) <= 1;
-  const same = (backup: BackupCover): boolean => isBackupOf(backup, times, baseline);
-  const mayBe = (backup: BackupCover): boolean =>
+  const same = (backup: UsableBackup): boolean => isBackupOf(backup, times, baseline);
+  const mayBe = (backup: UsableBackup): boolean =>
     backup.account === account || (backup.account === null && (alone || same(backup)));
   const fitting = view.backups.get(name)?.filter(mayBe) ?? [];
   if (owed !== null) {
@@ -43,23 +43,23 @@ export function bestBackup(
  * The backup that was written down, or a better one of the same stream. Backups from after the loss are of the empty
  * stream that took its place, even if a scheduled job wrote them to the same path.
  */
-export function forDebt(backups: readonly BackupCover[], owed: OwedRestore): BackupCover | undefined {
-  const isNoted = ({ path, takenAt, lastSeq, messages }: BackupCover): boolean =>
+export function forDebt(backups: readonly UsableBackup[], owed: OwedRestore): UsableBackup | undefined {
+  const isNoted = ({ path, takenAt, lastSeq, messages }: UsableBackup): boolean =>
     (path === owed.backup || takenAt === owed.takenAt) && lastSeq === owed.lastSeq && messages === owed.messages;
   // A repository dates a backup back to its last change once another stream has taken the name.
-  const isRedated = ({ created, takenAt, lastSeq }: BackupCover): boolean =>
+  const isRedated = ({ created, takenAt, lastSeq }: UsableBackup): boolean =>
     created !== null && isAmong(created, [owed.created ?? ""]) && takenAt <= owed.takenAt && lastSeq === owed.lastSeq;
   const noted = backups.find(isNoted) ?? backups.find(isRedated);
   return backups.find((one) => one === noted || (one.takenAt <= owed.since && areOfOneStream(one, noted ?? owed)));
 }
 
 /** If several streams had the name, the last one is lost. An earlier one may have been longer. */
-function ofLastStream(backups: readonly BackupCover[]): readonly BackupCover[] {
+function ofLastStream(backups: readonly UsableBackup[]): readonly UsableBackup[] {
   const [newest] = backups.filter(({ lastSeq }) => lastSeq > 0).sort((a, b) => (a.takenAt < b.takenAt ? 1 : -1));
   return backups.filter((one) => newest === undefined || areOfOneStream(one, newest));
 }
 
-type Identity = Pick<BackupCover, "created" | "trace">;
+type Identity = Pick<UsableBackup, "created" | "trace">;
 
 /** True unless something shows that they are of two streams. */
 function areOfOneStream(one: Identity, other: Identity): boolean {

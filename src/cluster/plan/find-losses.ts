@@ -5,7 +5,7 @@ import { type LedgerStream, streamKey } from "../state/ledger.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { lessThanBackups } from "./less-than-backup.ts";
 import { makeStep, verifications } from "./make-step.ts";
-import type { BackupCover } from "./plan-request.ts";
+import type { UsableBackup } from "./plan-request.ts";
 import type { View } from "./view.ts";
 
 /** A stream to be restored. */
@@ -23,7 +23,7 @@ export interface Loss {
   /** Messages that arrived under the name since belong to another stream. */
   readonly another?: boolean;
   /** The backup that shows the loss, if the ledger does not. */
-  readonly shownBy?: BackupCover;
+  readonly shownBy?: UsableBackup;
   /** A restore of the stream was cut off. `wait`: the step that has to come first, if any. */
   readonly cutOff?: { readonly wait: PlanStep | null };
 }

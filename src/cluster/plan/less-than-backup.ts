@@ -5,7 +5,7 @@ import type { ObservedStream } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
 import { creationTimes, isBackupOf, reusesSequences } from "../state/stream-identity.ts";
-import type { BackupCover } from "./plan-request.ts";
+import type { UsableBackup } from "./plan-request.ts";
 import type { View } from "./view.ts";
 
 /** A stream that holds less than its backup. That is a loss, because sequences never go back by themselves. */
@@ -14,7 +14,7 @@ export interface LessThanBackup {
   readonly name: string;
   readonly key: string;
   readonly health: StreamHealth | null;
-  readonly backup: BackupCover;
+  readonly backup: UsableBackup;
   /** The backup is of this stream. False: it is of an earlier stream with the same name, or nobody can tell. */
   readonly same: boolean;
   readonly text: string;
@@ -41,7 +41,7 @@ export function lessThanBackups(view: View): readonly LessThanBackup[] {
 }
 
 /** Whose backup it is. If several accounts have a stream of its name, the streams tell. null: they do not. */
-function accountOf(view: View, backup: BackupCover): string | null {
+function accountOf(view: View, backup: UsableBackup): string | null {
   if (backup.account !== null) return backup.account;
   const owners = [...(view.owners.get(backup.stream) ?? [])];
   if (owners.length <= 1) return owners[0] ?? ownAccount(view);
@@ -53,7 +53,7 @@ function accountOf(view: View, backup: BackupCover): string | null {
 }
 
 /** Whether a stream has newer messages under the sequences of its backup. */
-export function beganAgain(stream: ObservedStream, { trace, settings, created }: BackupCover): boolean {
+export function beganAgain(stream: ObservedStream, { trace, settings, created }: UsableBackup): boolean {
   // A memory stream may be restored by publishing, which gives new times to the stream and its messages.
   const mayBeRestored = settings?.storage === "memory" && !isAmong(created ?? "", creationTimes(stream));
   return !mayBeRestored && reusesSequences(knownOr(stream.state, null), trace);
@@ -65,7 +65,7 @@ const ownAccount = ({ request }: View): string | null => knownOr(request.cluster
 function judgeAll(
   view: View,
   account: string,
-  backups: readonly BackupCover[],
+  backups: readonly UsableBackup[],
   newest: number,
 ): readonly LessThanBackup[] {
   const key = streamKey(account, backups[0]?.stream ?? "");
@@ -83,7 +83,7 @@ function judgeAll(
 function judge(
   view: View,
   account: string,
-  counted: readonly BackupCover[],
+  counted: readonly UsableBackup[],
   newest: number,
 ): readonly LessThanBackup[] {
   const name = counted[0]?.stream ?? "";

@@ -1,7 +1,7 @@
 import { shellCommand } from "../../shell-command.ts";
 import { streamKey } from "../state/ledger.ts";
 import { isPaid, owedText } from "../state/owed-restores.ts";
-import { coverOf } from "./cover.ts";
+import { coverageOf } from "./coverage.ts";
 import { lessThanBackups } from "./less-than-backup.ts";
 import type { View } from "./view.ts";
 
@@ -21,8 +21,8 @@ export function missingStreams(view: View): readonly MissingStream[] {
   for (const { kind, account, stream, text } of view.regressions) {
     const key = streamKey(account, stream);
     // A released stream without a backup is given up, so it is not missing.
-    const cover = coverOf(view, account, stream);
-    const givenUp = cover.released && cover.backup === null && view.memory.get(key)?.owed == null;
+    const coverage = coverageOf(view, account, stream);
+    const givenUp = coverage.released && coverage.backup === null && view.memory.get(key)?.owed == null;
     if (kind !== "consumer-reset" && !givenUp) missing.set(key, { key, text, hint: missingHint(key) });
   }
   // A stub that does not answer shows no regression.

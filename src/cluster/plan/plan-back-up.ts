@@ -1,6 +1,6 @@
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { PlanStep } from "./cluster-plan.ts";
-import { coverOf } from "./cover.ts";
+import { coverageOf } from "./coverage.ts";
 import { makeStep, verifications } from "./make-step.ts";
 import { isLeftToRepository } from "./saved-account.ts";
 import type { View } from "./view.ts";
@@ -9,7 +9,7 @@ import type { View } from "./view.ts";
 export function backUpStep(view: View, stream: StreamHealth, why: string): PlanStep | null {
   if (isLeftToRepository(view, stream.account)) return null;
   const { thresholds, now } = view.request;
-  const { backup } = coverOf(view, stream.account, stream.name);
+  const { backup } = coverageOf(view, stream.account, stream.name);
   const lastSeq = stream.state?.lastSeq ?? stream.replicas[0]?.state.lastSeq ?? null;
   const young = backup !== null && Date.parse(now) - Date.parse(backup.takenAt) <= thresholds.freshBackupMs;
   if (young && lastSeq !== null && backup.lastSeq >= lastSeq) return null;

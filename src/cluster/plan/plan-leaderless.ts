@@ -1,7 +1,7 @@
 import { nameList } from "../../text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
-import { coverOf } from "./cover.ts";
+import { coverageOf } from "./coverage.ts";
 import { condition, makeStep, verifications } from "./make-step.ts";
 import { ask, salvageStep } from "./simple-steps.ts";
 import { survivorBlocker } from "./survivors.ts";
@@ -60,11 +60,11 @@ export function planLeaderless(view: View, stream: StreamHealth): readonly PlanS
   }
   const steps: PlanStep[] = [];
   const furthest = stream.replicas[0]?.state.lastSeq ?? 0;
-  const cover = coverOf(view, stream.account, stream.name);
-  const saved = cover.backup !== null && stream.replicas.length > 0 && cover.backup.lastSeq >= furthest;
+  const coverage = coverageOf(view, stream.account, stream.name);
+  const saved = coverage.backup !== null && stream.replicas.length > 0 && coverage.backup.lastSeq >= furthest;
   if (!saved && stream.settings?.allowDirect) steps.push(salvageStep(view, stream));
   const blockers: Blocker[] = [];
-  if (!saved && !stream.settings?.allowDirect && !cover.released) {
+  if (!saved && !stream.settings?.allowDirect && !coverage.released) {
     blockers.push({
       code: "no-copy",
       text: `${key} cannot be read without a leader, and no backup reaches ${furthest}`,

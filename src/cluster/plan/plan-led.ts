@@ -2,7 +2,7 @@ import { keepsUp } from "../../jetstream/keeps-up.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown } from "../state/known.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
-import { lossBlocker } from "./cover.ts";
+import { lossBlocker } from "./coverage.ts";
 import { isGivenUp } from "./find-losses.ts";
 import { MissingServers } from "./missing-servers.ts";
 import { backUpStep } from "./plan-back-up.ts";

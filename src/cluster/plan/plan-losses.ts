@@ -3,9 +3,9 @@ import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { streamKey } from "../state/ledger.ts";
 import { restoredUpTo } from "../state/owed-restores.ts";
 import type { PlanStep } from "./cluster-plan.ts";
-import { type Cover, givenUp } from "./cover.ts";
+import { type Coverage, givenUp } from "./coverage.ts";
 import { findLosses, isDeletedByRelight, type Loss, mayRestoreUnasked } from "./find-losses.ts";
-import { blockersOf, coverOfLoss, placed } from "./loss-cover.ts";
+import { blockersOf, coverageOfLoss, placed } from "./loss-coverage.ts";
 import { condition, makeStep, verifications } from "./make-step.ts";
 import type { MissingServers } from "./missing-servers.ts";
 import { backUpStep } from "./plan-back-up.ts";
@@ -43,10 +43,10 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
   );
   for (const loss of originsFirst(losses, keyOf, origins)) {
     const { account, name, key } = loss;
-    const cover = coverOfLoss(view, loss);
+    const coverage = coverageOfLoss(view, loss);
     const target = { account, stream: name };
     const copies = view.copies.get(key) ?? [];
-    if (cover.backup === null) {
+    if (coverage.backup === null) {
       const owed = view.memory.get(key)?.owed ?? null;
       const hint =
         owed === null
@@ -54,7 +54,9 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
           : `Give the backup again that was in ${owed.backup} (--backups). If you do not want it any more, accept what is there (--accept).`;
       // A release gives up only what no backup has, never the backup itself.
       const blocked =
-        cover.released && owed === null ? [] : [ask(`lost:${key}`, loss.why, hint, { target, evidence: [cover.text] })];
+        coverage.released && owed === null
+          ? []
+          : [ask(`lost:${key}`, loss.why, hint, { target, evidence: [coverage.text] })];
       steps.push(...blocked);
       continue;
     }
@@ -66,14 +68,14 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
       if (step !== null && !steps.some(({ id }) => id === step.id)) steps.push(step);
       if (step !== null) after.push(step.id);
     }
-    const blockers = blockersOf(view, loss, cover);
+    const blockers = blockersOf(view, loss, coverage);
     if (loss.cutOff?.wait) {
       steps.push(loss.cutOff.wait);
       after.push(loss.cutOff.wait.id);
     }
-    const { fresh } = cover;
+    const { fresh } = coverage;
     const meanwhile = view.memory.get(key)?.owed?.meanwhile ?? [];
-    const health = placed(loss, cover);
+    const health = placed(loss, coverage);
     // If no server can take the restored stream, its leftovers are not deleted either.
     if (health !== null) after.push(...missingServers.before(health, [], 1, false));
     if (loss.stub) {
@@ -88,18 +90,18 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
           loss.cutOff
             ? condition("stub-empty", `${key} holds nothing that the backup lacks`)
             : condition("stub-empty", `${key} does not answer, or holds no message`),
-          condition("r1-covered", cover.text),
+          condition("r1-covered", coverage.text),
         ],
         after,
         verify: verifications.streamGone,
         blockers,
         safe: fresh,
-        evidence: [cover.text],
+        evidence: [coverage.text],
         arguments: {
           newer: loss.another ? "keep" : "follow",
-          lastSeq: loss.cutOff ? restoredUpTo({ lastSeq: cover.backup.lastSeq, meanwhile }) : null,
+          lastSeq: loss.cutOff ? restoredUpTo({ lastSeq: coverage.backup.lastSeq, meanwhile }) : null,
         },
-        givesUp: [givenUp(account, name, cover)],
+        givesUp: [givenUp(account, name, coverage)],
       });
       stubs.set(key, stub);
       after.push(stub.id);
@@ -116,7 +118,7 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
         wanted > 1
           ? `${loss.why}; it gets one replica first, because large restores to several replicas are known to fail`
           : loss.why,
-      risk: `messages that were published after the backup are not in it${comesBack(cover)}${view.rules.chargesForDeadPeers ? stillCharged : ""}`,
+      risk: `messages that were published after the backup are not in it${comesBack(coverage)}${view.rules.chargesForDeadPeers ? stillCharged : ""}`,
       precondition: [
         condition("one-meta-leader", "one server leads the meta group"),
         condition("candidates", "a living server can take it"),
@@ -126,12 +128,12 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
       undo: "delete it",
       blockers,
       safe: fresh,
-      evidence: [cover.text, ...setBack(loss, cover)],
+      evidence: [coverage.text, ...setBack(loss, coverage)],
       arguments: {
-        backup: cover.backup.path,
-        created: cover.backup.created,
-        takenAt: cover.backup.takenAt,
-        lastSeq: cover.backup.lastSeq,
+        backup: coverage.backup.path,
+        created: coverage.backup.created,
+        takenAt: coverage.backup.takenAt,
+        lastSeq: coverage.backup.lastSeq,
         replicas: wanted > 1 ? 1 : null,
       },
     });
@@ -140,7 +142,7 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
       const room = health === null ? [] : missingServers.before(health, [], wanted, false);
       restores.push(scaleUpStep({ key, target, wanted, after: [restore.id, ...room], safe: fresh }));
     }
-    restores.push(...consumerSteps(loss, cover));
+    restores.push(...consumerSteps(loss, coverage));
     for (const copy of copies) restores.push(flowStep(view, copy, key));
   }
   return [...steps, ...copiesFirst.flatMap(({ key }) => stubs.get(key) ?? []), ...restores];
@@ -154,7 +156,7 @@ function originsOfLost(view: View, { account, key, health }: Loss): readonly str
 }
 
 /** Consumers that a restore does not bring back. */
-function consumerSteps({ key, account, name }: Loss, { consumersBehind }: Cover): readonly PlanStep[] {
+function consumerSteps({ key, account, name }: Loss, { consumersBehind }: Coverage): readonly PlanStep[] {
   return consumersBehind.flatMap(({ name: consumer, ackFloor, inBackup }) => {
     if (inBackup !== null) return [];
     const id = `${key} > ${consumer}`;
@@ -169,7 +171,7 @@ function consumerSteps({ key, account, name }: Loss, { consumersBehind }: Cover)
 }
 
 /** Consumers that the restore sets back because they went on after the backup. That is no loss, but worth knowing. */
-function setBack({ key }: Loss, { consumersBehind }: Cover): readonly string[] {
+function setBack({ key }: Loss, { consumersBehind }: Coverage): readonly string[] {
   return consumersBehind.flatMap(({ name, ackFloor, inBackup }) => {
     if (inBackup === null) return [];
     return [
@@ -205,7 +207,7 @@ function flowStep(view: View, { key, account, name, settings }: StreamHealth, or
 }
 
 /** Acknowledgements in a work queue, purges and limits remove messages but do not change the last sequence. */
-function comesBack({ backup, baseline }: Cover): string {
+function comesBack({ backup, baseline }: Coverage): string {
   if (backup === null || baseline === null || backup.messages <= baseline.messages) return "";
   return `; the backup has ${backup.messages} messages and the stream had ${baseline.messages} left: messages that were acknowledged, purged or deleted since come back`;
 }

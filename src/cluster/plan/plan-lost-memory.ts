@@ -3,7 +3,7 @@ import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { streamIn } from "../state/stream-in.ts";
 import type { PlanStep } from "./cluster-plan.ts";
-import { coverOf } from "./cover.ts";
+import { coverageOf } from "./coverage.ts";
 import { ask } from "./simple-steps.ts";
 import { serversOfKind, type View } from "./view.ts";
 
@@ -63,7 +63,7 @@ export function planLostMemory(
         target: { server, peer: view.servers.get(server)?.peer ?? null },
         evidence: streams
           .filter(({ group, movedFrom }) => (group ?? movedFrom).length === 1)
-          .map(({ account, name }) => coverOf(view, account, name).text),
+          .map(({ account, name }) => coverageOf(view, account, name).text),
       },
     );
   });

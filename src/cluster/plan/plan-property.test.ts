@@ -150,7 +150,7 @@ describe("for every cluster state, no plan", () => {
     );
   };
 
-  it("CP-80: removes a server if that costs a quorum, or an R1 stream without cover", () => {
+  it("CP-80: removes a server if that costs a quorum, or an R1 stream without a usable backup", () => {
     let removals = 0;
     always((request, plan) => {
       for (const step of plan.steps) {
@@ -162,7 +162,7 @@ describe("for every cluster state, no plan", () => {
     assert.ok(removals > numRuns / 100, `only ${removals} removals were seen`);
   });
 
-  it("CP-81: deletes what is left of a stream without cover or the operator's release", () => {
+  it("CP-81: deletes what is left of a stream without a usable backup or the operator's release", () => {
     let deletions = 0;
     always((request, plan) => {
       for (const { kind, target, blockers } of plan.steps) {

@@ -5,7 +5,7 @@ import { streamKey } from "../state/ledger.ts";
 import type { GivenUpStream } from "../state/owed-restores.ts";
 import { candidates } from "./candidates.ts";
 import type { Blocker, Condition, PlanStep } from "./cluster-plan.ts";
-import { coverOf, givenUp, lossBlocker } from "./cover.ts";
+import { coverageOf, givenUp, lossBlocker } from "./coverage.ts";
 import { condition, makeStep, verifications } from "./make-step.ts";
 import { memoryOfServer } from "./memory-of-server.ts";
 import { consumersOn } from "./plan-consumers.ts";
@@ -179,9 +179,9 @@ interface JudgedStream {
 function judgeStream(view: View, stream: StreamHealth): JudgedStream {
   const { key, alive, quorum, dead, account, name } = stream;
   if (stream.kind === "unplaced" || stream.kind === "lost") {
-    const cover = coverOf(view, account, name);
+    const coverage = coverageOf(view, account, name);
     const blocker = lossBlocker(view, account, name);
-    return { blocker, evidence: cover.text, safe: cover.fresh, givenUp: givenUp(account, name, cover) };
+    return { blocker, evidence: coverage.text, safe: coverage.fresh, givenUp: givenUp(account, name, coverage) };
   }
   const givenUpNone = { givenUp: null };
   const evidence = `${key}: ${alive.length} of ${stream.group?.length} peers answer, ${quorum} are needed`;
@@ -205,9 +205,9 @@ function judgeStream(view: View, stream: StreamHealth): JudgedStream {
   }
   // The others below their quorum have steps and blockers of their own.
   if (stream.kind === "below-quorum") {
-    const cover = coverOf(view, account, name);
+    const coverage = coverageOf(view, account, name);
     const isEmpty = stream.replicas.length > 0 && stream.replicas.every(({ state }) => state.lastSeq === 0);
-    const owed = isEmpty && (cover.backup?.messages ?? 0) > 0 ? givenUp(account, name, cover) : null;
+    const owed = isEmpty && (coverage.backup?.messages ?? 0) > 0 ? givenUp(account, name, coverage) : null;
     return { blocker: null, evidence, safe: false, givenUp: owed };
   }
   const { cramped } = candidates(view, stream, alive);

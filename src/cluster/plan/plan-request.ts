@@ -6,7 +6,7 @@ import type { HistoryTrace } from "../state/stream-identity.ts";
 export interface PlanRequest {
   readonly clusterState: ClusterState;
   readonly ledger: Ledger;
-  readonly backups: readonly BackupCover[];
+  readonly backups: readonly UsableBackup[];
   readonly words: OperatorWords;
   readonly thresholds: Thresholds;
   /** RFC 3339. */
@@ -14,7 +14,7 @@ export interface PlanRequest {
 }
 
 /** A backup that could be restored. */
-export interface BackupCover {
+export interface UsableBackup {
   /** null: the backup does not say; it then counts if only one account has a stream of this name. */
   readonly account: string | null;
   readonly stream: string;

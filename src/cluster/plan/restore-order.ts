@@ -1,5 +1,5 @@
 import type { Loss } from "./find-losses.ts";
-import { blockersOf, coverOfLoss, placed } from "./loss-cover.ts";
+import { blockersOf, coverageOfLoss, placed } from "./loss-coverage.ts";
 import type { MissingServers } from "./missing-servers.ts";
 import type { View } from "./view.ts";
 
@@ -35,8 +35,8 @@ export class RestoreOrder {
  * person.
  */
 export function restoresUnasked(view: View, missingServers: MissingServers, loss: Loss): boolean {
-  const cover = coverOfLoss(view, loss);
-  if (cover.backup === null || blockersOf(view, loss, cover).length > 0) return false;
-  const health = placed(loss, cover);
+  const coverage = coverageOfLoss(view, loss);
+  if (coverage.backup === null || blockersOf(view, loss, coverage).length > 0) return false;
+  const health = placed(loss, coverage);
   return health === null || !missingServers.lacks(health, [], 1);
 }

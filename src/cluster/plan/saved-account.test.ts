@@ -3,17 +3,17 @@ import { describe, it } from "node:test";
 import { stepOf } from "../../../test/support/check-plan.ts";
 import { backup, n3Gone, type Situation, shortOfN3, withSpare } from "../../../test/support/sketch-situation.ts";
 import type { Probe } from "../state/cluster-state.ts";
-import type { BackupCover } from "./plan-request.ts";
+import type { UsableBackup } from "./plan-request.ts";
 
 const withShop = (probe: Probe): Probe => ({
   ...probe,
   accounts: [...probe.accounts, { name: "SHOP", inventory: { unseen: "no-account-credential" }, streams: [] }],
 });
-const situation = (...backups: readonly BackupCover[]): Situation => ({
+const situation = (...backups: readonly UsableBackup[]): Situation => ({
   ...{ servers: withSpare, ...n3Gone, streams: [shortOfN3()], backups },
   ...{ earlier: withShop, later: withShop },
 });
-const ofShop = (stream: string, isListed: boolean): BackupCover => backup(stream, 500, { account: "SHOP", isListed });
+const ofShop = (stream: string, isListed: boolean): UsableBackup => backup(stream, 500, { account: "SHOP", isListed });
 
 describe("an account without a credential", () => {
   it("CP-115: does not block a removal if a repository lists its streams; their restores are owed", () => {

@@ -2,8 +2,8 @@ import { timeText } from "../../text.ts";
 import { isUnknown } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
 import type { GivenUpStream } from "../state/owed-restores.ts";
-import { coverOf, givenUp } from "./cover.ts";
-import type { BackupCover } from "./plan-request.ts";
+import { coverageOf, givenUp } from "./coverage.ts";
+import type { UsableBackup } from "./plan-request.ts";
 import type { View } from "./view.ts";
 
 /** What the removal of a server means for an account that only a repository lists. */
@@ -26,13 +26,13 @@ export function savedAccount(view: View, account: string): SavedAccount | null {
   if (takenAt === undefined) return null;
   const unknown = [...new Set(listed.map(({ stream }) => stream))]
     .filter((name) => !view.streamsByKey.has(streamKey(account, name)))
-    .map((name) => ({ name, cover: coverOf(view, account, name) }));
+    .map((name) => ({ name, coverage: coverageOf(view, account, name) }));
   return {
-    givesUp: unknown.map(({ name, cover }) => givenUp(account, name, cover)),
+    givesUp: unknown.map(({ name, coverage }) => givenUp(account, name, coverage)),
     evidence: [
       `account ${account} has no credential here, so its streams are taken from the backups of ${timeText(takenAt)}; ` +
         "a stream that they lack is lost if it was only on this server",
-      ...unknown.map(({ cover }) => cover.text),
+      ...unknown.map(({ coverage }) => coverage.text),
     ],
   };
 }
@@ -46,5 +46,5 @@ export function isLeftToRepository(view: View, account: string): boolean {
   return isUnknown(inventory) && inventory.unseen === "no-account-credential" && listOf(view, account).length > 0;
 }
 
-const listOf = ({ request }: View, account: string): readonly BackupCover[] =>
+const listOf = ({ request }: View, account: string): readonly UsableBackup[] =>
   request.backups.filter((one) => one.isListed && one.proven && one.account === account);

@@ -1,7 +1,7 @@
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown } from "../state/known.ts";
 import type { Blocker } from "./cluster-plan.ts";
-import { coverOf } from "./cover.ts";
+import { coverageOf } from "./coverage.ts";
 import type { View } from "./view.ts";
 
 /** The replicas on living peers; the one that reaches furthest comes first. */
@@ -20,20 +20,20 @@ export function emptied(stream: StreamHealth): StreamHealth["replicas"] {
  * first.
  */
 export function survivorBlocker(view: View, stream: StreamHealth, but: StreamHealth["replicas"] = []): Blocker | null {
-  const cover = coverOf(view, stream.account, stream.name);
-  if (cover.released) return null;
+  const coverage = coverageOf(view, stream.account, stream.name);
+  if (coverage.released) return null;
   const hint =
     "Bring a dead server back with its disk, or give a backup that reaches further, or release the stream by its name.";
   const block = (code: string, text: string): Blocker => ({ code, text: `${stream.key}: ${text}`, cure: hint });
   const left = survivors(stream).filter((replica) => !but.includes(replica));
   const best = left[0]?.state.lastSeq;
   if (best === undefined) return block("survivor-unseen", `${stream.alive.join(", ")} did not report what it holds`);
-  const baseline = cover.baseline?.lastSeq ?? null;
-  const restorable = cover.backup !== null && (cover.covered || cover.unsure);
+  const baseline = coverage.baseline?.lastSeq ?? null;
+  const restorable = coverage.backup !== null && (coverage.covered || coverage.unsure);
   // An empty survivor loses nothing: the backup is restored afterwards.
   if (best === 0 && baseline !== 0 && restorable) return null;
   if (best === 0 && baseline !== 0) return block("survivor-empty", `${stream.alive.join(", ")} holds nothing of it`);
-  if (baseline !== null && best < baseline && !cover.covered) {
+  if (baseline !== null && best < baseline && !coverage.covered) {
     return block(
       "survivor-behind",
       `the surviving replicas end at ${best}, but the stream held sequences up to ${baseline}`,
@@ -42,7 +42,7 @@ export function survivorBlocker(view: View, stream: StreamHealth, but: StreamHea
   // The server chooses which replica stays. Another one may have more than the ledger remembers, and more than its
   // backup.
   const least = left.at(-1)?.state.lastSeq ?? best;
-  const saved = restorable && (cover.backup?.lastSeq ?? 0) >= best;
+  const saved = restorable && (coverage.backup?.lastSeq ?? 0) >= best;
   if (least < best && !saved)
     return block("survivors-differ", `the surviving replicas differ: they end at ${least} and at ${best}`);
   return null;
@@ -58,7 +58,7 @@ export function isOffline(view: View, stream: StreamHealth, server: string): boo
 /** A proven backup has everything that living peers hold. */
 export function isSaved(view: View, stream: StreamHealth): boolean {
   const furthest = survivors(stream)[0]?.state.lastSeq;
-  const { backup } = coverOf(view, stream.account, stream.name);
+  const { backup } = coverageOf(view, stream.account, stream.name);
   return backup !== null && furthest !== undefined && backup.lastSeq >= furthest;
 }
 

@@ -6,7 +6,7 @@ import { type LedgerStream, streamKey } from "../state/ledger.ts";
 import { localOrigins } from "../state/local-origins.ts";
 import { type Regression, regressions } from "../state/regressions.ts";
 import { type ClusterRules, clusterRules } from "../state/version-hazards.ts";
-import type { BackupCover, PlanRequest } from "./plan-request.ts";
+import type { PlanRequest, UsableBackup } from "./plan-request.ts";
 
 /** What all planners work from: the request, and what the diagnosis says of it. */
 export interface View {
@@ -27,7 +27,7 @@ export interface View {
   /** Streams with a leader that copy from another stream of their account, by the key of that stream. */
   readonly copies: ReadonlyMap<string, readonly StreamHealth[]>;
   /** Proven backups by the stream's name, those that reach furthest first. */
-  readonly backups: ReadonlyMap<string, readonly BackupCover[]>;
+  readonly backups: ReadonlyMap<string, readonly UsableBackup[]>;
   /** The accounts that have a stream of this name. */
   readonly owners: ReadonlyMap<string, ReadonlySet<string>>;
 }

@@ -1,8 +1,8 @@
 import type { Repository } from "../../repository/repository.ts";
 import { observersOf } from "../apply/cluster-session.ts";
-import { coversOfCluster } from "../apply/covers-of-cluster.ts";
-import { proveCovers } from "../apply/prove-covers.ts";
-import { readBackupCovers } from "../apply/read-backup-covers.ts";
+import { findBackups } from "../apply/find-backups.ts";
+import { proveBackups } from "../apply/prove-backups.ts";
+import { usableBackups } from "../apply/usable-backups.ts";
 import { type Examination, examine } from "../doctor/examine.ts";
 import { checkLedger } from "../ledger/open-ledger.ts";
 import { monitoringPorts } from "../observe/monitoring-ports.ts";
@@ -32,23 +32,23 @@ export async function examineCluster(
 ): Promise<{ readonly examination: Examination; readonly clusterState: ClusterState }> {
   const { ledger, once, backups, sample, signal, onWait, onNotice, onReading } = request;
   await checkLedger(ledger);
-  const found = (backups || request.repository) && (await readBackupCovers(backups ?? [], request.repository));
+  const found = (backups || request.repository) && (await findBackups(backups ?? [], request.repository));
   await using session = await request.connect();
   const observers = observersOf(session);
   const memory = await openClusterMemory(ledger, session, onNotice);
   const clusterState = await readClusterState({ ...observers, enough: () => once, onWait, signal });
   await tellNoStreams(session, clusterState, onNotice);
   await memory.remember(clusterState);
-  const proven = found && (await proveCovers(found, clusterState.later, { all: true, signal, onReading }));
-  const covers = proven && coversOfCluster(proven, clusterState.later);
-  for (const text of covers?.refused ?? []) onNotice({ text: `not counted as a backup: ${text}` });
+  const proven = found && (await proveBackups(found, clusterState.later, { all: true, signal, onReading }));
+  const usable = proven && usableBackups(proven, clusterState.later);
+  for (const text of usable?.refused ?? []) onNotice({ text: `not counted as a backup: ${text}` });
   if (sample !== undefined) request.onSample(sample);
   const reading = { ...observers, clusterState, streams: [], deep: true, sample, signal };
   const verified = sample === undefined ? undefined : await verifyCluster(reading);
   const examination = examine(clusterState, {
     now: new Date().toISOString(),
     ledger: memory.before,
-    backups: covers?.covers,
+    backups: usable?.backups,
     verified: verified?.streams,
     monitoring: session.system && (await monitoringPorts(session.system, clusterState.later)),
   });

@@ -179,7 +179,7 @@ class Watch implements AsyncDisposable {
     return {
       clusterState,
       ledger,
-      backups: await this.#backups.covers(clusterState.later),
+      backups: await this.#backups.backups(clusterState.later),
       words: noWords,
       thresholds: { ...defaultThresholds, goneAfterMs: this.#request.goneAfterMs },
       now: new Date().toISOString(),

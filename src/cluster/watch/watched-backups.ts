@@ -1,9 +1,9 @@
 import { asRelightError } from "../../errors.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { coversOfCluster } from "../apply/covers-of-cluster.ts";
-import { proveCovers } from "../apply/prove-covers.ts";
-import { type BackupCovers, readBackupCovers } from "../apply/read-backup-covers.ts";
-import type { BackupCover } from "../plan/plan-request.ts";
+import { type FoundBackups, findBackups } from "../apply/find-backups.ts";
+import { proveBackups } from "../apply/prove-backups.ts";
+import { usableBackups } from "../apply/usable-backups.ts";
+import type { UsableBackup } from "../plan/plan-request.ts";
 import type { Probe } from "../state/cluster-state.ts";
 
 /** How old the backups' data may be while they matter, in ms. New backups may be made during a watch. */
@@ -16,7 +16,7 @@ export class WatchedBackups {
   /** Something is wrong that a backup may solve. */
   wanted = false;
   readonly #onTrouble: (text: string, hint: string) => void;
-  #found: BackupCovers = { covers: [], refused: [] };
+  #found: FoundBackups = { backups: [], refused: [] };
   #readAt = 0;
 
   /** `onTrouble` gets every unreadable or unusable backup at every reading. */
@@ -28,26 +28,26 @@ export class WatchedBackups {
 
   /** Reads the backups. Throws BACKUP_NOT_FOUND, BACKUP_INVALID, ARCHIVE_DAMAGED, FILE_SYSTEM. */
   async open(): Promise<void> {
-    this.#found = await readBackupCovers(this.paths, this.#repository);
+    this.#found = await findBackups(this.paths, this.#repository);
     this.#readAt = Date.now();
   }
 
   /** The usable backups of this cluster. If reading them fails, there are none for now. */
-  async covers(probe: Probe): Promise<readonly BackupCover[]> {
+  async backups(probe: Probe): Promise<readonly UsableBackup[]> {
     if (this.wanted && Date.now() - this.#readAt > youngMs) {
       try {
         await this.open();
       } catch (error) {
-        this.#found = { covers: [], refused: [] };
+        this.#found = { backups: [], refused: [] };
         this.#readAt = Date.now();
         const { message, hint } = asRelightError(error);
         this.#onTrouble(message, hint);
       }
     }
-    const { covers, refused } = coversOfCluster(await proveCovers(this.#found, probe), probe);
+    const { backups, refused } = usableBackups(await proveBackups(this.#found, probe), probe);
     for (const text of refused) {
       this.#onTrouble(`not counted as a backup: ${text}`, "Make a new backup with: relight account backup.");
     }
-    return covers;
+    return backups;
   }
 }

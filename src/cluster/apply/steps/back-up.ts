@@ -1,7 +1,7 @@
 import { withUnarchived } from "../../../archive/unarchived-consumers.ts";
 import { backupStream } from "../../../backup/stream/backup-stream.ts";
 import type { Manifest } from "../../../formats/directory/manifest.ts";
-import { consumersOf } from "../read-backup-covers.ts";
+import { consumersOf } from "../find-backups.ts";
 import { salvageStream } from "../salvage-stream.ts";
 import { accountOf, type CarriedOut, placeOf, type StepContext, streamOf } from "./step-context.ts";
 
@@ -42,7 +42,7 @@ function made({ step }: StepContext, path: string, manifest: Manifest): CarriedO
   const { messages, streamLastSequence: lastSeq } = content;
   return {
     evidence: [`${path}: ${messages} messages, up to sequence ${lastSeq}, read back and proven`],
-    covers: [
+    backups: [
       {
         account: step.target.account,
         stream: step.target.stream ?? "",

@@ -5,7 +5,7 @@ import { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import type { Session } from "../../../jetstream/session.ts";
 import type { RestoreTarget } from "../../../restore/plan/restore-plan.ts";
 import type { PlanStep } from "../../plan/cluster-plan.ts";
-import type { BackupCover } from "../../plan/plan-request.ts";
+import type { UsableBackup } from "../../plan/plan-request.ts";
 import type { View } from "../../plan/view.ts";
 import type { Ledger, OwedRestore } from "../../state/ledger.ts";
 
@@ -36,7 +36,7 @@ export interface StepContext {
 export interface CarriedOut {
   readonly evidence: readonly string[];
   /** Backups that the step made. */
-  readonly covers?: readonly BackupCover[];
+  readonly backups?: readonly UsableBackup[];
 }
 
 /** How long to wait for an answer, in ms. A request without an answer may still have taken effect. */

@@ -7,13 +7,13 @@ import type { GivenUpStream } from "../state/owed-restores.ts";
 import { knownTimes } from "../state/stream-identity.ts";
 import { bestBackup } from "./best-backup.ts";
 import type { Blocker } from "./cluster-plan.ts";
-import type { BackupCover } from "./plan-request.ts";
+import type { UsableBackup } from "./plan-request.ts";
 import { serversOfKind, type View } from "./view.ts";
 
 /** What a backup keeps of a stream if every replica is lost. */
-export interface Cover {
+export interface Coverage {
   /** The best proven backup; null: there is none. */
-  readonly backup: BackupCover | null;
+  readonly backup: UsableBackup | null;
   /** What the stream held when Relight last saw it whole; null: the ledger has never seen it. */
   readonly baseline: StreamCounters | null;
   /** The backup holds all that the ledger knows of. */
@@ -48,7 +48,7 @@ export interface ConsumerBehind {
  * What a backup keeps of a stream. If two streams had the name, one after the other, `which` says which of them is
  * meant.
  */
-export function coverOf(view: View, account: string, name: string, which: "last" | "lost" = "last"): Cover {
+export function coverageOf(view: View, account: string, name: string, which: "last" | "lost" = "last"): Coverage {
   const { words, thresholds, now } = view.request;
   const key = streamKey(account, name);
   const remembered = view.memory.get(key);
@@ -114,12 +114,12 @@ export function coverOf(view: View, account: string, name: string, which: "last"
 }
 
 /** "comes back as of 2026-12-18 03:10:00 UTC (3,000 messages), and everything after that is lost" */
-export function asOfText({ takenAt, messages }: Pick<BackupCover, "takenAt" | "messages">): string {
+export function asOfText({ takenAt, messages }: Pick<UsableBackup, "takenAt" | "messages">): string {
   return `comes back as of ${timeText(takenAt)} (${groupDigits(messages)} messages), and everything after that is lost`;
 }
 
 /** What the ledger has to remember of a stream whose last replica is given up. */
-export function givenUp(account: string, stream: string, { backup, unsure, covered, text }: Cover): GivenUpStream {
+export function givenUp(account: string, stream: string, { backup, unsure, covered, text }: Coverage): GivenUpStream {
   if (backup === null) return { account, stream, backup: null, lacks: text };
   const { path, created, takenAt, lastSeq, messages } = backup;
   return {
@@ -130,7 +130,7 @@ export function givenUp(account: string, stream: string, { backup, unsure, cover
   };
 }
 
-function behind(remembered: LedgerStream | undefined, { consumers }: BackupCover): readonly ConsumerBehind[] {
+function behind(remembered: LedgerStream | undefined, { consumers }: UsableBackup): readonly ConsumerBehind[] {
   if (consumers === null) return [];
   const saved = new Map(consumers.map(({ name, ackFloor }) => [name, ackFloor]));
   return (remembered?.consumers ?? []).flatMap(({ name, durable, ackFloor }) => {
@@ -149,7 +149,7 @@ function movedText(movedFrom: readonly string[]): string | null {
 
 function describe(
   key: string,
-  backup: BackupCover | null,
+  backup: UsableBackup | null,
   {
     baseline,
     created,
@@ -177,15 +177,15 @@ function rivalOf(view: View, account: string, name: string): string | null {
 
 /** Why a stream may not lose its last replica yet; null: it may. */
 export function lossBlocker(view: View, account: string, name: string): Blocker | null {
-  const cover = coverOf(view, account, name);
-  if (cover.covered || cover.unsure || cover.released) return null;
+  const coverage = coverageOf(view, account, name);
+  if (coverage.covered || coverage.unsure || coverage.released) return null;
   const key = streamKey(account, name);
   const copies = (view.copies.get(key) ?? []).map((copy) => copy.key);
   const mirror =
     copies.length > 0 ? ` ${copies.join(", ")} copies from it and may be the best backup: back that up, too.` : "";
   return {
     code: "r1-uncovered",
-    text: `every replica would be lost: ${cover.text}`,
+    text: `every replica would be lost: ${coverage.text}`,
     cure:
       `Bring the server back with its disk, or give a backup that reaches that far (--backups, -r). If you can lose what is missing, ` +
       `release the stream by its name (${shellCommand`--release ${key}`}).${mirror}`,

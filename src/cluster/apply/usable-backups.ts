@@ -2,26 +2,26 @@ import { splitAccountName } from "../../backup/repository/account-name.ts";
 import type { Manifest } from "../../formats/directory/manifest.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
 import { neverRestorable } from "../../restore/plan/never-restorable.ts";
-import type { BackupCover } from "../plan/plan-request.ts";
+import type { UsableBackup } from "../plan/plan-request.ts";
 import type { Probe } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
-import type { BackupCovers, FoundCover } from "./read-backup-covers.ts";
+import type { DirectoryBackup, FoundBackups } from "./find-backups.ts";
 
 /**
  * Selects the backups that this plan can use, and gives the reasons against the others. A stream of the same name on
  * another cluster is a different stream, and a backup that no server here can restore does not count. Pure.
  */
-export function coversOfCluster(
-  { covers, refused, inRepository = [] }: BackupCovers,
+export function usableBackups(
+  { backups, refused, inRepository = [] }: FoundBackups,
   { servers, takenAt }: Probe,
-): { readonly covers: readonly BackupCover[]; readonly refused: readonly string[] } {
+): { readonly backups: readonly UsableBackup[]; readonly refused: readonly string[] } {
   const here = servers.flatMap(({ cluster }) => (typeof cluster === "string" ? [cluster] : []));
   const versions = new Map<string, ServerVersion>();
   for (const { version, answers } of servers) {
     const parsed = answers === true && isKnown(version) ? parseServerVersion(version) : undefined;
     if (parsed) versions.set(parsed.text, parsed);
   }
-  const whyNot = ({ cluster, stored, facts }: FoundCover): string | null => {
+  const whyNot = ({ cluster, stored, facts }: DirectoryBackup): string | null => {
     // Only the content of a manifest is looked at.
     const manifest = stored.manifest ?? (facts && ({ content: facts } as Manifest));
     if (cluster !== null && here.length > 0 && !here.includes(cluster)) return `it belongs to the cluster ${cluster}`;
@@ -36,12 +36,12 @@ export function coversOfCluster(
     const { domain } = splitAccountName(entry.account);
     return !isDomainKnown || servers.some((server) => server.domain === domain);
   });
-  const judged = covers.map((one) => ({ ...one, why: whyNot(one) }));
+  const judged = backups.map((one) => ({ ...one, why: whyNot(one) }));
   return {
-    covers: [...judged.filter(({ why }) => why === null), ...ofDomain].map(({ cover }) => cover),
+    backups: [...judged.filter(({ why }) => why === null), ...ofDomain].map(({ backup }) => backup),
     refused: [
       ...refused,
-      ...judged.flatMap(({ cover, why }) => (why === null ? [] : [`${cover.path} (${cover.stream}): ${why}`])),
+      ...judged.flatMap(({ backup, why }) => (why === null ? [] : [`${backup.path} (${backup.stream}): ${why}`])),
     ],
   };
 }

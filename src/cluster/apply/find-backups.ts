@@ -6,22 +6,22 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { isDirectory } from "../../system/files/is-directory.ts";
 import { settingsOf } from "../observe/describe-stream.ts";
-import type { BackedUpConsumer, BackupCover } from "../plan/plan-request.ts";
-import { type RepositoryCover, readRepositoryCovers } from "./repository-covers.ts";
+import type { BackedUpConsumer, UsableBackup } from "../plan/plan-request.ts";
+import { findInRepository, type RepositoryBackup } from "./find-in-repository.ts";
 
 /** The backups that `--backups` and `--repository` offer to a plan. */
-export interface BackupCovers {
-  readonly covers: readonly FoundCover[];
-  readonly inRepository?: readonly RepositoryCover[];
+export interface FoundBackups {
+  readonly backups: readonly DirectoryBackup[];
+  readonly inRepository?: readonly RepositoryBackup[];
   /** Backups that do not count, with the reasons, for a person. */
   readonly refused: readonly string[];
 }
 
-export interface FoundCover {
-  readonly cover: BackupCover;
+export interface DirectoryBackup {
+  readonly backup: UsableBackup;
   /** The cluster where the backup was made. Null if the backup does not say. */
   readonly cluster: string | null;
-  /** The stored stream behind the cover. */
+  /** The stored stream behind it. */
   readonly stored: StoredStream;
   /** What its archive holds, if there is no manifest and the archive was read. */
   readonly facts?: ArchiveFacts;
@@ -29,27 +29,27 @@ export interface FoundCover {
 
 /**
  * Reads which streams could be restored from account directories of both layouts and from backups of single streams. A
- * backup counts as proven if it has a manifest and the archive that the manifest describes. `proveCovers` reads the
+ * backup counts as proven if it has a manifest and the archive that the manifest describes. `proveBackups` reads the
  * others when they may be needed.
  *
  * Throws BACKUP_NOT_FOUND, BACKUP_INVALID, ARCHIVE_DAMAGED, FILE_SYSTEM if a path as a whole is unusable, and what
  * reading the repository throws.
  */
-export async function readBackupCovers(paths: readonly string[], repository?: Repository): Promise<BackupCovers> {
-  const covers: FoundCover[] = [];
+export async function findBackups(paths: readonly string[], repository?: Repository): Promise<FoundBackups> {
+  const backups: DirectoryBackup[] = [];
   const refused: string[] = [];
   for (const path of paths) {
     const { streams, failures } = await storedIn(path);
     refused.push(...failures);
     for (const stored of streams) {
-      const found = await coverOf(stored);
+      const found = await describeBackup(stored);
       if (typeof found === "string") refused.push(`${stored.path} (${stored.stream}): ${found}`);
-      else covers.push(stored.path === path ? { ...found, cover: { ...found.cover, role: "single" } } : found);
+      else backups.push(stored.path === path ? { ...found, backup: { ...found.backup, role: "single" } } : found);
     }
   }
-  if (repository === undefined) return { covers, refused };
-  const kept = await readRepositoryCovers(repository);
-  return { covers, inRepository: kept.covers, refused: [...refused, ...kept.refused] };
+  if (repository === undefined) return { backups, refused };
+  const kept = await findInRepository(repository);
+  return { backups, inRepository: kept.backups, refused: [...refused, ...kept.refused] };
 }
 
 async function storedIn(
@@ -78,8 +78,8 @@ async function storedIn(
 }
 
 /** Names of the streams that have a backup. */
-export const savedStreams = ({ covers, inRepository = [] }: BackupCovers): readonly string[] =>
-  [...covers, ...inRepository].map(({ cover }) => cover.stream);
+export const savedStreams = ({ backups, inRepository = [] }: FoundBackups): readonly string[] =>
+  [...backups, ...inRepository].map(({ backup }) => backup.stream);
 
 /** The consumers as they are restored. Their leaders may have reported later positions. */
 export function consumersOf({ consumers, format }: ArchiveFacts): readonly BackedUpConsumer[] {
@@ -90,11 +90,11 @@ export function consumersOf({ consumers, format }: ArchiveFacts): readonly Backe
   });
 }
 
-/** Describes what a stored stream covers, or returns the reason why it does not count. */
-async function coverOf(stored: StoredStream): Promise<FoundCover | string> {
+/** Describes a stored stream, or returns the reason why it does not count. */
+async function describeBackup(stored: StoredStream): Promise<DirectoryBackup | string> {
   const { stream, path, manifest, config, state } = stored;
   if (manifest?.edit !== undefined) return "it was made from another backup and may lack some of its data";
-  const cover: BackupCover = {
+  const backup: UsableBackup = {
     // Neither the manifest nor the `nats` CLI records the stream's account.
     account: null,
     stream,
@@ -107,24 +107,28 @@ async function coverOf(stored: StoredStream): Promise<FoundCover | string> {
     settings: config ? settingsOf(config) : null,
     proven: false,
   };
-  if (manifest === undefined) return { cluster: null, stored, cover };
+  if (manifest === undefined) return { cluster: null, stored, backup };
   const { content, server, times, created = null } = manifest;
-  const proven = { ...cover, created, takenAt: times.started, settings: settingsOf(manifest.config as StreamConfig) };
-  return { cluster: server?.cluster ?? null, stored, cover: withFacts(proven, withUnarchived(content, manifest)) };
+  const proven = { ...backup, created, takenAt: times.started, settings: settingsOf(manifest.config as StreamConfig) };
+  return { cluster: server?.cluster ?? null, stored, backup: withFacts(proven, withUnarchived(content, manifest)) };
 }
 
 const numberOf = (value: unknown): number => (typeof value === "number" ? value : 0);
 
-/** The cover of a backup without a manifest, after its archive was read in full. */
-export function coverFromFacts(found: FoundCover, facts: ArchiveFacts, config: StreamConfig | undefined): FoundCover {
-  const { cover, stored } = found;
-  const created = facts.inside?.created ?? cover.created;
-  const settings = cover.settings ?? (config ? settingsOf(config) : null);
-  return { ...found, facts, stored: { ...stored, config }, cover: withFacts({ ...cover, created, settings }, facts) };
+/** A backup without a manifest, after its archive was read in full. */
+export function provenBy(
+  found: DirectoryBackup,
+  facts: ArchiveFacts,
+  config: StreamConfig | undefined,
+): DirectoryBackup {
+  const { backup, stored } = found;
+  const created = facts.inside?.created ?? backup.created;
+  const settings = backup.settings ?? (config ? settingsOf(config) : null);
+  return { ...found, facts, stored: { ...stored, config }, backup: withFacts({ ...backup, created, settings }, facts) };
 }
 
-const withFacts = (cover: BackupCover, content: ArchiveFacts): BackupCover => ({
-  ...cover,
+const withFacts = (backup: UsableBackup, content: ArchiveFacts): UsableBackup => ({
+  ...backup,
   lastSeq: content.streamLastSequence,
   messages: content.messages,
   consumers: consumersOf(content),

@@ -4,9 +4,9 @@ import { asRelightError } from "../../errors.ts";
 import type { Probe } from "../state/cluster-state.ts";
 import { knownOr } from "../state/known.ts";
 import { reusesSequences } from "../state/stream-identity.ts";
-import { type BackupCovers, coverFromFacts, type FoundCover } from "./read-backup-covers.ts";
+import { type DirectoryBackup, type FoundBackups, provenBy } from "./find-backups.ts";
 
-export interface ProveCoversOptions {
+export interface ProveBackupsOptions {
   /** Prove every backup, including those of healthy streams. */
   readonly all?: boolean;
   /** Names of streams whose backups are needed although they look healthy, see `unsettledStreams`. */
@@ -20,20 +20,20 @@ export interface ProveCoversOptions {
  * Results by archive, kept for the life of the process because a recovery asks at every probe. A string is the reason
  * why the archive is no valid backup.
  */
-const proofs = new Map<string, FoundCover | string>();
+const proofs = new Map<string, DirectoryBackup | string>();
 
 /**
  * Reads the archives of backups without proof, such as those of the `nats` CLI. If an archive is complete, the backup
  * counts as proven. Skips backups that cannot be needed, because the stream is healthy and holds at least as much.
  * Throws CANCELLED.
  */
-export async function proveCovers(
-  { covers, refused, inRepository = [] }: BackupCovers,
+export async function proveBackups(
+  { backups, refused, inRepository = [] }: FoundBackups,
   probe: Probe,
-  { all = false, needed = new Set(), signal, onReading }: ProveCoversOptions = {},
-): Promise<BackupCovers> {
-  const wanted = covers.filter(
-    (one) => !one.cover.proven && (all || needed.has(one.cover.stream) || mayBeNeeded(one, probe)),
+  { all = false, needed = new Set(), signal, onReading }: ProveBackupsOptions = {},
+): Promise<FoundBackups> {
+  const wanted = backups.filter(
+    (one) => !one.backup.proven && (all || needed.has(one.backup.stream) || mayBeNeeded(one, probe)),
   );
   const unread = wanted.filter((one) => !proofs.has(keyOf(one)));
   if (unread.length > 0) {
@@ -42,40 +42,40 @@ export async function proveCovers(
       unread.reduce((sum, { stored }) => sum + stored.archiveBytes, 0),
     );
   }
-  const settled: FoundCover[] = [];
+  const settled: DirectoryBackup[] = [];
   const bad = [...refused];
-  for (const one of covers) {
+  for (const one of backups) {
     if (!wanted.includes(one)) {
       settled.push(one);
       continue;
     }
     const proof = proofs.get(keyOf(one)) ?? (await prove(one, signal));
     proofs.set(keyOf(one), proof);
-    if (typeof proof === "string") bad.push(`${one.cover.path} (${one.cover.stream}): ${proof}`);
+    if (typeof proof === "string") bad.push(`${one.backup.path} (${one.backup.stream}): ${proof}`);
     else settled.push(proof);
   }
-  return { covers: settled, inRepository, refused: bad };
+  return { backups: settled, inRepository, refused: bad };
 }
 
-const keyOf = ({ stored, cover }: FoundCover): string =>
-  `${stored.archive} ${stored.archiveBytes} ${cover.takenAt} ${cover.account}`;
+const keyOf = ({ stored, backup }: DirectoryBackup): string =>
+  `${stored.archive} ${stored.archiveBytes} ${backup.takenAt} ${backup.account}`;
 
-function mayBeNeeded({ cover, stored }: FoundCover, { accounts }: Probe): boolean {
-  const told = { ...cover, firstSeq: 0, lastTime: String(stored.state?.last_ts ?? cover.takenAt) };
-  const streams = accounts.flatMap((account) => account.streams).filter(({ name }) => name === cover.stream);
+function mayBeNeeded({ backup, stored }: DirectoryBackup, { accounts }: Probe): boolean {
+  const told = { ...backup, firstSeq: 0, lastTime: String(stored.state?.last_ts ?? backup.takenAt) };
+  const streams = accounts.flatMap((account) => account.streams).filter(({ name }) => name === backup.stream);
   const well = streams.filter(({ leader, state }) => {
     const counters = knownOr(state, null);
     if (knownOr(leader, null) === null || reusesSequences(counters, told)) return false;
-    return (counters?.lastSeq ?? 0) >= Math.max(cover.lastSeq, 1);
+    return (counters?.lastSeq ?? 0) >= Math.max(backup.lastSeq, 1);
   });
   return streams.length === 0 || well.length < streams.length;
 }
 
-async function prove(found: FoundCover, signal: AbortSignal | undefined): Promise<FoundCover | string> {
+async function prove(found: DirectoryBackup, signal: AbortSignal | undefined): Promise<DirectoryBackup | string> {
   try {
     await using archive = await openArchive(found.stored);
     const { facts } = await proveArchive(archive.stored, { signal });
-    return coverFromFacts(found, facts, archive.stored.config);
+    return provenBy(found, facts, archive.stored.config);
   } catch (error) {
     signal?.throwIfAborted();
     return asRelightError(error).message;

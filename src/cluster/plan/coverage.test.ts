@@ -11,7 +11,7 @@ import {
 } from "../../../test/support/sketch-situation.ts";
 import type { Probe } from "../state/cluster-state.ts";
 import type { LedgerStream } from "../state/ledger.ts";
-import type { BackupCover } from "./plan-request.ts";
+import type { UsableBackup } from "./plan-request.ts";
 
 const old = "2026-01-01T00:00:00Z";
 const newer = "2026-01-01T11:00:00Z";
@@ -23,7 +23,7 @@ const counters = (lastSeq: number): NonNullable<LedgerStream["counters"]> => ({
   deleted: 0,
 });
 /** n3, which has the only replica of ONE, is gone. */
-const gone = (memory: Partial<LedgerStream>, ...backups: readonly BackupCover[]): Situation => ({
+const gone = (memory: Partial<LedgerStream>, ...backups: readonly UsableBackup[]): Situation => ({
   servers: ["n1", "n2", "!n3", "n4"],
   offline: ["n3"],
   words: { gone: ["n3"] },

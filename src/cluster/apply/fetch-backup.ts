@@ -6,18 +6,18 @@ import { RelightError } from "../../errors.ts";
 import { exportStream } from "../../source/export-stream.ts";
 import { fileSystemError } from "../../system/files/file-system-error.ts";
 import type { Ledger } from "../state/ledger.ts";
-import { coverFromFacts, type FoundCover } from "./read-backup-covers.ts";
-import type { RepositoryCover } from "./repository-covers.ts";
+import { type DirectoryBackup, provenBy } from "./find-backups.ts";
+import type { RepositoryBackup } from "./find-in-repository.ts";
 
 /**
  * Copies a backup from its repository into `directory`, and proves the copy. A restore that is owed then depends on no
  * network, key or prune. Throws what reading the repository and proving an archive throw, and FILE_SYSTEM.
  */
-export async function fetchCover(
-  { repository, entry, cover }: RepositoryCover,
+export async function fetchBackup(
+  { repository, entry, backup }: RepositoryBackup,
   directory: string,
   signal: AbortSignal | undefined,
-): Promise<FoundCover> {
+): Promise<DirectoryBackup> {
   // The copies are not encrypted.
   await mkdir(directory, { recursive: true, mode: 0o700 }).catch((error: unknown) => {
     throw fileSystemError(`cannot create ${directory}`, error);
@@ -27,9 +27,9 @@ export async function fetchCover(
   const [stored] = await readBackup(path);
   if (stored === undefined) throw new RelightError("INTERNAL", `${path} was written, and holds no backup`);
   // The copy has no manifest, so the next run takes its time from the file.
-  await utimes(stored.archive, new Date(), new Date(cover.takenAt));
+  await utimes(stored.archive, new Date(), new Date(backup.takenAt));
   const { facts } = await proveArchive(stored, { signal });
-  return coverFromFacts({ cover: { ...cover, path }, cluster: null, stored }, facts, stored.config);
+  return provenBy({ backup: { ...backup, path }, cluster: null, stored }, facts, stored.config);
 }
 
 /** Deletes the copies that no owed restore needs. Never throws: the next run deletes what stays. */

@@ -6,11 +6,11 @@ import type { Repository } from "../../repository/repository.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
 import { settingsOf } from "../observe/describe-stream.ts";
-import type { BackupCover } from "../plan/plan-request.ts";
+import type { UsableBackup } from "../plan/plan-request.ts";
 
 /** A backup that is in a repository. Its record says all that a plan needs, so no message was read. */
-export interface RepositoryCover {
-  readonly cover: BackupCover;
+export interface RepositoryBackup {
+  readonly backup: UsableBackup;
   readonly repository: Repository;
   readonly entry: StreamEntry;
 }
@@ -19,16 +19,16 @@ export interface RepositoryCover {
  * The last backup of every stream, and of the earlier streams of its name. Backups go on after a loss, so the last one
  * may be of the empty stream that took the place. Throws what the repository throws, except for damaged records.
  */
-export async function readRepositoryCovers(
+export async function findInRepository(
   repository: Repository,
-): Promise<{ readonly covers: readonly RepositoryCover[]; readonly refused: readonly string[] }> {
-  const covers: RepositoryCover[] = [];
+): Promise<{ readonly backups: readonly RepositoryBackup[]; readonly refused: readonly string[] }> {
+  const backups: RepositoryBackup[] = [];
   const refused: string[] = [];
   const { address } = repository.store;
   const add = (entry: StreamEntry, record: StreamRecord, role: "single" | "superseded", isListed = false): void => {
-    const cover = coverOf(record, `${address} (${keyOf(entry)} of ${entry.takenAt})`);
+    const backup = describeBackup(record, `${address} (${keyOf(entry)} of ${entry.takenAt})`);
     // A run that finds a stream unchanged writes no new record.
-    covers.push({ repository, entry, cover: { ...cover, takenAt: entry.takenAt, role, isListed } });
+    backups.push({ repository, entry, backup: { ...backup, takenAt: entry.takenAt, role, isListed } });
   };
   const read = async (entry: StreamEntry): Promise<void> => {
     try {
@@ -48,13 +48,13 @@ export async function readRepositoryCovers(
   };
   const entries = [...(await latestEntries(repository)).values()];
   for (let at = 0; at < entries.length; at += atOnce) await Promise.all(entries.slice(at, at + atOnce).map(read));
-  return { covers, refused };
+  return { backups, refused };
 }
 
 /** Records are read one by one, so that a damaged one does not hide the others. So many requests run together. */
 const atOnce = 16;
 
-function coverOf(record: StreamRecord, path: string): BackupCover {
+function describeBackup(record: StreamRecord, path: string): UsableBackup {
   const { account } = splitAccountName(record.account);
   const { stream, created, takenAt, config, state, consumers, live, through } = record;
   const { messages, first_seq: firstSeq, last_seq: lastSeq, first_ts: firstTime, last_ts: lastTime } = state;
