@@ -1,6 +1,6 @@
 import { createInterface } from "node:readline/promises";
 import type { PlanStep } from "../cluster/plan/cluster-plan.ts";
-import type { GivenUpStream } from "../cluster/state/owed-restores.ts";
+import type { GivenUpStream } from "../cluster/state/pending-restores.ts";
 import type { UpdateOptions } from "../restore/update/update-streams.ts";
 import { groupDigits, timeText } from "../text.ts";
 import { printMessage } from "./output/print-text.ts";

@@ -23,8 +23,8 @@ export class Consent {
   isNeeded(step: PlanStep, { ledger }: Pick<PlanRequest, "ledger">): boolean {
     if (this.#confirm === undefined || !needsConfirmation(step)) return false;
     const { account, stream } = step.target;
-    const owed = account !== null && stream !== null && findStream(ledger, account, stream)?.owed != null;
-    return !(owed && step.kind === "delete-stub");
+    const pending = account !== null && stream !== null && findStream(ledger, account, stream)?.owed != null;
+    return !(pending && step.kind === "delete-stub");
   }
 
   /**

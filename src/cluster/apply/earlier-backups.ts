@@ -6,7 +6,7 @@ import type { Ledger } from "../state/ledger.ts";
 import { type DirectoryBackup, type FoundBackups, findBackups } from "./find-backups.ts";
 
 /**
- * Adds the backups that earlier runs made in `newBackups`, and those that they still owe a restore from. The operator
+ * Adds the backups that earlier runs made in `newBackups`, and those that a pending restore needs. The operator
  * need not name them again. One that cannot be read does not count.
  */
 export async function withEarlierBackups(
@@ -31,11 +31,11 @@ export async function withEarlierBackups(
   if (names.some((name) => !name.startsWith("."))) await add(newBackups);
   for (const { account, name, owed } of ledger?.streams ?? []) {
     if (owed == null) continue;
-    const isOwed = ({ backup }: DirectoryBackup): boolean =>
+    const isAwaited = ({ backup }: DirectoryBackup): boolean =>
       backup.stream === name && resolve(backup.path) === owed.backup;
     // The plan names a backup that is not there any more.
-    if (!backups.some(isOwed) && existsSync(owed.backup)) await add(owed.backup);
-    const at = backups.findIndex(isOwed);
+    if (!backups.some(isAwaited) && existsSync(owed.backup)) await add(owed.backup);
+    const at = backups.findIndex(isAwaited);
     const found = backups[at];
     // A directory does not name its account, and only a manifest has the creation time.
     if (found)

@@ -10,7 +10,7 @@ import { type DirectoryBackup, provenBy } from "./find-backups.ts";
 import type { RepositoryBackup } from "./find-in-repository.ts";
 
 /**
- * Copies a backup from its repository into `directory`, and proves the copy. A restore that is owed then depends on no
+ * Copies a backup from its repository into `directory`, and proves the copy. A restore that is pending then depends on no
  * network, key or prune. Throws what reading the repository and proving an archive throw, and FILE_SYSTEM.
  */
 export async function fetchBackup(
@@ -32,7 +32,7 @@ export async function fetchBackup(
   return provenBy({ backup: { ...backup, path }, cluster: null, stored }, facts, stored.config);
 }
 
-/** Deletes the copies that no owed restore needs. Never throws: the next run deletes what stays. */
+/** Deletes the copies that no pending restore needs. Never throws: the next run deletes what stays. */
 export async function dropFetched(directory: string, ledger: Ledger | undefined): Promise<void> {
   const needed = new Set(ledger?.streams.flatMap(({ owed }) => owed?.backup ?? []));
   for (const name of await readdir(directory).catch(() => [])) {

@@ -71,8 +71,8 @@ export function nextStep(plan: ClusterPlan, allowances: Allowances): NextStep {
     }
   }
   // A deleted stream comes back before a step is risked whose failure would end the run.
-  const owed = overdueRestore(plan, allowances);
-  const step = (owed === null ? ready[0] : ready.find(({ kind }) => beforeOverdue.has(kind))) ?? owed;
+  const pending = overdueRestore(plan, allowances);
+  const step = (pending === null ? ready[0] : ready.find(({ kind }) => beforeOverdue.has(kind))) ?? pending;
   const together = ready.filter((one) => one !== step && one.kind === step?.kind);
   return {
     step,

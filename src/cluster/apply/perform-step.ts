@@ -8,7 +8,7 @@ import { noteBegun, noteDone } from "../plan/note-done.ts";
 import type { PlanRequest, UsableBackup } from "../plan/plan-request.ts";
 import { viewOf } from "../plan/view.ts";
 import { emptyLedger, findStream, type Ledger, type LedgerStream, streamKey } from "../state/ledger.ts";
-import type { GivenUpStream } from "../state/owed-restores.ts";
+import type { GivenUpStream } from "../state/pending-restores.ts";
 import type { AuditLog } from "./audit-log.ts";
 import { awaitEffect } from "./await-effect.ts";
 import type { ClusterObserver } from "./cluster-observer.ts";

@@ -15,7 +15,7 @@ import type { ClusterState } from "../state/cluster-state.ts";
 import type { Ledger } from "../state/ledger.ts";
 import { emptyLedger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
-import { unsettledStreams } from "../state/owed-restores.ts";
+import { unsettledStreams } from "../state/pending-restores.ts";
 import { checkNames } from "./check-names.ts";
 import { type ClusterSession, observersOf } from "./cluster-session.ts";
 import { withEarlierBackups } from "./earlier-backups.ts";

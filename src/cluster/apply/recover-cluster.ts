@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { FileLock } from "../../system/files/file-lock.ts";
 import { readLedgerFile } from "../ledger/ledger-file.ts";
 import { recoveryPlaces } from "../ledger/recovery-places.ts";
-import { unsettledStreams } from "../state/owed-restores.ts";
+import { unsettledStreams } from "../state/pending-restores.ts";
 import { AuditLog } from "./audit-log.ts";
 import { BackupsAtHand } from "./backups-at-hand.ts";
 import { withEarlierBackups } from "./earlier-backups.ts";

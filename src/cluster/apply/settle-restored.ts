@@ -1,10 +1,10 @@
-import { forDebt } from "../plan/best-backup.ts";
+import { forPendingRestore } from "../plan/best-backup.ts";
 import { noteDone } from "../plan/note-done.ts";
 import type { UsableBackup } from "../plan/plan-request.ts";
 import type { Probe } from "../state/cluster-state.ts";
 import { knownOr } from "../state/known.ts";
 import { type Ledger, streamKey, withStream } from "../state/ledger.ts";
-import { restoredUpTo } from "../state/owed-restores.ts";
+import { restoredUpTo } from "../state/pending-restores.ts";
 import { reusesSequences } from "../state/stream-identity.ts";
 
 /**
@@ -29,7 +29,7 @@ export function settleRestored(
         .filter((one) => one.stream === name && (one.account === null || one.account === account))
         .sort((a, b) => b.lastSeq - a.lastSeq);
       // Backups go on during a recovery, so the one that reaches furthest may not be the one that was restored.
-      const backup = owed ? forDebt(own, owed) : own[0];
+      const backup = owed ? forPendingRestore(own, owed) : own[0];
       if (backup === undefined) continue;
       const meanwhile = owed?.meanwhile ?? [];
       const since = state.lastSeq - restoredUpTo({ lastSeq: backup.lastSeq, meanwhile });

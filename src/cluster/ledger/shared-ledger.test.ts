@@ -21,7 +21,7 @@ const ledgerOf = (updatedAt: string, ...streams: readonly string[]): Ledger => {
 const [earlier, later] = ["2026-12-18T10:00:00Z", "2026-12-18T11:00:00Z"] as const;
 
 describe("the ledger in a repository", () => {
-  it("replaces an older one on another host, but none of another cluster, and none with debts", () =>
+  it("replaces an older one on another host, but none of another cluster, and none with pending restores", () =>
     inTemporaryDirectory(async (directory) => {
       const repository = await Repository.init(new DiskStore(join(directory, "repository")), undefined);
       const after = async (known: Ledger | undefined, cluster = "east"): Promise<readonly string[] | undefined> => {
@@ -38,8 +38,8 @@ describe("the ledger in a repository", () => {
       assert.deepEqual(await after(ledgerOf(earlier, "OLD")), ["NEW"]);
       assert.deepEqual(await after(ledgerOf("2026-12-18T12:00:00Z", "OWN")), ["OWN"]);
       assert.equal(await after(undefined, "west"), undefined);
-      const { streams, ...rest } = ledgerOf(earlier, "OWED");
-      const owing = { ...rest, streams: streams.map((stream) => ({ ...stream, restoringAt: earlier })) };
-      assert.deepEqual(await after(owing), ["OWED"]);
+      const { streams, ...rest } = ledgerOf(earlier, "PENDING");
+      const withPending = { ...rest, streams: streams.map((stream) => ({ ...stream, restoringAt: earlier })) };
+      assert.deepEqual(await after(withPending), ["PENDING"]);
     }));
 });

@@ -33,10 +33,18 @@ class OddStore extends DiskStore {
   }
 }
 
-const owed = { since: before(0), because: "", backup: "/b", created: null, takenAt: "", lastSeq: 100, messages: 100 };
+const pending = {
+  since: before(0),
+  because: "",
+  backup: "/b",
+  created: null,
+  takenAt: "",
+  lastSeq: 100,
+  messages: 100,
+};
 const removed = (ledger: Ledger): Ledger => ({
   ...rememberingServer("n3", 0, 0)(ledger),
-  streams: [remembered("ONE", ["n3"], { owed })],
+  streams: [remembered("ONE", ["n3"], { owed: pending })],
 });
 
 async function scene(directory: string) {
@@ -88,7 +96,7 @@ describe("the pending work of a recovery in a repository", () => {
       await mkdir(aside, { recursive: true });
       await writeFile(join(aside, "archive"), "20 messages");
       await first.note(removed);
-      await first.set({ owed: { ...owed, meanwhile: [{ backup: aside, messages: 20, lastSeq: 20 }] } });
+      await first.set({ owed: { ...pending, meanwhile: [{ backup: aside, messages: 20, lastSeq: 20 }] } });
       const { recipient, identity = "" } = await newKeyPair();
       await owner.keyRing.add({ recipients: [recipient] }, { messages: false });
       const repository = await Repository.open(store, { identities: [identity] });

@@ -138,7 +138,7 @@ export class SharedRecovery {
   }
 }
 
-/** The directories that owed restores need. */
+/** The directories that pending restores need. */
 const backupsOf = ({ streams }: Ledger): readonly string[] =>
   streams.flatMap(({ owed }) => (owed ? [owed, ...(owed.meanwhile ?? [])].map(({ backup }) => backup) : []));
 

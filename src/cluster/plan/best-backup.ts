@@ -1,6 +1,6 @@
 import { isAmong } from "../../jetstream/created-time.ts";
 import type { StreamCounters } from "../state/cluster-state.ts";
-import type { OwedRestore } from "../state/ledger.ts";
+import type { PendingRestore } from "../state/ledger.ts";
 import { isBackupOf, isSameHistory, reusesSequences } from "../state/stream-identity.ts";
 import type { UsableBackup } from "./plan-request.ts";
 import type { View } from "./view.ts";
@@ -10,7 +10,7 @@ export interface KnownStream {
   /** The creation times of the stream, and of those that it was restored from. */
   readonly times: readonly string[];
   readonly baseline: StreamCounters | null;
-  readonly owed: OwedRestore | null;
+  readonly pending: PendingRestore | null;
 }
 
 /**
@@ -21,15 +21,15 @@ export function bestBackup(
   view: View,
   account: string,
   name: string,
-  { times, baseline, owed }: KnownStream,
+  { times, baseline, pending }: KnownStream,
 ): { readonly backup: UsableBackup | null; readonly own: boolean } {
   const alone = (view.owners.get(name)?.size ?? 0) <= 1;
   const same = (backup: UsableBackup): boolean => isBackupOf(backup, times, baseline);
   const mayBe = (backup: UsableBackup): boolean =>
     backup.account === account || (backup.account === null && (alone || same(backup)));
   const fitting = view.backups.get(name)?.filter(mayBe) ?? [];
-  if (owed !== null) {
-    const backup = forDebt(fitting, owed) ?? null;
+  if (pending !== null) {
+    const backup = forPendingRestore(fitting, pending) ?? null;
     return { backup, own: backup !== null };
   }
   const candidates =
@@ -43,14 +43,21 @@ export function bestBackup(
  * The backup that was written down, or a better one of the same stream. Backups from after the loss are of the empty
  * stream that took its place, even if a scheduled job wrote them to the same path.
  */
-export function forDebt(backups: readonly UsableBackup[], owed: OwedRestore): UsableBackup | undefined {
+export function forPendingRestore(backups: readonly UsableBackup[], pending: PendingRestore): UsableBackup | undefined {
   const isNoted = ({ path, takenAt, lastSeq, messages }: UsableBackup): boolean =>
-    (path === owed.backup || takenAt === owed.takenAt) && lastSeq === owed.lastSeq && messages === owed.messages;
+    (path === pending.backup || takenAt === pending.takenAt) &&
+    lastSeq === pending.lastSeq &&
+    messages === pending.messages;
   // A repository dates a backup back to its last change once another stream has taken the name.
   const isRedated = ({ created, takenAt, lastSeq }: UsableBackup): boolean =>
-    created !== null && isAmong(created, [owed.created ?? ""]) && takenAt <= owed.takenAt && lastSeq === owed.lastSeq;
+    created !== null &&
+    isAmong(created, [pending.created ?? ""]) &&
+    takenAt <= pending.takenAt &&
+    lastSeq === pending.lastSeq;
   const noted = backups.find(isNoted) ?? backups.find(isRedated);
-  return backups.find((one) => one === noted || (one.takenAt <= owed.since && areOfOneStream(one, noted ?? owed)));
+  return backups.find(
+    (one) => one === noted || (one.takenAt <= pending.since && areOfOneStream(one, noted ?? pending)),
+  );
 }
 
 /** If several streams had the name, the last one is lost. An earlier one may have been longer. */

@@ -3,7 +3,7 @@ import { shellCommand } from "../../shell-command.ts";
 import { groupDigits, timeText } from "../../text.ts";
 import type { StreamCounters } from "../state/cluster-state.ts";
 import { type LedgerStream, streamKey } from "../state/ledger.ts";
-import type { GivenUpStream } from "../state/owed-restores.ts";
+import type { GivenUpStream } from "../state/pending-restores.ts";
 import { knownTimes } from "../state/stream-identity.ts";
 import { bestBackup } from "./best-backup.ts";
 import type { Blocker } from "./cluster-plan.ts";
@@ -57,14 +57,14 @@ export function coverageOf(view: View, account: string, name: string, which: "la
   const countersAt = history?.countersAt ?? null;
   const created = history?.created ?? null;
   const origins = history === remembered ? (remembered?.restoredFrom ?? []) : [];
-  const owed = remembered?.owed ?? null;
+  const pending = remembered?.owed ?? null;
   const times = history === null || created === null ? [] : [...knownTimes(history), ...origins];
-  const { backup, own } = bestBackup(view, account, name, { times, baseline, owed });
+  const { backup, own } = bestBackup(view, account, name, { times, baseline, pending });
   const health = view.streamsByKey.get(key);
   const movedFrom = health?.movedFrom ?? [];
-  const complete = own && backup !== null && backup.lastSeq >= (owed?.lastSeq ?? baseline?.lastSeq ?? 0);
-  // The operator agreed to an owed restore before the last replica was given up.
-  const covered = complete && (owed !== null || (movedFrom.length === 0 && baseline !== null));
+  const complete = own && backup !== null && backup.lastSeq >= (pending?.lastSeq ?? baseline?.lastSeq ?? 0);
+  // The operator agreed to a pending restore before the last replica was given up.
+  const covered = complete && (pending !== null || (movedFrom.length === 0 && baseline !== null));
   const unsure = complete && !covered;
   const age = (time: string | null): number =>
     time === null ? Number.POSITIVE_INFINITY : Date.parse(now) - Date.parse(time);

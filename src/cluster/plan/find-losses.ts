@@ -76,18 +76,18 @@ export function findLosses(view: View): readonly Loss[] {
       );
     }
     const messages = health?.state?.messages ?? 0;
-    const isOwed = view.memory.get(key)?.owed != null;
+    const isAwaited = view.memory.get(key)?.owed != null;
     // A deletion by Relight counts like --restore, but not if new messages arrived under the name since.
     const named = mayRestoreUnasked(view, key) && (messages === 0 || view.request.words.restore.includes(key));
-    if (kind !== "emptied" && !named && !isOwed) {
+    if (kind !== "emptied" && !named && !isAwaited) {
       block(
         "on-purpose",
         `${text}: Relight cannot tell whether a person did this or the stream was lost`,
         `If it was lost, pass ${shellCommand`--restore ${key}`}. If a person did this on purpose, or has restored it by hand, pass ${shellCommand`--accept ${key}`}.`,
       );
     }
-    // If a restore is owed, messages that arrived in the meantime are kept and added after it.
-    if (kind !== "vanished" && messages > 0 && !named && !isOwed) {
+    // If a restore is pending, messages that arrived in the meantime are kept and added after it.
+    if (kind !== "vanished" && messages > 0 && !named && !isAwaited) {
       blockers.push(writtenSince(key));
     }
     losses.set(key, {

@@ -1,6 +1,6 @@
 import { shellCommand } from "../../shell-command.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
-import { restoredUpTo } from "../state/owed-restores.ts";
+import { restoredUpTo } from "../state/pending-restores.ts";
 import type { Blocker } from "./cluster-plan.ts";
 import { type Coverage, coverageOf } from "./coverage.ts";
 import type { Loss } from "./find-losses.ts";

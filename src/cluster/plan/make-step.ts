@@ -1,4 +1,4 @@
-import type { GivenUpStream } from "../state/owed-restores.ts";
+import type { GivenUpStream } from "../state/pending-restores.ts";
 import type {
   Blocker,
   Condition,

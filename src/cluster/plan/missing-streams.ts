@@ -1,6 +1,6 @@
 import { shellCommand } from "../../shell-command.ts";
 import { streamKey } from "../state/ledger.ts";
-import { isPaid, owedText } from "../state/owed-restores.ts";
+import { isRestored, pendingText } from "../state/pending-restores.ts";
 import { coverageOf } from "./coverage.ts";
 import { lessThanBackups } from "./less-than-backup.ts";
 import type { View } from "./view.ts";
@@ -27,9 +27,9 @@ export function missingStreams(view: View): readonly MissingStream[] {
   }
   // A stub that does not answer shows no regression.
   for (const [key, known] of view.memory) {
-    if (known.owed == null || missing.has(key) || isPaid(known.owed, view.streamsByKey.get(key)?.state ?? null))
+    if (known.owed == null || missing.has(key) || isRestored(known.owed, view.streamsByKey.get(key)?.state ?? null))
       continue;
-    missing.set(key, { key, text: owedText(known, known.owed), hint: "Run the command again." });
+    missing.set(key, { key, text: pendingText(known, known.owed), hint: "Run the command again." });
   }
   for (const { key, text } of lessThanBackups(view)) {
     if (!missing.has(key)) missing.set(key, { key, text, hint: missingHint(key) });

@@ -3,13 +3,13 @@ import {
   acceptStream,
   type Ledger,
   type LedgerStream,
-  type OwedConsumer,
+  type PendingConsumer,
   streamKey,
   withEntry,
   withoutBaseline,
   withStream,
 } from "../state/ledger.ts";
-import { noteOwed } from "../state/owed-restores.ts";
+import { notePendingRestores } from "../state/pending-restores.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 
 type NotedStep = Pick<PlanStep, "kind" | "target" | "arguments"> & Partial<Pick<PlanStep, "givesUp">>;
@@ -57,7 +57,7 @@ export function noteDone(ledger: Ledger, step: NotedStep, at: string): Ledger {
         : withStream(ledger, key, (one) => ({
             ...withoutBaseline(one),
             restoredFrom: originsOf(one, step.arguments.created),
-            scaledFrom: owedReplicas(one, step),
+            scaledFrom: pendingReplicas(one, step),
             owedConsumers: owedConsumers(one),
           }));
     default:
@@ -66,13 +66,13 @@ export function noteDone(ledger: Ledger, step: NotedStep, at: string): Ledger {
 }
 
 /** If a stream is restored with fewer replicas than it had, it gets them back later. */
-function owedReplicas({ replicas, scaledFrom }: LedgerStream, step: NotedStep): number | null {
+function pendingReplicas({ replicas, scaledFrom }: LedgerStream, step: NotedStep): number | null {
   const had = Math.max(replicas ?? 1, scaledFrom ?? 1);
   return step.arguments.replicas !== null && had > step.arguments.replicas ? had : null;
 }
 
 /** The durable consumers that a restored stream must have again. The next probe clears those that are there. */
-function owedConsumers({ consumers, owedConsumers: before = [] }: LedgerStream): readonly OwedConsumer[] {
+function owedConsumers({ consumers, owedConsumers: before = [] }: LedgerStream): readonly PendingConsumer[] {
   const all = [...before, ...consumers.filter(({ durable }) => durable)];
   return [...new Map(all.map(({ name, ackFloor }) => [name, { name, ackFloor }])).values()];
 }
@@ -95,16 +95,16 @@ export function noteBegun(ledger: Ledger, step: NotedStep, at: string): Ledger {
   switch (step.kind) {
     case "peer-remove":
       // Released streams are forgotten only after the removal was verified.
-      return noteOwed(noteDone(ledger, { ...step, givesUp: [] }, at), givesUp, `${server} was removed`, at);
+      return notePendingRestores(noteDone(ledger, { ...step, givesUp: [] }, at), givesUp, `${server} was removed`, at);
     case "scale-down":
       return noteDone(ledger, step, at);
     case "delete-stub": {
       if (account === null || stream === null) return ledger;
-      const owing = noteOwed(ledger, givesUp, "what was left of it was deleted", at);
+      const withPending = notePendingRestores(ledger, givesUp, "what was left of it was deleted", at);
       const key = streamKey(account, stream);
       // A person chose between two streams of this name. The backups of the other one show no loss any more.
       const accepted = step.arguments.newer === "keep" ? { ...ledger.accepted, [key]: at } : ledger.accepted;
-      return withStream({ ...owing, accepted }, key, (one) => ({ ...one, deletedAt: at }));
+      return withStream({ ...withPending, accepted }, key, (one) => ({ ...one, deletedAt: at }));
     }
     case "restore":
       return account === null || stream === null
@@ -115,7 +115,7 @@ export function noteBegun(ledger: Ledger, step: NotedStep, at: string): Ledger {
             (one) => ({
               ...one,
               restoringAt: at,
-              scaledFrom: owedReplicas(one, step),
+              scaledFrom: pendingReplicas(one, step),
             }),
           );
     default:

@@ -10,7 +10,7 @@ import { planBelowQuorum } from "./plan-below-quorum.ts";
 import { planConsumers } from "./plan-consumers.ts";
 import { planDrains } from "./plan-drains.ts";
 import { planLosses } from "./plan-losses.ts";
-import { planOwedConsumers } from "./plan-owed-consumers.ts";
+import { planPendingConsumers } from "./plan-pending-consumers.ts";
 import { planRemovals } from "./plan-removals.ts";
 import { planScaleUps } from "./plan-scale-ups.ts";
 import { planSilent } from "./plan-silent.ts";
@@ -65,7 +65,7 @@ export function planLed(view: View): readonly PlanStep[] {
     ...losses,
     ...short,
     ...planConsumers(view),
-    ...planOwedConsumers(view),
+    ...planPendingConsumers(view),
     ...drains,
   ];
   return distinct([...all, ...planUncertainLosses(view, all)]);

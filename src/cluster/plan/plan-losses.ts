@@ -1,7 +1,7 @@
 import { originsFirst } from "../../jetstream/origins-first.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { streamKey } from "../state/ledger.ts";
-import { restoredUpTo } from "../state/owed-restores.ts";
+import { restoredUpTo } from "../state/pending-restores.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { type Coverage, givenUp } from "./coverage.ts";
 import { findLosses, isDeletedByRelight, type Loss, mayRestoreUnasked } from "./find-losses.ts";
@@ -47,14 +47,14 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
     const target = { account, stream: name };
     const copies = view.copies.get(key) ?? [];
     if (coverage.backup === null) {
-      const owed = view.memory.get(key)?.owed ?? null;
+      const pending = view.memory.get(key)?.owed ?? null;
       const hint =
-        owed === null
+        pending === null
           ? "Bring back a disk that has it, give a backup (--backups, -r), or release it by its name (--release). If it is gone on purpose, accept that (--accept)."
-          : `Give the backup again that was in ${owed.backup} (--backups). If you do not want it any more, accept what is there (--accept).`;
+          : `Give the backup again that was in ${pending.backup} (--backups). If you do not want it any more, accept what is there (--accept).`;
       // A release gives up only what no backup has, never the backup itself.
       const blocked =
-        coverage.released && owed === null
+        coverage.released && pending === null
           ? []
           : [ask(`lost:${key}`, loss.why, hint, { target, evidence: [coverage.text] })];
       steps.push(...blocked);

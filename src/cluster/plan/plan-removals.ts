@@ -2,7 +2,7 @@ import type { ServerHealth } from "../diagnose/server-health.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
-import type { GivenUpStream } from "../state/owed-restores.ts";
+import type { GivenUpStream } from "../state/pending-restores.ts";
 import { candidates } from "./candidates.ts";
 import type { Blocker, Condition, PlanStep } from "./cluster-plan.ts";
 import { coverageOf, givenUp, lossBlocker } from "./coverage.ts";
@@ -207,8 +207,8 @@ function judgeStream(view: View, stream: StreamHealth): JudgedStream {
   if (stream.kind === "below-quorum") {
     const coverage = coverageOf(view, account, name);
     const isEmpty = stream.replicas.length > 0 && stream.replicas.every(({ state }) => state.lastSeq === 0);
-    const owed = isEmpty && (coverage.backup?.messages ?? 0) > 0 ? givenUp(account, name, coverage) : null;
-    return { blocker: null, evidence, safe: false, givenUp: owed };
+    const pending = isEmpty && (coverage.backup?.messages ?? 0) > 0 ? givenUp(account, name, coverage) : null;
+    return { blocker: null, evidence, safe: false, givenUp: pending };
   }
   const { cramped } = candidates(view, stream, alive);
   const fill = cramped.length > 0 ? `; the meta leader may choose ${cramped.join(", ")}, which has no room for it` : "";

@@ -49,8 +49,8 @@ describe("the plan for removed servers that are back", () => {
   for (const row of rows) it(row.story, () => checkPlan(row));
 
   it("CP-68: what it brings back does not keep a lost stream from being restored", () => {
-    const owed = { since: before(60_000), because: "n4 was removed", ...backup("ONE"), backup: "backups/APP/ONE" };
-    const memory = [remembered("ONE", ["n4"], { owed })];
+    const pending = { since: before(60_000), because: "n4 was removed", ...backup("ONE"), backup: "backups/APP/ONE" };
+    const memory = [remembered("ONE", ["n4"], { owed: pending })];
     const [old = assert.fail()] = knownOr(replicated("ONE", ["+n4"], null).replicas, []);
     const stub = replicated("ONE", ["+n1"], null, { lastSeq: 0 });
     const beside = { ...stub, replicas: [...knownOr(stub.replicas, []), old] };
@@ -64,12 +64,12 @@ describe("the plan for removed servers that are back", () => {
     }
   });
 
-  it("CP-68: the old copy that it serves for a moment does not pay for an owed restore", () => {
-    const owed = { since: before(60_000), because: "n4 was removed", ...backup("ONE"), backup: "backups/APP/ONE" };
-    const owedAfter = (server: string): boolean => {
+  it("CP-68: the old copy that it serves for a moment does not end a pending restore", () => {
+    const pending = { since: before(60_000), because: "n4 was removed", ...backup("ONE"), backup: "backups/APP/ONE" };
+    const pendingAfter = (server: string): boolean => {
       const stream = replicated("ONE", [`+${server}`], server);
       const streams = [{ ...stream, state: { ...stream.state, firstTime: before(3_600_000) } }];
-      const memory = [remembered("ONE", ["n4"], { owed })];
+      const memory = [remembered("ONE", ["n4"], { owed: pending })];
       const { ledger, clusterState } = sketchRequest({
         servers: ["n1", "n2", "n3", "n4"],
         streams,
@@ -78,7 +78,7 @@ describe("the plan for removed servers that are back", () => {
       });
       return mergeLedger(ledger, clusterState).streams[0]?.owed != null;
     };
-    assert.deepEqual([owedAfter("n4"), owedAfter("n1")], [true, false]);
+    assert.deepEqual([pendingAfter("n4"), pendingAfter("n1")], [true, false]);
   });
 
   it("CP-68: a removed server that serves an old stream beside the new one blocks everything until it is stopped", () => {

@@ -16,7 +16,7 @@ const situation = (...backups: readonly UsableBackup[]): Situation => ({
 const ofShop = (stream: string, isListed: boolean): UsableBackup => backup(stream, 500, { account: "SHOP", isListed });
 
 describe("an account without a credential", () => {
-  it("CP-115: does not block a removal if a repository lists its streams; their restores are owed", () => {
+  it("CP-115: does not block a removal if a repository lists its streams; their restores are pending", () => {
     const { state, safe, givesUp } = stepOf(situation(ofShop("CART", true), ofShop("OLD", false)), "peer-remove:n3");
     assert.deepEqual([state, safe], ["ready", false]);
     assert.deepEqual(

@@ -1,7 +1,7 @@
 import { timeText } from "../../text.ts";
 import { isUnknown } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
-import type { GivenUpStream } from "../state/owed-restores.ts";
+import type { GivenUpStream } from "../state/pending-restores.ts";
 import { coverageOf, givenUp } from "./coverage.ts";
 import type { UsableBackup } from "./plan-request.ts";
 import type { View } from "./view.ts";

@@ -80,7 +80,7 @@ export interface LedgerStream {
   readonly movingSince: string | null;
   /** When Relight made its leader step down because of that; null: it did not. */
   readonly stepDownAt: string | null;
-  /** How many replicas it had before Relight scaled it down, and must get back; null: none are owed. */
+  /** How many replicas it had before Relight scaled it down, and must get back; null: none are pending. */
   readonly scaledFrom: number | null;
   /** When Relight deleted what was left under its name, to restore it; null: it did not. */
   readonly deletedAt: string | null;
@@ -103,20 +103,20 @@ export interface LedgerStream {
    * stream.
    */
   readonly restoredFrom?: readonly string[];
-  /** The restore that Relight owes because it gave up the last replica for a backup; null: none. */
-  readonly owed?: OwedRestore | null;
+  /** The restore that is pending because Relight gave up the last replica for a backup; null: none. */
+  readonly owed?: PendingRestore | null;
   /** Consumers that it had before it was restored, and that were not seen since. */
-  readonly owedConsumers?: readonly OwedConsumer[] | undefined;
+  readonly owedConsumers?: readonly PendingConsumer[] | undefined;
 }
 
-export type OwedConsumer = Pick<LedgerConsumer, "name" | "ackFloor">;
+export type PendingConsumer = Pick<LedgerConsumer, "name" | "ackFloor">;
 
 /**
  * Noted before the last replica of a stream is given up. The cluster puts an empty stream in its place, which looks
  * whole: only this note tells that a restore is still to come. It goes when the backup was restored and verified, or
  * when everything in it is there again.
  */
-export interface OwedRestore {
+export interface PendingRestore {
   readonly since: string;
   /** Why the replica was given up: "n4 was removed". */
   readonly because: string;

@@ -20,7 +20,7 @@ import {
 } from "./ledger.ts";
 import { localOrigins } from "./local-origins.ts";
 import { laggards } from "./observed-stream.ts";
-import { isPaid } from "./owed-restores.ts";
+import { isRestored } from "./pending-restores.ts";
 import { creationTimes, isSameHistory, isSameStream, knownTimes } from "./stream-identity.ts";
 
 /** How long a stream that was deleted on request can still be restored by its name, in ms: a week. */
@@ -108,9 +108,10 @@ function mergeStream(before: LedgerStream | undefined, seen: ObservedStream, pro
     other !== null && !settling && leader !== null && state !== null && state.lastSeq > 0
       ? { created: other, createdToo: times, counters: furtherOf(known?.anew, times, state), countersAt: at }
       : (known?.anew ?? null);
-  // What an unfinished restore has left may be deleted again, so it pays nothing.
-  const isBackAgain = known?.owed != null && known.restoringAt === null && leader !== null && isPaid(known.owed, state);
-  const owed = isBackAgain ? null : (known?.owed ?? null);
+  // What an unfinished restore has left may be deleted again, so the restore stays pending.
+  const isBackAgain =
+    known?.owed != null && known.restoringAt === null && leader !== null && isRestored(known.owed, state);
+  const pending = isBackAgain ? null : (known?.owed ?? null);
   const lacking = known?.owedConsumers?.filter(
     ({ name }) => !knownOr(seen.consumers, []).some((one) => one.name === name),
   );
@@ -118,7 +119,7 @@ function mergeStream(before: LedgerStream | undefined, seen: ObservedStream, pro
   const grew =
     state !== null &&
     unbroken &&
-    owed === null &&
+    pending === null &&
     state.lastSeq >= (known?.counters?.lastSeq ?? 0) &&
     isSameHistory(known?.counters ?? null, state) !== false;
   const peers = knownOr(seen.peers, []);
@@ -162,7 +163,7 @@ function mergeStream(before: LedgerStream | undefined, seen: ObservedStream, pro
     restoringAt: known?.restoringAt ?? null,
     anew: same ? null : anew,
     restoredFrom: known?.restoredFrom ?? [],
-    owed,
+    owed: pending,
     owedConsumers: lacking?.length ? lacking : undefined,
   };
 }

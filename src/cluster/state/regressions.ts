@@ -1,7 +1,7 @@
 import type { ClusterState, ObservedStream, Probe, StreamCounters } from "./cluster-state.ts";
 import { isKnown, knownOr } from "./known.ts";
 import { type Ledger, type LedgerStream, streamKey } from "./ledger.ts";
-import { isPaid, owedText } from "./owed-restores.ts";
+import { isRestored, pendingText } from "./pending-restores.ts";
 import { isSameHistory, isSameStream } from "./stream-identity.ts";
 
 /** A sign that something is lost that the ledger remembers. */
@@ -75,7 +75,7 @@ function inProbe(ledger: Ledger, probe: Probe): readonly Regression[] {
       // A stream counts as gone only if the account lists all of its streams.
       if (!complete.has(known.account)) continue;
       const gone = `${streamKey(known.account, known.name)} was there on ${known.seenAt}, but does not exist any more`;
-      sign("vanished", known.owed == null ? gone : owedText(known, known.owed), true);
+      sign("vanished", known.owed == null ? gone : pendingText(known, known.owed), true);
       continue;
     }
     compare(known, seen, sign);
@@ -104,8 +104,8 @@ function compare(
   const more = knownOr(seen.replicas, []).some((replica) => replica.state.lastSeq > (state?.lastSeq ?? 0));
   const certain = led && isKnown(seen.replicas) && !more;
   if (known.owed != null) {
-    if (state === null || isPaid(known.owed, state)) return;
-    sign(state.messages === 0 ? "emptied" : "went-back", owedText(known, known.owed), certain);
+    if (state === null || isRestored(known.owed, state)) return;
+    sign(state.messages === 0 ? "emptied" : "went-back", pendingText(known, known.owed), certain);
     return;
   }
   const less = last !== null && state !== null && state.lastSeq < last.counters.lastSeq;

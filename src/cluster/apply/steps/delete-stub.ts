@@ -1,9 +1,17 @@
 import { type ErrorCode, isRelightError } from "../../../errors.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
-import { withMeanwhile } from "../../state/owed-restores.ts";
+import { withMeanwhile } from "../../state/pending-restores.ts";
 import { warningMark } from "../recovery-request.ts";
 import { blockPublishers, setAside } from "./set-aside.ts";
-import { accountOf, ask, type CarriedOut, owedOf, planOutdated, type StepContext, streamOf } from "./step-context.ts";
+import {
+  accountOf,
+  ask,
+  type CarriedOut,
+  pendingRestoreOf,
+  planOutdated,
+  type StepContext,
+  streamOf,
+} from "./step-context.ts";
 
 const silence: ReadonlySet<ErrorCode> = new Set(["TIMEOUT", "STREAM_OFFLINE", "JETSTREAM_UNAVAILABLE"]);
 
@@ -50,7 +58,11 @@ async function saveMessages(context: StepContext, info: StreamInfo): Promise<str
   const held = `it held ${state.messages} messages and ended at sequence ${state.last_seq}`;
   // A restore that was cut off has left nothing that the backup lacks.
   if (lastSeq !== null && state.last_seq <= lastSeq) return held;
-  if (state.messages > 0 && !view.request.words.restore.includes(keyOf(context)) && owedOf(context) === null) {
+  if (
+    state.messages > 0 &&
+    !view.request.words.restore.includes(keyOf(context)) &&
+    pendingRestoreOf(context) === null
+  ) {
     throw planOutdated(`${stream} holds ${state.messages} messages, so it is not an empty stub`);
   }
   // An empty stream would go on acknowledging messages until it is deleted.

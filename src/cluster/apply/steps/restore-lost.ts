@@ -9,7 +9,15 @@ import type { RestoreTarget } from "../../../restore/plan/restore-plan.ts";
 import { restoreStreams } from "../../../restore/restore-streams.ts";
 import { scratchDirectory } from "../../../system/files/scratch-directory.ts";
 import { warningMark } from "../recovery-request.ts";
-import { accountOf, ask, type CarriedOut, owedOf, planOutdated, type StepContext, streamOf } from "./step-context.ts";
+import {
+  accountOf,
+  ask,
+  type CarriedOut,
+  pendingRestoreOf,
+  planOutdated,
+  type StepContext,
+  streamOf,
+} from "./step-context.ts";
 
 /**
  * Restores a lost stream from its backup under its own name. Proves the archive first, and compares the stream with it
@@ -106,7 +114,7 @@ interface JoinedBackup extends AsyncDisposable {
  * acknowledgement.
  */
 async function withMeanwhile(found: readonly StoredStream[], context: StepContext): Promise<JoinedBackup> {
-  const meanwhile = owedOf(context)?.meanwhile ?? [];
+  const meanwhile = pendingRestoreOf(context)?.meanwhile ?? [];
   const [first] = found;
   if (first === undefined || meanwhile.length === 0) {
     return { stored: found, added: 0, [Symbol.asyncDispose]: async () => {} };

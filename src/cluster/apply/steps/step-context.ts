@@ -7,7 +7,7 @@ import type { RestoreTarget } from "../../../restore/plan/restore-plan.ts";
 import type { PlanStep } from "../../plan/cluster-plan.ts";
 import type { UsableBackup } from "../../plan/plan-request.ts";
 import type { View } from "../../plan/view.ts";
-import type { Ledger, OwedRestore } from "../../state/ledger.ts";
+import type { Ledger, PendingRestore } from "../../state/ledger.ts";
 
 /** What a step needs to be carried out. */
 export interface StepContext {
@@ -79,8 +79,8 @@ export function placeOf(context: StepContext, what: string = context.step.kind):
   return join(context.newBackups, `${streamOf(context)}.${what}-${time}`);
 }
 
-/** The restore that the ledger still owes for the step's stream, as of the plan. Null: none. */
-export const owedOf = ({ step, view }: StepContext): OwedRestore | null =>
+/** The pending restore in the ledger for the step's stream, as of the plan. Null: none. */
+export const pendingRestoreOf = ({ step, view }: StepContext): PendingRestore | null =>
   view.memory.get(`${step.target.account}/${step.target.stream}`)?.owed ?? null;
 
 /** The error for a step that was not carried out because something differs from the plan. */

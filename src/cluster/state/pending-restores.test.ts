@@ -22,21 +22,21 @@ const gone: Situation = { servers: withSpare, ...n3Gone, streams: [unanswered("O
 const removal = stepOf(gone, "peer-remove:n3");
 /** What is written down before n3 is removed, of a stream that Relight never saw. */
 const noted: Ledger = noteBegun(emptyLedger, removal, before(30_000));
-const owing = (): LedgerStream => findStream(noted, "APP", "ONE") ?? assert.fail();
+const withPending = (): LedgerStream => findStream(noted, "APP", "ONE") ?? assert.fail();
 
 const after = (lastSeq: number, changes: Partial<Situation> = {}): Situation => ({
   servers: ["n1", "n2", "n4"],
   streams: [replicated("ONE", ["+n1"], "n1", { lastSeq })],
-  memory: [owing()],
+  memory: [withPending()],
   backups: [backup("ONE")],
   ...changes,
 });
 const codes = (situation: Situation): readonly string[] =>
   missingStreams(viewOf(sketchRequest(situation))).map(({ key }) => key);
 
-describe("a restore that is owed", () => {
+describe("a restore that is pending", () => {
   it("CP-110: is noted before the last replica is given up, with the contents of the backup", () => {
-    assert.deepEqual([owing().owed?.lastSeq, owing().owed?.because], [500, "n3 was removed"]);
+    assert.deepEqual([withPending().owed?.lastSeq, withPending().owed?.because], [500, "n3 was removed"]);
   });
 
   it("CP-110: replaces the empty stream that the cluster put in its place; until then nothing counts as whole", () => {
@@ -53,7 +53,7 @@ describe("a restore that is owed", () => {
   });
 
   it("CP-117: includes the replicas, also if the restore is cut off and its one replica is seen", () => {
-    const lost = after(0, { streams: [], memory: [{ ...owing(), replicas: 3 }] });
+    const lost = after(0, { streams: [], memory: [{ ...withPending(), replicas: 3 }] });
     const restore = stepOf(lost, "restore:APP/ONE");
     const begun = noteBegun(sketchRequest(lost).ledger, restore, before(20_000));
     const seen = mergeLedger(begun, sketchRequest(after(500)).clusterState);
@@ -65,14 +65,14 @@ describe("a restore that is owed", () => {
 
   it("CP-117: includes the durable consumers, in every later run", () => {
     const consumers = [{ name: "late", durable: true, replicas: 1, servers: ["n3"], delivered: 9, ackFloor: 9 }];
-    const lost = after(0, { streams: [], memory: [{ ...owing(), consumers }] });
+    const lost = after(0, { streams: [], memory: [{ ...withPending(), consumers }] });
     const done = noteDone(sketchRequest(lost).ledger, stepOf(lost, "restore:APP/ONE"), before(10_000));
     const seen = mergeLedger(done, sketchRequest(after(500)).clusterState);
     assert.deepEqual(planLines(after(500, { memory: seen.streams })), ["ask:consumer:APP/ONE > late blocked"]);
     assert.deepEqual(planLines(after(500, { memory: acceptStream(seen, "APP/ONE").streams })), []);
   });
 
-  it("CP-110: stays owed if new messages arrived, which are added after the restored ones", () => {
+  it("CP-110: stays pending if new messages arrived, which are added after the restored ones", () => {
     for (const lastSeq of [20, 900]) {
       assert.deepEqual(planLines(after(lastSeq)), ["delete-stub:APP/ONE ready", "restore:APP/ONE later"]);
       assert.equal(stepOf(after(lastSeq), "delete-stub:APP/ONE").arguments.newer, "follow");

@@ -1,52 +1,57 @@
 import { groupDigits, timeText } from "../../text.ts";
 import type { StreamCounters } from "./cluster-state.ts";
-import { type Ledger, type LedgerStream, type OwedRestore, streamKey, withEntry, withStream } from "./ledger.ts";
+import { type Ledger, type LedgerStream, type PendingRestore, streamKey, withEntry, withStream } from "./ledger.ts";
 
 /** A stream that loses its last replica by a step: plain JSON data, part of the plan. */
 export interface GivenUpStream {
   readonly account: string;
   readonly stream: string;
   /** The backup that it comes back from; null: none, because the operator released the stream. */
-  readonly backup: Omit<OwedRestore, "since" | "because"> | null;
+  readonly backup: Omit<PendingRestore, "since" | "because"> | null;
   /** What the backup lacks or may lack; null: it has everything that is known. */
   readonly lacks: string | null;
 }
 
 /** Whether the stream is back: it reaches as far as the backup, and its first message is from before the loss. */
-export function isPaid({ lastSeq, since }: OwedRestore, state: StreamCounters | null): boolean {
+export function isRestored({ lastSeq, since }: PendingRestore, state: StreamCounters | null): boolean {
   if (state === null || state.lastSeq < lastSeq || state.firstTime == null) return false;
   return Date.parse(state.firstTime) <= Date.parse(since);
 }
 
 /**
- * Notes the restores that are owed after a removal or deletion. An earlier note for the same stream keeps its backup
+ * Notes the restores that are pending after a removal or deletion. An earlier note for the same stream keeps its backup
  * and date.
  */
-export function noteOwed(ledger: Ledger, givenUp: readonly GivenUpStream[], because: string, since: string): Ledger {
+export function notePendingRestores(
+  ledger: Ledger,
+  givenUp: readonly GivenUpStream[],
+  because: string,
+  since: string,
+): Ledger {
   let noted = ledger;
   for (const { account, stream, backup } of givenUp) {
     if (backup === null) continue;
-    const owed: OwedRestore = { since, because, ...backup };
+    const pending: PendingRestore = { since, because, ...backup };
     noted = withStream(
       withEntry(noted, { account, name: stream, created: backup.created }, since),
       streamKey(account, stream),
-      (one: LedgerStream) => ({ ...one, owed: one.owed ?? owed }),
+      (one: LedgerStream) => ({ ...one, owed: one.owed ?? pending }),
     );
   }
   return noted;
 }
 
 /** "APP/ONE: n4 was removed, and the backup of 2026-12-18 03:10:00 UTC (3,000 messages) is still to be restored" */
-export function owedText({ account, name }: LedgerStream, { because, takenAt, messages }: OwedRestore): string {
+export function pendingText({ account, name }: LedgerStream, { because, takenAt, messages }: PendingRestore): string {
   const backup = `the backup of ${timeText(takenAt)} (${groupDigits(messages)} messages)`;
   return `${streamKey(account, name)}: ${because}, and ${backup} is still to be restored`;
 }
 
-/** Notes a backup of messages that arrived while a restore was owed. */
+/** Notes a backup of messages that arrived while a restore was pending. */
 export function withMeanwhile(
   ledger: Ledger,
   { account, stream }: { readonly account: string | null; readonly stream: string | null },
-  aside: NonNullable<OwedRestore["meanwhile"]>[number],
+  aside: NonNullable<PendingRestore["meanwhile"]>[number],
 ): Ledger {
   return withStream(ledger, `${account}/${stream}`, (one) => {
     if (one.owed == null) return one;
@@ -57,10 +62,10 @@ export function withMeanwhile(
 }
 
 /** The last sequence of the stream after its restore, with the messages that arrived in the meantime. */
-export const restoredUpTo = ({ lastSeq, meanwhile = [] }: Pick<OwedRestore, "lastSeq" | "meanwhile">): number =>
+export const restoredUpTo = ({ lastSeq, meanwhile = [] }: Pick<PendingRestore, "lastSeq" | "meanwhile">): number =>
   meanwhile.reduce((sum, one) => sum + one.lastSeq, lastSeq);
 
-/** Names of streams whose restore is owed, was begun, or was asked for by name. */
+/** Names of streams whose restore is pending, was begun, or was asked for by name. */
 export function unsettledStreams(ledger: Ledger | undefined, named: readonly string[]): ReadonlySet<string> {
   const begun = (ledger?.streams ?? []).filter(({ owed, restoringAt }) => owed != null || restoringAt !== null);
   return new Set([...begun.map(({ name }) => name), ...named.map((key) => key.slice(key.indexOf("/") + 1))]);

@@ -6,7 +6,7 @@ import { ask } from "./simple-steps.ts";
 import type { View } from "./view.ts";
 
 /** Consumers that a restored stream had, and still lacks. The stream is not whole without them. */
-export function planOwedConsumers(view: View): readonly PlanStep[] {
+export function planPendingConsumers(view: View): readonly PlanStep[] {
   return [...view.memory.values()].flatMap(({ account, name: stream, owedConsumers = [] }) => {
     const key = streamKey(account, stream);
     const health = view.streamsByKey.get(key);
