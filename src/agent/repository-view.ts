@@ -81,9 +81,9 @@ export class RepositoryView {
   }
 
   /** Reads the repository, but gives up waiting if the store hangs. It sets `trouble` and never throws. */
-  async tryRefresh(patienceMs: number): Promise<void> {
+  async tryRefresh(timeoutMs: number): Promise<void> {
     const reading = this.#overdue ?? this.refresh({ atOnce: true }).catch(() => {});
-    const isAnswered = await endsWithin(reading, patienceMs);
+    const isAnswered = await endsWithin(reading, timeoutMs);
     this.#overdue = isAnswered ? undefined : reading;
     if (isAnswered) return;
     void reading.then(() => {

@@ -21,12 +21,12 @@ export interface ConnectedAs {
 }
 
 /** How long to wait for the server to name the user. Without the permission to ask, no answer comes. */
-const patienceMs = 2_000;
+const defaultTimeoutMs = 2_000;
 
 /** Never throws: what cannot be found out is left undefined. */
 export async function connectedAs(
   { connection, prefix }: JetStreamApi,
-  { timeoutMs = patienceMs } = {},
+  { timeoutMs = defaultTimeoutMs } = {},
 ): Promise<ConnectedAs> {
   const { cluster, server_name: name, server_id: id, domain } = (connection.info ?? {}) as ServerWords;
   const server = {

@@ -12,7 +12,7 @@ import { AlarmDesk } from "./alarm-desk.ts";
 import { publishAlarms } from "./request.ts";
 
 /** An alarm waits this long for the store to confirm it. */
-const patienceMs = 4_000;
+const timeoutMs = 4_000;
 
 /** Finds what is wrong, again and again. Each alarm is told once, and so is its end. */
 export class AlarmRound {
@@ -66,8 +66,8 @@ export class AlarmRound {
     if (seen.began.length + seen.ended.length === 0) return this.#desk.repeat(seen);
     try {
       // Somebody else may have backed up since the repository was read, or may have the lease.
-      await view.tryRefresh(patienceMs);
-      await endsWithin(confirm(), patienceMs);
+      await view.tryRefresh(timeoutMs);
+      await endsWithin(confirm(), timeoutMs);
     } catch (error) {
       if (this.#signal.aborted || isRelightError(error, "LEASE_LOST")) return;
     }

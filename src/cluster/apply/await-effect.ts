@@ -65,10 +65,10 @@ export async function awaitEffect({
     const stuckMs = Date.now() - lackedAt;
     const struck = whatChanged(before.request.clusterState.later, later).length > 0;
     const isMemberAgain = isBack(step, later) && view.servers.get(step.target.server ?? "")?.member;
-    const patience = Math.min(giveUpMs, isMemberAgain ? backMs : struck ? struckMs : giveUpMs);
+    const timeoutMs = Math.min(giveUpMs, isMemberAgain ? backMs : struck ? struckMs : giveUpMs);
     // Effects that come and go for this long are not progress. Copying a large stream may take hours, though.
     const tooLong = !copying && Date.now() - began > 10 * giveUpMs;
-    if (lacks.length > 0 && (stuckMs > patience || tooLong)) {
+    if (lacks.length > 0 && (stuckMs > timeoutMs || tooLong)) {
       throw new RelightError(
         "STEP_UNVERIFIED",
         `${step.id} could not be verified: no progress for ${Math.round(stuckMs / 1000)} s (${shortTextList(lacks, shown)})`,

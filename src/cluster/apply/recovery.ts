@@ -16,12 +16,12 @@ import { Consent } from "./consent.ts";
 import { manualChecks } from "./manual-checks.ts";
 import { type Allowances, isForServer, leftOf, nextStep } from "./next-step.ts";
 import { outcomeOf } from "./outcome-of.ts";
-import { Patience, patienceMs } from "./patience.ts";
 import { performStep } from "./perform-step.ts";
 import { performTogether, type TargetOf } from "./perform-together.ts";
 import type { LeftOver, RecoveryOptions, RecoveryOutcome, RecoveryRequest, StepRecord } from "./recovery-request.ts";
 import { rememberProbe } from "./remember-probe.ts";
 import { sessionOf, sessionsByAccount } from "./sessions-by-account.ts";
+import { SettleTimer, settleTimeoutMs } from "./settle-timer.ts";
 import { endSharedRecovery } from "./share-recovery.ts";
 import { isAnswer, Tally } from "./tally.ts";
 import { isBack, whatChanged } from "./what-changed.ts";
@@ -49,7 +49,7 @@ export class Recovery {
   readonly #began = new Date();
   readonly #steps: StepRecord[] = [];
   readonly #tally = new Tally();
-  readonly #patience = new Patience();
+  readonly #timer = new SettleTimer();
   readonly #consent: Consent;
   /** Leftovers that a person has to check although the next plan no longer mentions them. */
   readonly #asked = new Map<string, LeftOver>();
@@ -102,18 +102,18 @@ export class Recovery {
       this.#options.signal?.throwIfAborted();
       const { plan, planned } = await this.#replan();
       const { step, together, isOverdue, wait, waits, left } = nextStep(plan, this.#allowances(planned));
-      const verdict = this.#patience.judge(plan, planned.clusterState.later);
+      const verdict = this.#timer.judge(plan, planned.clusterState.later);
       if (verdict === "over" || (verdict === "wait" && Date.now() >= waitUntil)) {
         return this.#outcome("left", [
-          ...this.#patience.left(planned.clusterState.later, this.#steps.at(-1)?.id),
+          ...this.#timer.left(planned.clusterState.later, this.#steps.at(-1)?.id),
           ...left,
         ]);
       }
       if (verdict === "wait") {
         this.#gapMs = defaultGapMs;
         const hold = plan.outlook === "hold" ? plan.steps[0] : undefined;
-        const what = hold ?? this.#patience.changes(planned.clusterState.later);
-        waited = await this.#wait(what, waited, Math.min(patienceMs, waitUntil - Date.now()));
+        const what = hold ?? this.#timer.changes(planned.clusterState.later);
+        waited = await this.#wait(what, waited, Math.min(settleTimeoutMs, waitUntil - Date.now()));
         continue;
       }
       // The step that holds a restore back may work at the second attempt.

@@ -17,9 +17,9 @@ export function planLeaderless(view: View, stream: StreamHealth): readonly PlanS
   const target = { account: stream.account, stream: stream.name };
   const since = remembered?.leaderlessSince ?? now;
   const step = remembered?.stepDownAt ?? null;
-  const patience = Date.parse(step ?? since) + thresholds.electionMs;
+  const deadline = Date.parse(step ?? since) + thresholds.electionMs;
   const starting = stream.alive.some((name) => view.servers.get(name)?.kind === "starting");
-  if (starting || Date.parse(now) < patience) {
+  if (starting || Date.parse(now) < deadline) {
     return [
       makeStep({
         kind: "wait",
@@ -29,7 +29,7 @@ export function planLeaderless(view: View, stream: StreamHealth): readonly PlanS
         verify: verifications.leaderStable,
         safe: true,
         waiting: true,
-        until: starting ? null : new Date(patience).toISOString(),
+        until: starting ? null : new Date(deadline).toISOString(),
       }),
     ];
   }

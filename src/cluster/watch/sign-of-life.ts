@@ -11,7 +11,7 @@ export interface ListeningAddress {
 }
 
 /** How long a process may take to identify itself, in ms. */
-const patienceMs = 1_500;
+const timeoutMs = 1_500;
 /** The server's name comes early in the answer of a monitoring port, so the rest is not read. */
 const enough = 16_384;
 
@@ -46,7 +46,7 @@ function firstData(socket: Socket, question: string | null): Promise<string | nu
   return new Promise((resolve) => {
     let connected = false;
     let text = "";
-    const timer = setTimeout(() => resolve(connected ? text : null), patienceMs);
+    const timer = setTimeout(() => resolve(connected ? text : null), timeoutMs);
     const end = (): void => {
       clearTimeout(timer);
       resolve(text === "" ? null : text);

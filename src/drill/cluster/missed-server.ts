@@ -4,7 +4,7 @@ import type { Probe } from "../../cluster/state/cluster-state.ts";
 import { isKnown, knownOr } from "../../cluster/state/known.ts";
 import { RelightError } from "../../errors.ts";
 
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 
 /**
  * Looks until the cluster itself notices that a server is down. The server must not answer, and a meta leader with a
@@ -12,14 +12,14 @@ const patienceMs = 60_000;
  * and CANCELLED.
  */
 export async function probeUntilMissed(options: ObserveOptions, server: string, signal: AbortSignal): Promise<Probe> {
-  const until = Date.now() + patienceMs;
+  const until = Date.now() + timeoutMs;
   for (;;) {
     const probe = await observeCluster({ ...options, signal });
     if (misses(probe, server)) return probe;
     if (Date.now() > until) {
       throw new RelightError(
         "SERVER_START_FAILED",
-        `the cluster did not notice within ${patienceMs / 1000} s that ${server} is down`,
+        `the cluster did not notice within ${timeoutMs / 1000} s that ${server} is down`,
       );
     }
     await sleep(500, undefined, { signal }).catch(() => {});

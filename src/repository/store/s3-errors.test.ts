@@ -34,7 +34,7 @@ describe("an S3 store that cannot be used", () => {
     it(`fails within seconds, with a hint: ${what}`, async () => {
       await using server = await UnrulyS3.start();
       server.fault = () => fault;
-      const store = new S3Store(address, { endpoint: server.endpoint, patienceMs: 500 });
+      const store = new S3Store(address, { endpoint: server.endpoint, retryTimeoutMs: 500 });
       for (const request of [() => store.get("config"), () => store.list("")]) {
         await assert.rejects(request, (error: RelightError) => {
           assert.deepEqual(
@@ -57,7 +57,7 @@ describe("an S3 store that cannot be used", () => {
       /eu-west-1/.test(headers.authorization ?? "")
         ? undefined
         : { ...s3Error(301, "PermanentRedirect"), headers: { "x-amz-bucket-region": "eu-west-1" } };
-    const store = new S3Store(address, { endpoint: server.endpoint, patienceMs: 500 });
+    const store = new S3Store(address, { endpoint: server.endpoint, retryTimeoutMs: 500 });
     await store.put("config", Buffer.from("here"));
     assert.equal(Buffer.from(await store.get("config")).toString(), "here");
     assert.equal(server.requests.length, 3);

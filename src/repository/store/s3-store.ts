@@ -16,7 +16,7 @@ export interface S3Options {
   /** The AWS profile that supplies the credentials. Default: $AWS_PROFILE. */
   readonly profile?: string | undefined;
   /** How long to retry a store that has worked before, in ms. Default: two minutes. */
-  readonly patienceMs?: number | undefined;
+  readonly retryTimeoutMs?: number | undefined;
 }
 
 type Sdk = typeof import("@aws-sdk/client-s3");
@@ -29,7 +29,7 @@ interface Opened {
 }
 
 /** Give up early on a store that has never answered: its address is probably wrong. */
-const firstPatienceMs = 5_000;
+const firstRetryTimeoutMs = 5_000;
 /** A connection is dropped after being idle for this long. */
 const idleMs = 60_000;
 const locksAtOnce = 16;
@@ -48,7 +48,7 @@ export class S3Store implements Store {
   readonly #prefix: string;
   readonly #endpoint: string | undefined;
   readonly #profile: string | undefined;
-  readonly #patienceMs: number;
+  readonly #retryTimeoutMs: number;
   /** Names that this store wrote or deleted a short while ago, with the time. */
   readonly #changed = new Map<string, { readonly at: number; readonly deleted: boolean }>();
   #opened: Promise<Opened> | undefined;
@@ -57,7 +57,7 @@ export class S3Store implements Store {
   #lastNow = 0;
 
   /** `address`: "s3://bucket/prefix". Throws USAGE. */
-  constructor(address: string, { endpoint, profile, patienceMs = 120_000 }: S3Options = {}) {
+  constructor(address: string, { endpoint, profile, retryTimeoutMs = 120_000 }: S3Options = {}) {
     const [, bucket, prefix = ""] = /^s3:\/\/([^/]+)(?:\/(.*?))?\/*$/.exec(address) ?? [];
     if (!bucket) throw new RelightError("USAGE", `${address} is not an address such as s3://bucket/prefix`);
     this.address = address;
@@ -65,7 +65,7 @@ export class S3Store implements Store {
     this.#prefix = prefix === "" ? "" : `${prefix}/`;
     this.#endpoint = endpoint ?? process.env.AWS_ENDPOINT_URL_S3 ?? process.env.AWS_ENDPOINT_URL;
     this.#profile = profile;
-    this.#patienceMs = patienceMs;
+    this.#retryTimeoutMs = retryTimeoutMs;
   }
 
   async list(prefix: string): Promise<readonly StoredObject[]> {
@@ -207,8 +207,10 @@ export class S3Store implements Store {
           continue;
         }
         const { name: kind, $metadata } = error as S3ServiceException;
-        const patienceMs = this.#hasWorked ? this.#patienceMs : Math.min(firstPatienceMs, this.#patienceMs);
-        if (!isTransient(error) || Date.now() - began + pauseMs > patienceMs) {
+        const retryTimeoutMs = this.#hasWorked
+          ? this.#retryTimeoutMs
+          : Math.min(firstRetryTimeoutMs, this.#retryTimeoutMs);
+        if (!isTransient(error) || Date.now() - began + pauseMs > retryTimeoutMs) {
           const status = $metadata?.httpStatusCode;
           if (name !== undefined && kind === "NoSuchKey") throw objectMissing(this, name);
           if (name !== undefined && status === 412) throw objectExists(this, name);

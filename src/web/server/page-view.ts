@@ -10,7 +10,7 @@ import { StreamHistories } from "./stream-histories.ts";
 
 /** Requests that come together read the repository once. */
 const freshMs = 3_000;
-const patienceMs = 20_000;
+const timeoutMs = 20_000;
 
 /** What the page shows of a repository. It is read again when somebody asks. */
 export class PageView {
@@ -68,7 +68,7 @@ export class PageView {
   async #read(): Promise<void> {
     const before = this.#state;
     // The first read may take long. After that, old facts with a warning are better than a page that hangs.
-    if (this.#view.isRead) await this.#view.tryRefresh(patienceMs);
+    if (this.#view.isRead) await this.#view.tryRefresh(timeoutMs);
     else await this.#view.refresh({ atOnce: true }).catch(() => {});
     this.#trouble = this.#view.trouble;
     this.#readAt = performance.now();

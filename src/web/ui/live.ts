@@ -12,7 +12,7 @@ export const jobs = signal<ReadonlyMap<string, JobDocument>>(new Map());
 const refreshMs = 60_000;
 const retryMs = 5_000;
 /** Proxies end connections now and then, and the browser makes new ones. */
-const patienceMs = 8_000;
+const timeoutMs = 8_000;
 
 let events: EventSource | undefined;
 let losing = 0;
@@ -38,7 +38,7 @@ function connect(): void {
     losing ||= window.setTimeout(() => {
       isConnected.value = false;
       changes.value++;
-    }, patienceMs);
+    }, timeoutMs);
     if (events?.readyState === EventSource.CLOSED) setTimeout(connect, retryMs);
   });
 }

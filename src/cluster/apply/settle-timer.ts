@@ -8,10 +8,10 @@ import { unheardAccounts, whatChanged } from "./what-changed.ts";
  * How long to wait for a cluster to settle after a loss, in ms. A leader hears from a dead server for 10 s more, a
  * leader that was cut off claims to lead for 24 s, and the older of two probes is 12 s old.
  */
-export const patienceMs = 45_000;
+export const settleTimeoutMs = 45_000;
 
 /** Tells a short disturbance, which any cluster can have during a recovery, from a state that only a person can end. */
-export class Patience {
+export class SettleTimer {
   #since: number | null = null;
   /** The last probe in which something could be done, or nothing had to be. */
   #calm: Probe | null = null;
@@ -34,7 +34,7 @@ export class Patience {
       return "settled";
     }
     this.#since ??= nowMs;
-    return nowMs - this.#since < patienceMs ? "wait" : plan.outlook === "hold" ? "over" : this.#accept(probe);
+    return nowMs - this.#since < settleTimeoutMs ? "wait" : plan.outlook === "hold" ? "over" : this.#accept(probe);
   }
 
   /** What got worse since something could last be done, for a person. Empty if nothing did. */

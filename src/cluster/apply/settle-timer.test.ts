@@ -3,13 +3,13 @@ import { describe, it } from "node:test";
 import { replicated, type Situation, sketchRequest, whole, withMeta } from "../../../test/support/sketch-situation.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
 import type { Probe } from "../state/cluster-state.ts";
-import { Patience, patienceMs } from "./patience.ts";
+import { SettleTimer, settleTimeoutMs } from "./settle-timer.ts";
 import { whatChanged } from "./what-changed.ts";
 
 /** Judges a situation at a time in ms. */
-const judge = (patience: Patience, situation: Situation, atMs: number): ReturnType<Patience["judge"]> => {
+const judge = (timer: SettleTimer, situation: Situation, atMs: number): ReturnType<SettleTimer["judge"]> => {
   const request = sketchRequest(situation);
-  return patience.judge(planCluster(request), request.clusterState.later, atMs);
+  return timer.judge(planCluster(request), request.clusterState.later, atMs);
 };
 const probe = (situation: Situation): Probe => sketchRequest(situation).clusterState.later;
 
@@ -25,23 +25,23 @@ const leaderless: Situation = {
   streams: [replicated("ORDERS", ["+n1", "-n2", "-n3"], null)],
 };
 
-describe("the patience with a cluster that is losing something", () => {
+describe("the wait for a cluster that is losing something", () => {
   it("CA-09: waits after a server died until that is certain, then continues", () => {
-    const patience = new Patience();
+    const timer = new SettleTimer();
     assert.equal(planCluster(sketchRequest(struck)).outlook, "hold");
-    assert.equal(judge(patience, three, 0), "settled");
-    assert.equal(judge(patience, struck, 1_000), "wait");
-    assert.equal(judge(patience, struck, 11_000), "wait");
-    assert.equal(judge(patience, silent, 12_000), "settled");
-    assert.equal(judge(patience, struck, 100_000), "wait", "another death has its own time");
+    assert.equal(judge(timer, three, 0), "settled");
+    assert.equal(judge(timer, struck, 1_000), "wait");
+    assert.equal(judge(timer, struck, 11_000), "wait");
+    assert.equal(judge(timer, silent, 12_000), "settled");
+    assert.equal(judge(timer, struck, 100_000), "wait", "another death has its own time");
   });
 
   it("CA-09: ends after a while, and the changes are reported", () => {
-    const patience = new Patience();
-    judge(patience, three, 0);
-    judge(patience, struck, 1_000);
-    assert.equal(judge(patience, struck, 1_000 + patienceMs), "over");
-    assert.deepEqual(patience.changes(probe(struck)), ["n3 no longer answers"]);
+    const timer = new SettleTimer();
+    judge(timer, three, 0);
+    judge(timer, struck, 1_000);
+    assert.equal(judge(timer, struck, 1_000 + settleTimeoutMs), "over");
+    assert.deepEqual(timer.changes(probe(struck)), ["n3 no longer answers"]);
   });
 
   it("CA-09: waits for an account that briefly does not list its streams, instead of asking for a credential", () => {
@@ -52,14 +52,14 @@ describe("the patience with a cluster that is losing something", () => {
         accounts: later.accounts.map((account) => ({ ...account, inventory: { unseen: "no-answer" } as const })),
       }),
     };
-    assert.equal(judge(new Patience(), mute, 0), "settled", "it never did");
-    const patience = new Patience();
-    judge(patience, three, 0);
-    assert.equal(judge(patience, mute, 1_000), "wait");
-    assert.deepEqual(patience.changes(probe(mute)), ["account APP no longer lists its streams"]);
-    assert.equal(judge(patience, three, 3_000), "settled");
-    assert.equal(judge(patience, mute, 4_000), "wait");
-    assert.equal(judge(patience, mute, 4_000 + patienceMs), "settled");
+    assert.equal(judge(new SettleTimer(), mute, 0), "settled", "it never did");
+    const timer = new SettleTimer();
+    judge(timer, three, 0);
+    assert.equal(judge(timer, mute, 1_000), "wait");
+    assert.deepEqual(timer.changes(probe(mute)), ["account APP no longer lists its streams"]);
+    assert.equal(judge(timer, three, 3_000), "settled");
+    assert.equal(judge(timer, mute, 4_000), "wait");
+    assert.equal(judge(timer, mute, 4_000 + settleTimeoutMs), "settled");
   });
 
   it("does not wait for servers that never answered", () => {
@@ -67,21 +67,21 @@ describe("the patience with a cluster that is losing something", () => {
       ...three,
       later: (later) => ({ ...later, sight: { ...later.sight, system: { unseen: "no-answer" } } }),
     };
-    assert.equal(judge(new Patience(), blind, 0), "over");
-    const patience = new Patience();
-    judge(patience, three, 0);
-    assert.equal(judge(patience, blind, 1_000), "wait");
-    assert.deepEqual(patience.changes(probe(blind)), ["the servers no longer answer on the system account"]);
+    assert.equal(judge(new SettleTimer(), blind, 0), "over");
+    const timer = new SettleTimer();
+    judge(timer, three, 0);
+    assert.equal(judge(timer, blind, 1_000), "wait");
+    assert.deepEqual(timer.changes(probe(blind)), ["the servers no longer answer on the system account"]);
   });
 
   it("CA-09: waits while the meta group elects, instead of treating it as a group without a leader", () => {
-    const patience = new Patience();
-    judge(patience, three, 0);
-    assert.equal(judge(patience, leaderless, 1_000), "wait");
-    assert.equal(judge(patience, leaderless, 1_000 + patienceMs), "settled");
-    assert.equal(judge(patience, leaderless, 2_000 + patienceMs), "settled");
+    const timer = new SettleTimer();
+    judge(timer, three, 0);
+    assert.equal(judge(timer, leaderless, 1_000), "wait");
+    assert.equal(judge(timer, leaderless, 1_000 + settleTimeoutMs), "settled");
+    assert.equal(judge(timer, leaderless, 2_000 + settleTimeoutMs), "settled");
     // A group that never had a leader during the run is not waited for.
-    assert.equal(judge(new Patience(), leaderless, 0), "settled");
+    assert.equal(judge(new SettleTimer(), leaderless, 0), "settled");
   });
 
   it("reports silent servers, a new meta leader, and streams that lost their leader, but no deleted streams", () => {
