@@ -3,7 +3,7 @@ import { run } from "node:test";
 import { spec } from "node:test/reporters";
 import { fileURLToPath } from "node:url";
 import { prepareServers } from "./prepare-servers.ts";
-import { longLimits } from "./run-test-file.ts";
+import { longLimits } from "./test-runner.ts";
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)));
 

@@ -1,24 +1,24 @@
-// npm test: runs the formatter, linter, type check and build, then all tests. With parts of paths as arguments, it runs
-// only those files, and prepares only what they need. --unit (npm run test:unit) takes the files that need no server.
-// --long (npm run test:long) adds the long loops of some tests, like RELIGHT_LONG=1. The last line is plain text:
-// "N passed, N failed", and ", N skipped" if some were.
+// npm test: runs the formatter, linter, type check, build and all tests. With parts of paths as arguments, it runs only
+// those files, and prepares only what they need. --unit (npm run test:unit) takes the files that need no server.
+// --long (npm run test:long) adds the long loops of some tests, like RELIGHT_LONG=1, and shares no processes. The last
+// line is plain text: "N passed, N failed", and ", N skipped" if some were.
 import { spawn } from "node:child_process";
-import { once } from "node:events";
+import { once, setMaxListeners } from "node:events";
 import { globSync, readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { basename, dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { prepareServers } from "./prepare-servers.ts";
-import { longLimits, runTestFile, type TestFileResult, testLimits } from "./run-test-file.ts";
 import { needsOf } from "./test-needs.ts";
+import { longLimits, type TestFileResult, TestRunner, testLimits } from "./test-runner.ts";
 
 const versions = ["2.9", "2.10", "2.12", "2.14", "2.15"];
-/** Files that run at the same time. Cluster tests take longest and mostly wait, the others mostly compute. */
-const atOnce = { clusters: 2, others: Math.max(2, Math.min(4, Math.floor(availableParallelism() / 2))) };
+/** Files that run at the same time. Those with servers wait for three quarters of their time, the others compute. */
+const atOnce = { servers: Math.min(12, 3 * availableParallelism() + 1), others: Math.min(4, availableParallelism()) };
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 process.chdir(root);
-// Every test file is a process, and every backup starts a worker. With this cache, none has to strip the types again.
+// With this cache, processes and worker threads do not strip the types again.
 process.env.NODE_COMPILE_CACHE ??= join(root, "node_modules", ".cache", "node-compile");
 const filters = process.argv.slice(2).filter((argument) => argument !== "--long" && argument !== "--unit");
 const unit = process.argv.includes("--unit");
@@ -27,6 +27,7 @@ if (long) process.env.RELIGHT_LONG = "1";
 const limits = long ? longLimits : testLimits;
 const count = { passed: 0, failed: 0, skipped: 0 };
 const interrupted = new AbortController();
+setMaxListeners(0, interrupted.signal);
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => interrupted.abort());
 
 function finish(): never {
@@ -79,44 +80,55 @@ const longFiles = [
   "plan-property",
   "histories",
 ];
-const rankOf = (file: string): number => (longFiles.includes(basename(file, ".test.ts")) ? 0 : 1);
+const ofClusters = (file: string): boolean => /Cluster\.start\(|RecoveryScene/.test(readFileSync(file, "utf8"));
+const rankOf = (file: string): number =>
+  longFiles.includes(basename(file, ".test.ts")) ? 0 : ofClusters(file) ? 1 : 2;
 
 // `npm run test:cluster` runs the long cluster tests.
 const files = globSync("{src,test,scripts}/**/*.test.ts")
   .filter((file) => !file.endsWith(".wide.test.ts"))
   .filter((file) => filters.length === 0 || filters.some((filter) => file.includes(filter)))
-  .filter((file) => !unit || !needsOf(file).servers)
-  .sort((a, b) => rankOf(a) - rankOf(b) || (a < b ? -1 : 1));
+  .sort()
+  .map((file) => ({ file, rank: rankOf(file), ...needsOf(file) }))
+  .filter(({ servers }) => !unit || !servers)
+  .sort((a, b) => a.rank - b.rank);
 if (files.length === 0) {
   console.error(`no test file matches ${filters.join(" ")}`);
   process.exit(2);
 }
 
-const needs = files.map(needsOf);
-const preparing = prepareServers(needs.some(({ servers }) => servers) ? versions : [], (text) => console.log(text));
-if (filters.length === 0 && !unit) await step("format, lint and types", "check.ts");
-if (needs.some(({ build }) => build)) {
+const withServers = files.filter(({ servers }) => servers).map(({ file }) => file);
+const others = files.filter(({ servers }) => !servers).map(({ file }) => file);
+
+/** Takes files from the list until it is empty, with so many runners. */
+async function runAll(list: string[], runners: number): Promise<void> {
+  const runSome = async (): Promise<void> => {
+    await using runner = new TestRunner(limits);
+    for (let file = list.shift(); file && !interrupted.signal.aborted; file = list.shift()) {
+      report(await runner.run(join(root, file), interrupted.signal));
+      if (long) await runner.endProcess();
+    }
+  };
+  await Promise.all(Array.from({ length: runners }, runSome));
+}
+
+async function runWithServers(): Promise<void> {
+  const preparing = prepareServers(withServers.length > 0 ? versions : [], (text) => console.log(text));
   // Tests run the built program. Without a fresh build, their results would mislead.
-  if (!(await step("build", "build.ts"))) finish();
-  process.env.RELIGHT_IS_BUILT = "1";
-}
-for (const failure of await preparing) {
-  count.failed++;
-  console.log(`FAILED ${failure}`);
-}
-
-const ofClusters = (file: string): boolean => /Cluster\.start\(|RecoveryScene/.test(readFileSync(file, "utf8"));
-const { clusters = [], others = [] } = Object.groupBy(files, (file) => (ofClusters(file) ? "clusters" : "others"));
-
-/** Runs the remaining files of the first list, then those of the second. */
-async function runAll(first: string[], second: string[]): Promise<void> {
-  const next = (): string | undefined => first.shift() ?? second.shift();
-  for (let file = next(); file && !interrupted.signal.aborted; file = next()) {
-    report(await runTestFile(join(root, file), limits, interrupted.signal));
+  const built = !files.some(({ build }) => build) || (await step("build", "build.ts"));
+  for (const failure of await preparing) {
+    count.failed++;
+    console.log(`FAILED ${failure}`);
   }
+  if (files.some(({ build }) => build)) process.env.RELIGHT_IS_BUILT = "1";
+  if (built) await runAll(withServers, atOnce.servers);
 }
-await Promise.all([
-  ...Array.from({ length: atOnce.clusters }, () => runAll(clusters, others)),
-  ...Array.from({ length: atOnce.others }, () => runAll(others, clusters)),
-]);
+
+async function runOthers(): Promise<void> {
+  if (filters.length === 0 && !unit) await step("format, lint and types", "check.ts");
+  await runAll(others, 1);
+}
+
+// One runner fills the time in which the tests with servers wait. More join it when those are done.
+await Promise.all([runOthers(), runWithServers().then(() => runAll(others, atOnce.others))]);
 finish();

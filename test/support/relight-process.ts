@@ -2,6 +2,8 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { serverCache } from "../../src/drill/servers/server-cache.ts";
+import { runInSharedProcess } from "./shared-commands.ts";
+import { isLong } from "./tested-versions.ts";
 
 /** The result of a command. */
 export interface RelightRun {
@@ -21,7 +23,8 @@ export interface RelightProcess {
 export const builtRelight = fileURLToPath(new URL("../../bin/relight.js", import.meta.url));
 const fromSource = fileURLToPath(new URL("relight-from-source.ts", import.meta.url));
 /** `npm test` has just built the program. It takes a third less processor time than the sources. */
-const usual = (): string => (process.env.RELIGHT_IS_BUILT === "1" ? builtRelight : fromSource);
+const isBuilt = (): boolean => process.env.RELIGHT_IS_BUILT === "1";
+const usual = (): string => (isBuilt() ? builtRelight : fromSource);
 
 /** Commands that start servers find those of the tests, although they have another home directory. */
 const cache = dirname(await serverCache(process.env));
@@ -43,10 +46,14 @@ export function pasteIntoShell(
   return start(home, "/bin/sh", ["-c", script, process.execPath, usual()], variables).ended;
 }
 
+function environment(): NodeJS.ProcessEnv {
+  const kept = Object.entries(process.env).filter(([name]) => !/^(NATS_|NODE_TEST|XDG_|HOME$)/.test(name));
+  return { ...Object.fromEntries(kept), RELIGHT_CACHE: cache };
+}
+
 function start(home: string, program: string, args: readonly string[], variables = {}): RelightProcess {
-  const kept = Object.entries(process.env).filter(([name]) => !/^(NATS_|NODE_TEST|XDG_)/.test(name));
   const child = spawn(program, args, {
-    env: { ...Object.fromEntries(kept), ...variables, HOME: home, XDG_CONFIG_HOME: home, RELIGHT_CACHE: cache },
+    env: { ...environment(), ...variables, HOME: home, XDG_CONFIG_HOME: home },
     stdio: ["ignore", "pipe", "pipe"],
   });
   const output = { stdout: "", stderr: "" };
@@ -62,9 +69,11 @@ function start(home: string, program: string, args: readonly string[], variables
   return { child, ended };
 }
 
-/** Runs `relight` to its end. */
+/** Runs `relight` to its end. Commands share processes, except in `npm run test:long`. */
 export function runRelight(home: string, args: readonly string[]): Promise<RelightRun> {
-  return startRelight(home, args).ended;
+  if (isLong) return startRelight(home, args).ended;
+  const module = new URL(isBuilt() ? "../../dist/program/main.js" : "../../src/cli/main.ts", import.meta.url);
+  return runInSharedProcess(module, environment(), { home, args });
 }
 
 /** The last line of JSON output. */

@@ -1,0 +1,121 @@
+import { type ChildProcess, fork } from "node:child_process";
+import { once } from "node:events";
+import { relative } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { TestEvent } from "./test-process.ts";
+
+export interface TestFileResult {
+  readonly file: string;
+  readonly seconds: number;
+  /** Names of tests with their suites: "startServer > starts 2.9 ...". */
+  readonly passed: readonly string[];
+  readonly skipped: readonly string[];
+  readonly failed: readonly { readonly name: string; readonly reason: string }[];
+  /** What the file printed. Complete only if something failed. */
+  readonly output: string;
+}
+
+export interface TestLimits {
+  /** The time limit of tests that do not set their own. */
+  readonly testMs: number;
+  /** How long a file may be silent. Longer than a test may take, so that a hanging test is named. */
+  readonly silenceMs: number;
+}
+
+/** Only a hanging test takes this long, even on a busy machine. */
+export const testLimits: TestLimits = { testMs: 540_000, silenceMs: 600_000 };
+
+/** Limits for the long loops and suites. */
+export const longLimits: TestLimits = { testMs: 3_500_000, silenceMs: 3_600_000 };
+
+/**
+ * Runs test files one after another, in one process as long as they pass and leave its environment as it was. Failures
+ * outside of tests count too: in hooks and suites, a crash, something that was left open, and a file without tests.
+ */
+export class TestRunner implements AsyncDisposable {
+  readonly #limits: TestLimits;
+  #child: ChildProcess | undefined;
+  #output = "";
+
+  constructor(limits: TestLimits) {
+    this.#limits = limits;
+  }
+
+  /** Runs one file, given by its absolute path. A runner takes each file only once, and one at a time. */
+  async run(file: string, stop: AbortSignal): Promise<TestFileResult> {
+    const began = performance.now();
+    const own = relative(process.cwd(), file);
+    const passed: string[] = [];
+    const skipped: string[] = [];
+    const failed: { name: string; reason: string }[] = [];
+    const child = this.#child ?? this.#start();
+    this.#output = "";
+
+    const ended = Promise.withResolvers<{ readonly reusable: boolean }>();
+    const fail = (reason: string): void => {
+      failed.push({ name: own, reason });
+      ended.resolve({ reusable: false });
+    };
+    const { silenceMs } = this.#limits;
+    const silence = setTimeout(fail, silenceMs, `the file did not end: it was silent for ${silenceMs / 1000} s`);
+    const onStop = (): void => fail("stopped");
+    const onClose = (code: number | null, signal: string | null): void =>
+      fail(`its process ended with ${signal ?? `code ${code}`}`);
+    const onEvent = (event: TestEvent): void => {
+      silence.refresh();
+      if (event.type === "ended") ended.resolve(event);
+      else if (event.type === "failed") failed.push({ name: event.name ?? own, reason: event.reason });
+      else (event.type === "passed" ? passed : skipped).push(event.name);
+    };
+    stop.addEventListener("abort", onStop);
+    child.on("close", onClose).on("message", onEvent).send(file);
+    const { reusable } = await ended.promise;
+    clearTimeout(silence);
+    stop.removeEventListener("abort", onStop);
+    child.off("close", onClose).off("message", onEvent);
+
+    if (passed.length + skipped.length + failed.length === 0) fail("the file has no tests");
+    if (failed.length > 0) await this.#end(() => child.kill());
+    else if (!reusable) await this.endProcess();
+    return { file, seconds: (performance.now() - began) / 1000, passed, skipped, failed, output: this.#output };
+  }
+
+  /** The next file gets a new process. */
+  endProcess(): Promise<void> {
+    return this.#end((child) => child.disconnect());
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.endProcess();
+  }
+
+  #start(): ChildProcess {
+    const child = fork(new URL("test-process.ts", import.meta.url), {
+      execArgv: ["--disable-warning=ExperimentalWarning", `--test-timeout=${this.#limits.testMs}`],
+      stdio: ["ignore", "pipe", "pipe", "ipc"],
+    });
+    for (const stream of [child.stdout, child.stderr]) {
+      stream?.setEncoding("utf8").on("data", (text: string) => {
+        if (this.#child === child) this.#output += text;
+      });
+    }
+    child.on("exit", () => {
+      // A program that it started may live on and hold the pipes.
+      const letGo = (): void => [child.stdout, child.stderr].forEach((stream) => void stream?.destroy());
+      setTimeout(letGo, 1_000).unref();
+    });
+    this.#child = child;
+    return child;
+  }
+
+  async #end(ask: (child: ChildProcess) => void): Promise<void> {
+    const child = this.#child;
+    if (child?.connected) {
+      const exited = once(child, "exit");
+      ask(child);
+      await Promise.race([exited, sleep(10_000, undefined, { ref: false })]);
+    }
+    child?.kill("SIGKILL");
+    this.#child = undefined;
+  }
+}

@@ -1,0 +1,32 @@
+// Runs commands one after another, for `runRelight`. Its arguments are the module with `main`, and a mark that follows
+// each command's output. A command has ended when a process of its own would have: when the event loop is empty.
+import { once } from "node:events";
+
+export interface CommandOrder {
+  readonly home: string;
+  readonly args: readonly string[];
+}
+
+const [module = "", mark] = process.argv.slice(2);
+const { main } = (await import(module)) as typeof import("../../src/cli/main.ts");
+
+async function run({ home, args }: CommandOrder): Promise<void> {
+  Object.assign(process.env, { HOME: home, XDG_CONFIG_HOME: home });
+  process.channel?.unref();
+  // What Node exits with if `main` never settles.
+  process.exitCode = 13;
+  const earlier = process.listeners("exit");
+  const code = await main(args);
+  await once(process, "beforeExit");
+  process.exitCode = undefined;
+  process.stderr.write(`${mark}`);
+  for (const listener of process.listeners("exit").filter((one) => !earlier.includes(one))) {
+    process.off("exit", listener);
+    listener(code);
+  }
+  for (const stream of [process.stdout, process.stderr])
+    stream.removeAllListeners("error").write(`${mark}${code}${mark}`);
+  process.channel?.ref();
+}
+
+process.on("message", (order: CommandOrder) => void run(order));
