@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { ClusterSession } from "../../cluster/apply/cluster-session.ts";
-import type { StreamChange } from "../../cluster/change/stream-change.ts";
+import type { StreamChange } from "../../cluster/change/group-facts.ts";
 import { RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { shownName } from "../../visible-text.ts";

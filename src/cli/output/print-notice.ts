@@ -1,4 +1,4 @@
-import type { Notice } from "../../cluster/status/notice.ts";
+import type { Notice } from "../../cluster/status/probe-request.ts";
 import { printMessage } from "./print-text.ts";
 
 export function printNotice({ text, hint }: Notice): void {

@@ -2,6 +2,10 @@ import type { NatsConnection } from "@nats-io/nats-core";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { ObserveOptions } from "../observe/observe-cluster.ts";
+import type { PlanStep } from "../plan/cluster-plan.ts";
+import { byAccount, nameless } from "../state/by-account.ts";
+import type { Probe } from "../state/cluster-state.ts";
+import type { RecoveryRequest } from "./recovery-request.ts";
 
 /** Connections to one cluster. At least one of `session` and `system` is present. */
 export interface ClusterSession extends AsyncDisposable {
@@ -22,4 +26,17 @@ export function observersOf({
   system,
 }: ClusterSession): Pick<ObserveOptions, "account" | "others" | "system"> {
   return { account, others: others.map(({ api }) => api), system };
+}
+
+type Sessions = Pick<RecoveryRequest, "account" | "others">;
+
+/** The session of each account, by the account names that a probe found. Sessions of unnamed accounts are not used. */
+export function sessionsByAccount(probe: Probe, sessions: Sessions): ReadonlyMap<string, Session> {
+  return new Map([...byAccount(probe, sessions)].filter(([name]) => name !== nameless));
+}
+
+/** The session that a step needs. A step for the whole cluster can use any. */
+export function sessionOf({ target }: PlanStep, probe: Probe, sessions: Sessions): Session | undefined {
+  if (target.account === null) return sessions.account;
+  return sessionsByAccount(probe, sessions).get(target.account);
 }

@@ -5,7 +5,6 @@ import type { PlanStep } from "../plan/cluster-plan.ts";
 import { isGivenUp } from "../plan/find-losses.ts";
 import type { View } from "../plan/view.ts";
 import { isKnown, knownOr } from "../state/known.ts";
-import { lessThanBefore } from "./less-than-before.ts";
 
 /**
  * What is still missing after a server was removed. It must have left the meta group and every other group, and its
@@ -75,4 +74,11 @@ function consumerLacks({ key, seen, leader }: StreamHealth, server: string, stru
       ? [`${name} has no leader`]
       : [];
   });
+}
+
+/** Checks that a stream still holds at least what it held when it last had a leader. */
+export function lessThanBefore({ key, state }: StreamHealth, before: View): readonly string[] {
+  const was = before.streams.find((one) => one.key === key)?.state?.lastSeq ?? null;
+  if (was === null || state === null || state.lastSeq >= was) return [];
+  return [`${key} ends at sequence ${state.lastSeq}, but ended at ${was} before`];
 }

@@ -4,8 +4,7 @@ import { candidates } from "../plan/candidates.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import type { View } from "../plan/view.ts";
 import { isKnown, knownOr } from "../state/known.ts";
-import { judgeRemoval } from "./judge-removal.ts";
-import { lessThanBefore } from "./less-than-before.ts";
+import { judgeRemoval, lessThanBefore } from "./judge-removal.ts";
 
 /** The progress of a step that was begun. Pure. */
 export interface Judgement {

@@ -12,7 +12,7 @@ import { recoveryPlaces } from "../ledger/recovery-places.ts";
 import { clusterRules } from "../state/version-hazards.ts";
 import type { ChangeOutcome } from "./change-outcome.ts";
 import { type ChangeStreamRequest, changeStream } from "./change-stream.ts";
-import type { StreamChange } from "./stream-change.ts";
+import type { StreamChange } from "./group-facts.ts";
 
 const schemas = new ShippedSchemas();
 

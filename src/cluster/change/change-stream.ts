@@ -15,8 +15,8 @@ import type { ObservedStream, Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { emptyLedger } from "../state/ledger.ts";
 import { type ChangeOutcome, changeFormat } from "./change-outcome.ts";
+import type { ChangePlan, StreamChange } from "./group-facts.ts";
 import { planChange } from "./plan-change.ts";
-import type { ChangePlan, StreamChange } from "./stream-change.ts";
 
 export interface ChangeStreamRequest extends Pick<RecoveryRequest, "tool" | "ledger" | "audit"> {
   readonly change: StreamChange;

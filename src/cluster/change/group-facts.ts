@@ -6,7 +6,22 @@ import { candidates } from "../plan/candidates.ts";
 import type { Blocker, PlanStep } from "../plan/cluster-plan.ts";
 import type { View } from "../plan/view.ts";
 import { isKnown } from "../state/known.ts";
-import type { StreamChange } from "./stream-change.ts";
+
+/** A change of one stream's group that an operator asks for. Servers are given by name or peer id. */
+export type StreamChange =
+  /** A server leaves the group; another takes its place. */
+  | { readonly verb: "peer-remove"; readonly stream: string; readonly server: string }
+  /** Another server leads. */
+  | { readonly verb: "step-down"; readonly stream: string; readonly preferred: string | null }
+  /** The replica on a living server moves to another one, with its data. */
+  | { readonly verb: "move"; readonly stream: string; readonly server: string };
+
+/** The planned change, and the reasons against making it now. */
+export interface ChangePlan {
+  readonly step: PlanStep;
+  /** Empty: it can be made. */
+  readonly blockers: readonly Blocker[];
+}
 
 /** Plans one kind of change, and adds the reasons against it to `blockers`. */
 export type PlanVerb<Verb extends StreamChange["verb"]> = (

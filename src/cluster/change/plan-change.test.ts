@@ -10,8 +10,8 @@ import { isRelightError } from "../../errors.ts";
 import { defaultThresholds, noWords, type PlanRequest } from "../plan/plan-request.ts";
 import type { ObservedStream, Probe } from "../state/cluster-state.ts";
 import { emptyLedger } from "../state/ledger.ts";
+import type { ChangePlan, StreamChange } from "./group-facts.ts";
 import { planChange } from "./plan-change.ts";
-import type { ChangePlan, StreamChange } from "./stream-change.ts";
 
 interface Situation {
   readonly servers?: readonly string[];

@@ -2,16 +2,24 @@ import { RelightError } from "../../errors.ts";
 import { shellCommand } from "../../shell-command.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { Blocker } from "../plan/cluster-plan.ts";
+import { condition, makeStep, verifications } from "../plan/make-step.ts";
 import type { PlanRequest } from "../plan/plan-request.ts";
+import { consumerRisk, replicaRisk } from "../plan/simple-steps.ts";
 import { type View, viewOf } from "../plan/view.ts";
 import { isKnown } from "../state/known.ts";
 import { clusterRules } from "../state/version-hazards.ts";
-import { block, memberOf, type PlanVerb } from "./group-facts.ts";
-import { lackingReplica } from "./lacking-replica.ts";
-import { planMove } from "./plan-move.ts";
+import {
+  block,
+  type ChangePlan,
+  memberOf,
+  noCandidate,
+  type PlanVerb,
+  placesOf,
+  possibleServers,
+  type StreamChange,
+} from "./group-facts.ts";
 import { planPeerRemove } from "./plan-peer-remove.ts";
 import { planStepDown } from "./plan-step-down.ts";
-import type { ChangePlan, StreamChange } from "./stream-change.ts";
 
 /**
  * Plans a change of one stream's group, and collects the reasons against it. `version`: of the connected server, used
@@ -27,6 +35,39 @@ export function planChange(request: PlanRequest, change: StreamChange, version?:
   const step = verbs[change.verb](view, stream, change as never, blockers);
   return { step, blockers };
 }
+
+/** Moves a replica with its data to another server. Its present server must answer. */
+const planMove: PlanVerb<"move"> = (view, stream, change, blockers) => {
+  const { key, group, account, name, alive, wanted } = stream;
+  const { server, peer } = memberOf(view, stream, change.server);
+  if (!alive.includes(server) && isKnown(view.request.clusterState.later.sight.system)) {
+    const hint = `A silent server cannot hand over its data. To replace the replica: ${shellCommand`relight stream cluster peer-remove ${name} ${server}`}`;
+    blockers.push(
+      block("silent", `${server} does not answer`, (group?.length ?? 0) > 1 ? hint : "Bring it back with its disk."),
+    );
+  }
+  blockers.push(...noCandidate(view, stream));
+  return makeStep({
+    kind: "move",
+    id: `${key} off ${server}`,
+    target: { server, peer, account, stream: name },
+    why: `${key} moves off ${server} with its data; ${possibleServers(view, stream)} takes it`,
+    risk: `load, and some seconds without a leader${replicaRisk(wanted)}${consumerRisk(view, wanted)}`,
+    precondition: [
+      condition("one-meta-leader", "one server leads the meta group"),
+      condition("server-answers", `${server} answers`),
+      condition("no-change-in-flight", "it is not moving"),
+      condition("candidates", "a living server can take it"),
+    ],
+    verify: {
+      ...verifications.replicasCurrent,
+      text: `${server} has no replica of it any more; ${verifications.replicasCurrent.text}`,
+    },
+    undo: "cancel the move while it runs",
+    evidence: [placesOf(stream)],
+    arguments: { lastSeq: stream.state?.lastSeq ?? null },
+  });
+};
 
 const verbs: { readonly [Verb in StreamChange["verb"]]: PlanVerb<Verb> } = {
   "peer-remove": planPeerRemove,
@@ -105,4 +146,22 @@ function generalBlockers(view: View, stream: StreamHealth, change: StreamChange)
     );
   }
   return found;
+}
+
+/**
+ * The only replica that has less than its leader, while all others equal the leader. Replacing it loses nothing. null:
+ * several replicas differ, or this one has something that the leader lacks.
+ */
+function lackingReplica({ replicas, leader }: StreamHealth): string | null {
+  const led = replicas.find(({ server }) => server === leader);
+  if (led === undefined) return null;
+  const [odd, ...more] = replicas.filter((one) => {
+    const { state, lost } = one;
+    const { messages, firstSeq, lastSeq, bytes } = led.state;
+    const same =
+      state.messages === messages && state.firstSeq === firstSeq && state.lastSeq === lastSeq && state.bytes === bytes;
+    return one !== led && (!same || lost > 0);
+  });
+  if (odd === undefined || more.length > 0 || led.lost > 0) return null;
+  return odd.state.lastSeq <= led.state.lastSeq && odd.state.messages <= led.state.messages ? odd.server : null;
 }

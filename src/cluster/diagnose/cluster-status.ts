@@ -1,10 +1,9 @@
 import { type BlindSpot, blindSpots } from "../state/blind-spots.ts";
-import type { ClusterState, Probe } from "../state/cluster-state.ts";
+import { type ClusterState, type Probe, streamIn } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { emptyLedger, type Ledger } from "../state/ledger.ts";
 import { byLight, type Light, worstLight } from "../state/light.ts";
 import { type Regression, regressions } from "../state/regressions.ts";
-import { streamIn } from "../state/stream-in.ts";
 import { diagnoseMeta, type MetaVerdict } from "./diagnose-meta.ts";
 import { diagnoseServer, type ServerVerdict } from "./diagnose-server.ts";
 import { diagnoseStreams, type StreamState, type StreamVerdict } from "./diagnose-stream.ts";

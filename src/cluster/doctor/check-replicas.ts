@@ -1,7 +1,7 @@
 import { diagnoseStreams } from "../diagnose/diagnose-stream.ts";
 import { silentConsumers } from "../diagnose/silent-consumers.ts";
-import type { ClusterState } from "../state/cluster-state.ts";
-import { allStreams } from "../state/cluster-state.ts";
+import { allStreams, type ClusterState } from "../state/cluster-state.ts";
+import { isKnown, knownOr } from "../state/known.ts";
 import { type Check, type Finding, finding, inEarlier, streamLabel } from "./finding.ts";
 
 /** D7: streams that lack replicas in both probes, or are stuck in a change. */
@@ -99,3 +99,39 @@ function ledTwice(clusterState: ClusterState): readonly Finding[] {
     cure: "Repair the network, then look again in half a minute. Do not remove servers or scale streams until there is one leader.",
   });
 }
+
+/** Tag prefixes for places that can fail as a whole; the smallest place comes first. */
+const places = ["rack:", "az:", "zone:", "region:", "dc:"];
+
+/** D4: replicas that can fail together. Only the tags of a server tell where it is. */
+export const checkSpread: Check = {
+  id: "D4",
+  title: "replicas of one stream in one place",
+  needs: ["system-account"],
+  examine: ({ later }) => {
+    const tags = new Map(later.servers.map(({ name, tags: own }) => [name, knownOr(own, [])]));
+    const prefix = places.find((place) => {
+      const values = new Set([...tags.values()].flatMap((own) => own.filter((tag) => tag.startsWith(place))));
+      return values.size > 1;
+    });
+    if (prefix === undefined) return [];
+    const together = allStreams(later).flatMap((stream) => {
+      if (!isKnown(stream.peers) || stream.peers.length < 2) return [];
+      const at = stream.peers.map(({ name }) => tags.get(name ?? "")?.find((tag) => tag.startsWith(prefix)));
+      const [first] = at;
+      return first !== undefined && at.every((place) => place === first)
+        ? [`${streamLabel(stream)}: all ${at.length} replicas at ${first}`]
+        : [];
+    });
+    if (together.length === 0) return [];
+    return [
+      {
+        id: "D4",
+        severity: "warning",
+        title: "All replicas of these streams are in one place, which can fail as a whole.",
+        evidence: together,
+        cure: `Set jetstream.unique_tag: "${prefix}" on the servers, then move the streams.`,
+      },
+    ];
+  },
+};

@@ -1,5 +1,6 @@
 import { isKnown, knownOr } from "../state/known.ts";
-import type { Check, Finding } from "./finding.ts";
+import { versionHazards } from "../state/version-hazards.ts";
+import { type Check, type Finding, finding } from "./finding.ts";
 
 /** If clocks differ by more than this, message times and ages contradict each other. */
 const skewMs = 1_000;
@@ -81,5 +82,64 @@ export const checkAnswers: Check = {
       });
     }
     return findings;
+  },
+};
+
+/**
+ * From this number of replicated groups on, failures take long: each group elects a leader, and is copied to a new
+ * server.
+ */
+const many = 1_000;
+
+/** D20: servers whose failure causes very many elections and copies. */
+export const checkLoad: Check = {
+  id: "D20",
+  title: "replicated streams and consumers on one server",
+  needs: ["system-account"],
+  examine: ({ later }) =>
+    finding("D20", "info", {
+      title:
+        "These servers have very many replicated streams and consumers: when one fails, elections and copying take long.",
+      evidence: later.servers.flatMap(({ name, jetstream }) =>
+        isKnown(jetstream) && jetstream.haAssets > many ? [`${name}: ${jetstream.haAssets}`] : [],
+      ),
+      cure: "Spread them over more servers, or give consumers that do not need more one replica. Use a long --gone-after.",
+    }),
+};
+
+/** D18: monitoring ports that others can reach. They have no access control. */
+export const checkMonitoring: Check = {
+  id: "D18",
+  title: "monitoring ports that are open to all",
+  needs: ["monitoring"],
+  examine: (_, { monitoring = [] }) => {
+    const open = monitoring.filter(({ host }) => !/^(?:127\.|localhost$|::1$|\[::1\]$)/.test(host));
+    if (open.length === 0) return [];
+    return [
+      {
+        id: "D18",
+        severity: "info",
+        title: "Other machines can reach the monitoring port of these servers, which has no access control.",
+        evidence: open.map(({ server, host, port }) => `${server}: ${host}:${port}`),
+        cure: "It shows accounts, streams and clients. Limit who can reach it, or listen on 127.0.0.1.",
+      },
+    ];
+  },
+};
+
+/** D13: known faults of the server versions that can lose data. Only advice, because they are rare. */
+export const checkVersions: Check = {
+  id: "D13",
+  title: "known faults of the server versions",
+  needs: ["system-account"],
+  examine: ({ later }) => {
+    const seen = later.servers.flatMap(({ name, version }) => (isKnown(version) ? [{ name, version }] : []));
+    return versionHazards(seen.map(({ version }) => version)).map(({ text, cure }) => ({
+      id: "D13",
+      severity: "info",
+      title: `${text}.`,
+      evidence: seen.map(({ name, version }) => `${name}: ${version}`),
+      cure,
+    }));
   },
 };

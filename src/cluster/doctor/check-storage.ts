@@ -1,5 +1,7 @@
+import { originOf } from "../../jetstream/restore-leftovers.ts";
+import { allStreams } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
-import { type Check, finding } from "./finding.ts";
+import { type Check, finding, streamLabel } from "./finding.ts";
 
 /** Below this free part of its limit a server is short of storage. */
 const little = 0.1;
@@ -39,6 +41,60 @@ export const checkStorage: Check = {
         evidence: full,
         cure: "Add storage and raise max_file_store, or delete what is not needed.",
       }),
+    ];
+  },
+};
+
+/**
+ * D3: acknowledged messages that a power cut loses. A killed process loses none, because the operating system still
+ * writes them.
+ */
+export const checkDurability: Check = {
+  id: "D3",
+  title: "how long acknowledged messages are only in memory",
+  needs: ["system-account"],
+  examine: ({ later }) => {
+    const lazy = later.servers.flatMap(({ name, jetstream }) => {
+      if (!isKnown(jetstream) || !jetstream.enabled || !isKnown(jetstream.syncIntervalMs)) return [];
+      const seconds = jetstream.syncIntervalMs / 1000;
+      return seconds > 0 ? [`${name}: synced every ${seconds} s`] : [];
+    });
+    if (lazy.length === 0) return [];
+    return [
+      {
+        id: "D3",
+        severity: "info",
+        title: later.sight.standalone
+          ? "A power cut loses messages that were acknowledged since the last sync."
+          : "A power cut that takes all replicas of a stream at once loses messages that were acknowledged.",
+        evidence: lazy,
+        cure: later.sight.standalone
+          ? "If you cannot accept that, set sync_interval: always."
+          : "Spread the replicas over places that do not fail together. If that is not enough, set sync_interval: always.",
+      },
+    ];
+  },
+};
+
+/** D19: streams that a killed restore of a stream in memory leaves behind. Nobody uses them, and they take room. */
+export const checkLeftovers: Check = {
+  id: "D19",
+  title: "streams that a killed restore left",
+  needs: [],
+  examine: ({ later }) => {
+    const left = allStreams(later).filter(
+      ({ name, answer }) => answer.kind !== "not-found" && originOf(name) !== undefined,
+    );
+    if (left.length === 0) return [];
+    return [
+      {
+        id: "D19",
+        severity: "warning",
+        title:
+          "Restores leave these streams behind when they are killed. Unless a restore runs now, its stream is incomplete.",
+        evidence: left.map((stream) => `${streamLabel(stream)}, for ${originOf(stream.name)?.stream}`),
+        cure: "When no restore runs, delete each of them (nats stream rm NAME --force), and restore its stream again.",
+      },
     ];
   },
 };

@@ -29,9 +29,8 @@ import {
 import type { Probe } from "../state/cluster-state.ts";
 import { emptyLedger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
-import type { Background } from "./background.ts";
 import { checks, examine } from "./examine.ts";
-import type { Severity } from "./finding.ts";
+import type { Background, Severity } from "./finding.ts";
 
 interface Case {
   readonly title: string;

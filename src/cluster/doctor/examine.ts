@@ -1,24 +1,14 @@
 import type { ClusterState } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
-import type { Background } from "./background.ts";
-import { checkBackups } from "./check-backups.ts";
-import { checkContent } from "./check-content.ts";
-import { checkDivergence } from "./check-divergence.ts";
-import { checkDurability } from "./check-durability.ts";
-import { checkLeftovers } from "./check-leftovers.ts";
-import { checkLoad } from "./check-load.ts";
-import { checkMembers } from "./check-members.ts";
-import { checkMonitoring } from "./check-monitoring.ts";
-import { checkRegressions } from "./check-regressions.ts";
-import { checkLeaders, checkReplicas } from "./check-replicas.ts";
-import { checkReturned } from "./check-returned.ts";
-import { checkAnswers, checkBacklog, checkClocks } from "./check-servers.ts";
+import { checkBackups, checkRegressions } from "./check-backups.ts";
+import { checkContent, checkDivergence } from "./check-divergence.ts";
+import { checkMembers, checkReturned } from "./check-members.ts";
+import { checkLeaders, checkReplicas, checkSpread } from "./check-replicas.ts";
+import { checkAnswers, checkBacklog, checkClocks, checkLoad, checkMonitoring, checkVersions } from "./check-servers.ts";
 import { checkSingleCopies } from "./check-single-copies.ts";
 import { checkSlack } from "./check-slack.ts";
-import { checkSpread } from "./check-spread.ts";
-import { checkStorage } from "./check-storage.ts";
-import { checkVersions } from "./check-versions.ts";
-import type { Check, Finding, Need, Severity } from "./finding.ts";
+import { checkDurability, checkLeftovers, checkStorage } from "./check-storage.ts";
+import type { Background, Check, Finding, Need, Severity } from "./finding.ts";
 
 /** All checks, by number. */
 export const checks: readonly Check[] = [

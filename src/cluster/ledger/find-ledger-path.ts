@@ -1,7 +1,7 @@
 import { readdir } from "node:fs/promises";
+import { homedir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { isRelightError } from "../../errors.ts";
-import { defaultLedgerPath } from "./default-ledger-path.ts";
 import { readLedgerFile } from "./ledger-file.ts";
 
 /**
@@ -28,4 +28,15 @@ async function knows(path: string, cluster: string): Promise<boolean> {
     if (isRelightError(error)) return false;
     throw error;
   }
+}
+
+/**
+ * The default path of a cluster's ledger: `$XDG_STATE_HOME/relight/clusters/<cluster>.json`, or below `~/.local/state`.
+ * There is always a default, because a recovery needs facts that were recorded before the loss.
+ */
+function defaultLedgerPath(cluster: string, environment: NodeJS.ProcessEnv = process.env): string {
+  const home = environment.XDG_STATE_HOME || join(homedir(), ".local", "state");
+  // A cluster's name may have any character. Those that a file name cannot have are written as codes.
+  const name = cluster.replace(/[^A-Za-z0-9._-]|^\./g, (sign) => `%${sign.codePointAt(0)?.toString(16)}`);
+  return join(home, "relight", "clusters", `${name}.json`);
 }

@@ -114,7 +114,7 @@ export function coverageOf(view: View, account: string, name: string, which: "la
 }
 
 /** "comes back as of 2026-12-18 03:10:00 UTC (3,000 messages), and everything after that is lost" */
-export function asOfText({ takenAt, messages }: Pick<UsableBackup, "takenAt" | "messages">): string {
+function asOfText({ takenAt, messages }: Pick<UsableBackup, "takenAt" | "messages">): string {
   return `comes back as of ${timeText(takenAt)} (${groupDigits(messages)} messages), and everything after that is lost`;
 }
 

@@ -1,4 +1,6 @@
+import { spanText } from "../../duration.ts";
 import { groupDigits } from "../../text.ts";
+import type { ServerHealth } from "../diagnose/server-health.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown } from "../state/known.ts";
 import { candidates, heldBytes } from "./candidates.ts";
@@ -127,4 +129,25 @@ export class MissingServers {
 function listOf(keys: Iterable<string>): string {
   const all = [...keys];
   return all.slice(0, 5).join(", ") + (all.length > 5 ? ` and ${all.length - 5} more` : "");
+}
+
+/** How well Relight knows what was on a server that does not answer any more. */
+interface MemoryOfServer {
+  /** Relight looked at the server shortly before it fell silent, so it knows what was on it. */
+  readonly young: boolean;
+  /** For a person. */
+  readonly text: string;
+}
+
+/** Relight cannot know what was written to a server between its last probe and the server's death. */
+export function memoryOfServer(view: View, { name, lastSeen, aliveUntil }: ServerHealth): MemoryOfServer {
+  if (lastSeen === null) {
+    return { young: false, text: `Relight never saw ${name} alive: only the accounts' own lists tell what was on it` };
+  }
+  const gapMs = Math.max(0, Date.parse(aliveUntil) - Date.parse(lastSeen));
+  const young = gapMs <= view.request.thresholds.stuckMs;
+  const seen = `Relight last saw ${name} on ${lastSeen}`;
+  if (young) return { young, text: `${seen}, shortly before it fell silent` };
+  const missed = "Relight does not know what was written to it after that";
+  return { young, text: `${seen}, up to ${spanText(gapMs)} before it fell silent: ${missed}` };
 }

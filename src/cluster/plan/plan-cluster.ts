@@ -3,14 +3,13 @@ import { shortNameList, timeText } from "../../text.ts";
 import { isKnown, knownOr, type UnknownReason } from "../state/known.ts";
 import { versionHazards } from "../state/version-hazards.ts";
 import type { ClusterPlan, Outlook, PlanStep } from "./cluster-plan.ts";
-import { fewerReplicas } from "./fewer-replicas.ts";
-import { memoryOfServer } from "./memory-of-server.ts";
+import { memoryOfServer } from "./missing-servers.ts";
 import { planLed } from "./plan-led.ts";
 import { planMetaDown } from "./plan-meta-down.ts";
 import type { PlanRequest } from "./plan-request.ts";
 import { planStandalone, standaloneServer } from "./plan-standalone.ts";
 import { isLeftToRepository } from "./saved-account.ts";
-import { holdStep } from "./simple-steps.ts";
+import { fewerReplicas, holdStep } from "./simple-steps.ts";
 import { serversOfKind, type View, viewOf } from "./view.ts";
 
 /** What recovers a cluster, in order, for the versions that it runs. Pure. See docs/design/cluster-plan.md. */

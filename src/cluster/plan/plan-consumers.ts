@@ -1,11 +1,11 @@
 import { shellCommand } from "../../shell-command.ts";
 import { nameList } from "../../text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
+import { streamIn } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { type LedgerConsumer, streamKey } from "../state/ledger.ts";
 import { laggards, type ObservedConsumer } from "../state/observed-stream.ts";
 import { quorumOf } from "../state/quorum.ts";
-import { streamIn } from "../state/stream-in.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { condition, makeStep, verifications } from "./make-step.ts";
 import { ask } from "./simple-steps.ts";
@@ -158,4 +158,24 @@ function leaderlessBefore(view: View, stream: StreamHealth, name: string): boole
 function consumerBefore(view: View, stream: StreamHealth, name: string): ObservedConsumer | undefined {
   const before = streamIn(view.request.clusterState.earlier, stream.account, stream.name);
   return before === undefined ? undefined : knownOr(before.consumers, []).find((one) => one.name === name);
+}
+
+/** Consumers that a restored stream had, and still lacks. The stream is not whole without them. */
+export function planPendingConsumers(view: View): readonly PlanStep[] {
+  return [...view.memory.values()].flatMap(({ account, name: stream, owedConsumers = [] }) => {
+    const key = streamKey(account, stream);
+    const health = view.streamsByKey.get(key);
+    const there = health?.seen?.consumers;
+    if (health?.leader == null || there === undefined || !isKnown(there)) return [];
+    return owedConsumers
+      .filter(({ name }) => !there.some((one) => one.name === name))
+      .map(({ name, ackFloor }) =>
+        ask(
+          `consumer:${key} > ${name}`,
+          `consumer ${key} > ${name} had acknowledged up to ${ackFloor ?? "?"}, but the restored stream lacks it`,
+          `Create it again${ackFloor ? ` with opt_start_seq ${ackFloor + 1}` : ""}. If nobody needs it, pass ${shellCommand`--accept ${key}`}.`,
+          { target: { account, stream, consumer: name } },
+        ),
+      );
+  });
 }

@@ -3,8 +3,7 @@ import { candidates } from "./candidates.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { condition, makeStep, verifications } from "./make-step.ts";
 import type { MissingServers } from "./missing-servers.ts";
-import { consumerRisk, replicaRisk } from "./move-risk.ts";
-import { ask } from "./simple-steps.ts";
+import { ask, consumerRisk, replicaRisk } from "./simple-steps.ts";
 import type { View } from "./view.ts";
 
 /**

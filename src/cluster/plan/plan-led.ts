@@ -1,23 +1,22 @@
 import { keepsUp } from "../../jetstream/keeps-up.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown } from "../state/known.ts";
+import { streamKey } from "../state/ledger.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { lossBlocker } from "./coverage.ts";
 import { isGivenUp } from "./find-losses.ts";
+import { makeStep, verifications } from "./make-step.ts";
 import { MissingServers } from "./missing-servers.ts";
-import { backUpStep } from "./plan-back-up.ts";
 import { planBelowQuorum } from "./plan-below-quorum.ts";
-import { planConsumers } from "./plan-consumers.ts";
+import { planConsumers, planPendingConsumers } from "./plan-consumers.ts";
 import { planDrains } from "./plan-drains.ts";
 import { planLosses } from "./plan-losses.ts";
-import { planPendingConsumers } from "./plan-pending-consumers.ts";
 import { planRemovals } from "./plan-removals.ts";
 import { planScaleUps } from "./plan-scale-ups.ts";
 import { planSilent } from "./plan-silent.ts";
 import { planStalePeers } from "./plan-stale-peers.ts";
 import { planTroubles } from "./plan-troubles.ts";
-import { planUncertainLosses } from "./plan-uncertain-losses.ts";
-import { ask, holdStep } from "./simple-steps.ts";
+import { ask, backUpStep, holdStep } from "./simple-steps.ts";
 import { isEvicting, isMovingNothing } from "./survivors.ts";
 import { serversOfKind, type View } from "./view.ts";
 
@@ -178,4 +177,26 @@ function planMissingReplicas(view: View, missingServers: MissingServers): readon
 function distinct(steps: readonly PlanStep[]): readonly PlanStep[] {
   const seen = new Set<string>();
   return steps.filter(({ id }) => !seen.has(id) && seen.add(id));
+}
+
+/**
+ * Waits for signs of a loss that only one probe shows so far. They must not be acted on yet, but the plan must not be
+ * empty either: a consumer that the last step set back would be forgotten. `planned`: the other steps of the plan.
+ */
+function planUncertainLosses(view: View, planned: readonly PlanStep[]): readonly PlanStep[] {
+  return view.regressions.flatMap(({ certain, account, stream, consumer, text }) => {
+    const known = planned.some(({ target }) => target.account === account && target.stream === stream);
+    if (certain || known) return [];
+    return [
+      makeStep({
+        kind: "wait",
+        id: `sign:${streamKey(account, stream)}${consumer === null ? "" : ` > ${consumer}`}`,
+        target: { account, stream, consumer },
+        why: `${text}; another probe will show whether that lasts`,
+        verify: verifications.leaderStable,
+        safe: true,
+        waiting: true,
+      }),
+    ];
+  });
 }

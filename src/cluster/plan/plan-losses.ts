@@ -8,10 +8,9 @@ import { findLosses, isDeletedByRelight, type Loss, mayRestoreUnasked } from "./
 import { blockersOf, coverageOfLoss, placed } from "./loss-coverage.ts";
 import { condition, makeStep, verifications } from "./make-step.ts";
 import type { MissingServers } from "./missing-servers.ts";
-import { backUpStep } from "./plan-back-up.ts";
 import { scaleUpStep } from "./plan-scale-ups.ts";
 import { RestoreOrder, restoresUnasked } from "./restore-order.ts";
-import { ask } from "./simple-steps.ts";
+import { ask, backUpStep } from "./simple-steps.ts";
 import { originsOf, type View } from "./view.ts";
 
 /** Measured on 2.10: every server does so for at least two minutes after the removal, and until its restart. */

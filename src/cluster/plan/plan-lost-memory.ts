@@ -1,7 +1,7 @@
 import { shortNameList } from "../../text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
+import { streamIn } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
-import { streamIn } from "../state/stream-in.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { coverageOf } from "./coverage.ts";
 import { ask } from "./simple-steps.ts";

@@ -1,9 +1,8 @@
 import { quorumOf } from "../state/quorum.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { condition, makeStep, verifications } from "./make-step.ts";
-import { backUpStep } from "./plan-back-up.ts";
 import { isLeftToRepository } from "./saved-account.ts";
-import { ask, salvageStep } from "./simple-steps.ts";
+import { ask, backUpStep, salvageStep } from "./simple-steps.ts";
 import { isSaved, survivors } from "./survivors.ts";
 import { serversOfKind, type View } from "./view.ts";
 

@@ -7,7 +7,7 @@ import { candidates } from "./candidates.ts";
 import type { Blocker, Condition, PlanStep } from "./cluster-plan.ts";
 import { coverageOf, givenUp, lossBlocker } from "./coverage.ts";
 import { condition, makeStep, verifications } from "./make-step.ts";
-import { memoryOfServer } from "./memory-of-server.ts";
+import { memoryOfServer } from "./missing-servers.ts";
 import { consumersOn } from "./plan-consumers.ts";
 import { savedAccount } from "./saved-account.ts";
 import { isEvicting } from "./survivors.ts";

@@ -1,6 +1,6 @@
 import { keepsUp } from "../../jetstream/keeps-up.ts";
 import { shellCommand } from "../../shell-command.ts";
-import { nameList } from "../../text.ts";
+import { nameList, shortNameList } from "../../text.ts";
 import { removedHint } from "../diagnose/removed-and-back.ts";
 import type { ServerHealth } from "../diagnose/server-health.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
@@ -10,7 +10,6 @@ import { isGivenUp } from "./find-losses.ts";
 import { condition, makeStep, verifications } from "./make-step.ts";
 import { planLeaderless } from "./plan-leaderless.ts";
 import { planLostMemory, serversWithoutTheirStreams } from "./plan-lost-memory.ts";
-import { planRunningRemoved, runningRemoved } from "./plan-running-removed.ts";
 import { ask } from "./simple-steps.ts";
 import { isEvicting } from "./survivors.ts";
 import { serversOfKind, type View } from "./view.ts";
@@ -240,4 +239,34 @@ function roomOf(view: View, name: string): readonly string[] {
   const seen = view.servers.get(name)?.seen;
   const jetstream = seen ? knownOr(seen.jetstream, null) : null;
   return jetstream === null ? [] : [`${name} has room for ${jetstream.freeStorage} more bytes of streams on disk`];
+}
+
+/**
+ * Servers that somebody removed while they were running, with the streams that they have replicas of. Up to 2.14 such a
+ * server turns JetStream off. On 2.15 it goes on serving, and keeps the streams that it leads until it is stopped.
+ */
+function runningRemoved(view: View): ReadonlyMap<string, readonly StreamHealth[]> {
+  const running = serversOfKind(view, "alive", "disabled");
+  const found = new Map<string, readonly StreamHealth[]>();
+  // If no server counts as a member, no leader has listed the members.
+  if (!running.some(({ member }) => member)) return found;
+  for (const { name, member, removedAt } of running) {
+    if (member || removedAt !== null) continue;
+    const streams = view.streams.filter(({ group, replicas }) => {
+      return group?.includes(name) || replicas.some(({ server }) => server === name);
+    });
+    if (streams.length > 0) found.set(name, streams);
+  }
+  return found;
+}
+
+/** `outside`: see {@link runningRemoved}. */
+function planRunningRemoved(view: View, outside: ReadonlyMap<string, readonly StreamHealth[]>): readonly PlanStep[] {
+  return [...outside].map(([server, streams]) => {
+    const keys = streams.map(({ key }) => key);
+    const shown = shortNameList(keys);
+    const why = `${server} is not a member of the meta group any more, but it still runs and has replicas of ${shown}`;
+    const target = { server, peer: view.servers.get(server)?.peer ?? null };
+    return ask(`removed:${server}`, why, `It was removed. ${removedHint}`, { target });
+  });
 }

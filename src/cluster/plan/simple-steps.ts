@@ -1,6 +1,9 @@
+import { shortNameList } from "../../text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
+import { coverageOf } from "./coverage.ts";
 import { makeStep, verifications } from "./make-step.ts";
+import { isLeftToRepository } from "./saved-account.ts";
 import type { View } from "./view.ts";
 
 /** Reads what can still be read of a stream without a leader, before a step that may lose it. */
@@ -50,5 +53,43 @@ export function ask(
     verify: verifications.person,
     blockers: [{ code: "person", text: why, cure: hint }],
     evidence,
+  });
+}
+
+/** "APP/FIVE has fewer replicas than it should": streams that work but lack a replica; null: there is none. */
+export function fewerReplicas({ streams }: View): string | null {
+  const keys = streams.filter(({ kind }) => kind === "short").map(({ key }) => key);
+  if (keys.length === 0) return null;
+  if (keys.length === 1) return `${keys[0]} has fewer replicas than it should`;
+  return `${shortNameList(keys)} have fewer replicas than they should`;
+}
+
+/** The risk that a move has for a stream, to be added to other risks; empty: none. `wanted`: its number of replicas. */
+export const replicaRisk = (wanted: number | null): string =>
+  (wanted ?? 1) > 1 ? "; the stream has one replica less until the new one has caught up" : "";
+
+/** The risk that a move has for a stream's consumers, to be added to other risks; empty: none. */
+export const consumerRisk = ({ rules }: View, wanted: number | null): string =>
+  rules.movesResetConsumers && wanted === 1 ? "; consumers with num_replicas 1 may start from the beginning" : "";
+
+/** Backs up a stream before a step that it may not survive. Null: it has a fresh backup, or none can be made. */
+export function backUpStep(view: View, stream: StreamHealth, why: string): PlanStep | null {
+  if (isLeftToRepository(view, stream.account)) return null;
+  const { thresholds, now } = view.request;
+  const { backup } = coverageOf(view, stream.account, stream.name);
+  const lastSeq = stream.state?.lastSeq ?? stream.replicas[0]?.state.lastSeq ?? null;
+  const young = backup !== null && Date.parse(now) - Date.parse(backup.takenAt) <= thresholds.freshBackupMs;
+  if (young && lastSeq !== null && backup.lastSeq >= lastSeq) return null;
+  // Before 2.15 a stream in memory gives no snapshot, but its messages can be read one by one.
+  return makeStep({
+    kind: "back-up-first",
+    id: stream.key,
+    target: { account: stream.account, stream: stream.name },
+    why: `${stream.key}: ${why}`,
+    risk:
+      stream.settings?.storage === "memory" && !view.rules.memorySnapshots ? "it is read message by message" : "none",
+    verify: verifications.backupProven,
+    safe: true,
+    arguments: { lastSeq },
   });
 }

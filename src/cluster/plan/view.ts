@@ -3,7 +3,7 @@ import { healthOfServers, type ServerHealth } from "../diagnose/server-health.ts
 import { healthOfStreams, type StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown } from "../state/known.ts";
 import { type LedgerStream, streamKey } from "../state/ledger.ts";
-import { localOrigins } from "../state/local-origins.ts";
+import { localOrigins } from "../state/observed-stream.ts";
 import { type Regression, regressions } from "../state/regressions.ts";
 import { type ClusterRules, clusterRules } from "../state/version-hazards.ts";
 import type { PlanRequest, UsableBackup } from "./plan-request.ts";

@@ -70,3 +70,8 @@ export interface ObservedAccount {
 export function allStreams({ accounts }: Probe): readonly ObservedStream[] {
   return accounts.flatMap(({ streams }) => streams);
 }
+
+/** What a probe shows of one stream; undefined: nothing, or there is no probe. */
+export function streamIn(probe: Probe | null, account: string, name: string): ObservedStream | undefined {
+  return probe?.accounts.find((one) => one.name === account)?.streams.find((one) => one.name === name);
+}

@@ -18,8 +18,7 @@ import {
   type LedgerStream,
   streamKey,
 } from "./ledger.ts";
-import { localOrigins } from "./local-origins.ts";
-import { laggards } from "./observed-stream.ts";
+import { laggards, localOrigins } from "./observed-stream.ts";
 import { isRestored } from "./pending-restores.ts";
 import { creationTimes, isSameHistory, isSameStream, knownTimes } from "./stream-identity.ts";
 

@@ -127,3 +127,8 @@ export interface ObservedConsumer {
 /** Living replicas of a stream or consumer that are behind its leader. */
 export const laggards = ({ peers }: Pick<ObservedConsumer, "peers">): readonly ObservedPeer[] =>
   knownOr(peers, []).filter(({ standing }) => isKnown(standing) && !standing.offline && !keepsUp(standing));
+
+/** Names of the streams of its own account that a stream mirrors or sources. */
+export function localOrigins({ mirror, sources }: StreamSettings): readonly string[] {
+  return [...(mirror ? [mirror] : []), ...sources].filter(({ external }) => external === null).map(({ name }) => name);
+}

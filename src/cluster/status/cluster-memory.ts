@@ -4,7 +4,7 @@ import { mergeLedgerFile } from "../ledger/ledger-file.ts";
 import { type LedgerChoice, type OpenedLedger, openLedger } from "../ledger/open-ledger.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
 import type { Ledger } from "../state/ledger.ts";
-import type { Notify } from "./notice.ts";
+import type { Notify } from "./probe-request.ts";
 
 /** The ledger, for operations that only probe: when it cannot be used, they say so and go on. */
 export interface ClusterMemory {

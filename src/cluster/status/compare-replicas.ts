@@ -8,8 +8,7 @@ import {
   type VerifyClusterOptions,
   verifyCluster,
 } from "../verify/verify-cluster.ts";
-import type { ProbeRequest } from "./probe-request.ts";
-import { tellNoStreams } from "./tell-no-streams.ts";
+import { type ProbeRequest, tellNoStreams } from "./probe-request.ts";
 
 export type CompareRequest = ProbeRequest & Omit<VerifyClusterOptions, "clusterState" | "account" | "others">;
 

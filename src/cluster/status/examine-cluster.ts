@@ -10,8 +10,7 @@ import { readClusterState } from "../observe/read-cluster-state.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
 import { verifyCluster } from "../verify/verify-cluster.ts";
 import { openClusterMemory } from "./cluster-memory.ts";
-import type { RememberedProbeRequest } from "./probe-request.ts";
-import { tellNoStreams } from "./tell-no-streams.ts";
+import { type RememberedProbeRequest, tellNoStreams } from "./probe-request.ts";
 
 export interface ExamineRequest extends RememberedProbeRequest {
   /** Backups to examine, too. */

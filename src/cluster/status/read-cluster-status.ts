@@ -4,8 +4,7 @@ import { checkLedger } from "../ledger/open-ledger.ts";
 import { readClusterState } from "../observe/read-cluster-state.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
 import { openClusterMemory } from "./cluster-memory.ts";
-import type { RememberedProbeRequest } from "./probe-request.ts";
-import { tellNoStreams } from "./tell-no-streams.ts";
+import { type RememberedProbeRequest, tellNoStreams } from "./probe-request.ts";
 
 /** Looks again only when something is wrong. Throws what connecting and reading the ledger throw. */
 export async function readClusterStatus({

@@ -6,9 +6,8 @@ import {
   replicaDifferences,
   replicaOn,
 } from "../diagnose/replica-differences.ts";
-import type { ClusterState, ObservedStream, Probe } from "../state/cluster-state.ts";
+import { type ClusterState, type ObservedStream, type Probe, streamIn } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
-import { streamIn } from "../state/stream-in.ts";
 import { type VerifiedReplica, type VerifiedStream, worstOf } from "./verified-stream.ts";
 
 /**

@@ -2,8 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { RelightError } from "../../errors.ts";
 import { AimedConsumer, type AimOptions, aimConsumer } from "./aim-consumer.ts";
 import { fetchBatch } from "./fetch-batch.ts";
-import type { Fetched } from "./fetched.ts";
-import { batchBytes, type ReplicaAccess, UnreadableReplica } from "./replica-access.ts";
+import { batchBytes, type Fetched, type ReplicaAccess, UnreadableReplica } from "./replica-access.ts";
 
 export interface ConsumerAccessOptions extends Omit<AimOptions, "from"> {
   /** The size of the largest message that the link to the server carries. */

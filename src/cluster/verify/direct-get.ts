@@ -2,10 +2,9 @@ import { createInbox, headers, type Msg } from "@nats-io/nats-core";
 import { rawMessage } from "../../jetstream/capture/raw-message.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { answeringServer, type MessageTrace } from "./answering-server.ts";
-import type { Fetched } from "./fetched.ts";
+import { messageDigest } from "./fetch-batch.ts";
 import { Listening, type ListeningOptions } from "./listening.ts";
-import { messageDigest } from "./message-digest.ts";
-import { batchBytes } from "./replica-access.ts";
+import { batchBytes, type Fetched } from "./replica-access.ts";
 
 export interface DirectGetOptions extends ListeningOptions {
   readonly api: JetStreamApi;

@@ -1,8 +1,7 @@
 import { RelightError } from "../../errors.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { directGet } from "./direct-get.ts";
-import type { Fetched } from "./fetched.ts";
-import { type ReplicaAccess, UnreadableReplica } from "./replica-access.ts";
+import { type Fetched, type ReplicaAccess, UnreadableReplica } from "./replica-access.ts";
 
 export interface DirectReadsOptions {
   readonly api: JetStreamApi;

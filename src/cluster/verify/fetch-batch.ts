@@ -1,10 +1,10 @@
+import { createHash, hash } from "node:crypto";
 import { createInbox, type Msg } from "@nats-io/nats-core";
-import { parseDelivery } from "../../jetstream/capture/delivery.ts";
-import { rawMessage } from "../../jetstream/capture/raw-message.ts";
+import { type Delivery, parseDelivery } from "../../jetstream/capture/delivery.ts";
+import { type RawMessage, rawMessage } from "../../jetstream/capture/raw-message.ts";
 import type { AimedConsumer } from "./aim-consumer.ts";
-import type { Fetched } from "./fetched.ts";
 import { Listening, type ListeningOptions } from "./listening.ts";
-import { messageDigest } from "./message-digest.ts";
+import type { Fetched } from "./replica-access.ts";
 
 export interface FetchOptions extends ListeningOptions {
   readonly batch: number;
@@ -53,4 +53,28 @@ function endOf(message: Msg, received: number): Fetched["end"] {
   if (code === 409 && !/deleted|leadership/i.test(message.headers?.description ?? ""))
     return received > 0 ? "full" : "large";
   return "gone";
+}
+
+const headBytes = 28;
+/** Larger payloads are hashed without copying them. */
+const copiedBytes = 65_536;
+
+/**
+ * A 48-bit hash of a message's sequence, time, subject, headers and payload. It detects accidental differences between
+ * replicas. It does not protect against forged messages.
+ */
+export function messageDigest(
+  delivery: Pick<Delivery, "streamSequence" | "time">,
+  { subject, headers, payload }: RawMessage,
+): number {
+  const head = Buffer.alloc(headBytes);
+  head.writeDoubleBE(delivery.streamSequence, 0);
+  head.writeBigInt64BE(delivery.time, 8);
+  head.writeUInt32BE(subject.length, 16);
+  head.writeUInt32BE(headers.length, 20);
+  head.writeUInt32BE(payload.length, 24);
+  if (payload.length <= copiedBytes) {
+    return hash("sha1", Buffer.concat([head, subject, headers, payload]), "buffer").readUIntBE(0, 6);
+  }
+  return createHash("sha1").update(head).update(subject).update(headers).update(payload).digest().readUIntBE(0, 6);
 }

@@ -2,7 +2,7 @@ import type { Msg, NatsConnection } from "@nats-io/nats-core";
 import { permissionDenied } from "../../jetstream/permission-denied.ts";
 import { Silence } from "../../jetstream/silence.ts";
 import { onRefusedPublish } from "../../jetstream/wire/on-refused-publish.ts";
-import type { Fetched } from "./fetched.ts";
+import type { Fetched } from "./replica-access.ts";
 
 export interface ListeningOptions {
   /** The silence after which the request ends, in ms. */

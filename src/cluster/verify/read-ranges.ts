@@ -1,5 +1,5 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import type { Pace } from "./pace.ts";
 import { type OpenReplica, UnreadableReplica } from "./replica-access.ts";
 import { ReplicaComparison, type ReplicaFindings } from "./replica-comparison.ts";
 import { ReplicaReader } from "./replica-reader.ts";
@@ -75,4 +75,57 @@ async function readTogether(options: ReadRangesOptions, servers: readonly string
     }
   }
   return { messages: comparison.messages, findings: comparison.findings(), holes };
+}
+
+/** Sequences read in each window. */
+const windowSize = 200;
+
+/**
+ * Chooses about `messages` sequences: both ends of the stream, and a random window in each equal part between. `random`
+ * returns 0 to 1, for tests.
+ */
+export function sampleRanges(
+  [first, last]: SequenceRun,
+  messages: number,
+  random: () => number = Math.random,
+): readonly SequenceRun[] {
+  const windows = Math.max(2, Math.ceil(messages / windowSize));
+  const size = Math.max(1, Math.ceil(messages / windows));
+  if (last - first + 1 <= windows * size) return [[first, last]];
+  const runs: SequenceRun[] = [[first, first + size - 1]];
+  const part = (last - first + 1) / windows;
+  for (let index = 1; index < windows - 1; index++) {
+    const begin = Math.floor(first + index * part);
+    const at = begin + Math.floor(random() * Math.max(1, Math.floor(part) - size));
+    runs.push([at, Math.min(at + size - 1, last)]);
+  }
+  runs.push([last - size + 1, last]);
+  // Merge adjacent windows.
+  const merged: SequenceRun[] = [];
+  for (const [from, through] of runs) {
+    const before = merged.at(-1);
+    if (before && from <= before[1] + 1) merged[merged.length - 1] = [before[0], Math.max(before[1], through)];
+    else merged.push([from, through]);
+  }
+  return merged;
+}
+
+/** Limits the total read rate, so that a verification leaves enough of the disks and the network to the clients. */
+export class Pace {
+  readonly #bytesPerMs: number;
+  #free = Date.now();
+
+  /** `bytesPerSecond`: 0 means no limit. */
+  constructor(bytesPerSecond: number) {
+    this.#bytesPerMs = bytesPerSecond / 1_000;
+  }
+
+  /** Resolves when this many bytes fit in the rate. */
+  async spend(bytes: number, signal?: AbortSignal): Promise<void> {
+    if (this.#bytesPerMs <= 0) return;
+    const now = Date.now();
+    this.#free = Math.max(this.#free, now) + bytes / this.#bytesPerMs;
+    // Short sleeps, so that an abort is noticed within a second.
+    for (let left = this.#free - now; left > 0 && !signal?.aborted; left -= 1_000) await sleep(Math.min(left, 1_000));
+  }
 }

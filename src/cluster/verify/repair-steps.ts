@@ -3,11 +3,10 @@ import { nameList } from "../../text.ts";
 import { candidates } from "../plan/candidates.ts";
 import { defaultThresholds, noWords } from "../plan/plan-request.ts";
 import { viewOf } from "../plan/view.ts";
-import type { ClusterState, ObservedStream, Probe } from "../state/cluster-state.ts";
+import { type ClusterState, type ObservedStream, type Probe, streamIn } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { emptyLedger, streamKey } from "../state/ledger.ts";
 import { quorumOf } from "../state/quorum.ts";
-import { streamIn } from "../state/stream-in.ts";
 import { clusterRules } from "../state/version-hazards.ts";
 import type { VerifiedStream } from "./verified-stream.ts";
 

@@ -1,5 +1,4 @@
-import type { Fetched } from "./fetched.ts";
-import { batchBytes, type ReplicaAccess, UnreadableReplica } from "./replica-access.ts";
+import { batchBytes, type Fetched, type ReplicaAccess, UnreadableReplica } from "./replica-access.ts";
 
 export interface ReplicaReaderOptions {
   readonly server: string;

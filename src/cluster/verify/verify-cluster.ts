@@ -2,11 +2,10 @@ import { isRelightError, RelightError } from "../../errors.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { byAccount } from "../state/by-account.ts";
-import type { ClusterState, ObservedStream, Probe } from "../state/cluster-state.ts";
-import { allStreams } from "../state/cluster-state.ts";
+import { allStreams, type ClusterState, type ObservedStream, type Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { compareCounters } from "./compare-counters.ts";
-import { Pace } from "./pace.ts";
+import { Pace } from "./read-ranges.ts";
 import { type Verdict, type VerifiedStream, worstOf } from "./verified-stream.ts";
 import { verifyStream } from "./verify-stream.ts";
 

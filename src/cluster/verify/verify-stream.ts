@@ -3,12 +3,10 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { keepsUp } from "../../jetstream/keeps-up.ts";
-import { describeVerified } from "./describe-verified.ts";
 import { replicasOf } from "./open-replica.ts";
-import type { Pace } from "./pace.ts";
-import { type RangesRead, type ReadRangesOptions, readRanges } from "./read-ranges.ts";
-import { sampleRanges } from "./sample-ranges.ts";
+import { type Pace, type RangesRead, type ReadRangesOptions, readRanges, sampleRanges } from "./read-ranges.ts";
 import {
+  describeVerified,
   type SequenceRun,
   type Verdict,
   type VerifiedReplica,

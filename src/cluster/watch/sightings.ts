@@ -21,7 +21,7 @@ export interface ServerSightings {
 export const noSightings: Sightings = { probedAt: null, servers: new Map() };
 
 /** After a gap of this length between probes, in ms, a server may have been up in between: its silence starts again. */
-export const blindMs = 60_000;
+const blindMs = 60_000;
 
 /**
  * Adds a probe. If it saw no servers at all, for example because the connection was lost, every silence starts again.

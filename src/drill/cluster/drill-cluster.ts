@@ -3,7 +3,10 @@ import { copyFile, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { type ObserveOptions, observeCluster } from "../../cluster/observe/observe-cluster.ts";
 import { defaultGapMs } from "../../cluster/observe/read-cluster-state.ts";
+import type { Probe } from "../../cluster/state/cluster-state.ts";
+import { isKnown, knownOr } from "../../cluster/state/known.ts";
 import { RelightError } from "../../errors.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";
@@ -14,7 +17,6 @@ import { readContent, type StreamContent } from "../stream-content.ts";
 import type { DrillEvent, DrillReport, DrillStep, LostReplica } from "./drill-report.ts";
 import { openDrillSessions } from "./drill-sessions.ts";
 import { drillStreams, publish } from "./drill-streams.ts";
-import { probeUntilMissed } from "./missed-server.ts";
 import { recoverDrill } from "./recover-drill.ts";
 
 export interface DrillOptions {
@@ -196,4 +198,34 @@ async function pause(ms: number, signal: AbortSignal): Promise<void> {
 
 function throwIfCancelled(signal: AbortSignal): void {
   if (signal.aborted) throw new RelightError("CANCELLED", "the drill was cancelled");
+}
+
+const timeoutMs = 60_000;
+
+/**
+ * Looks until the cluster itself notices that a server is down. The server must not answer, and a meta leader with a
+ * quorum must no longer call it current, which takes ten seconds. Throws SERVER_START_FAILED if that does not happen,
+ * and CANCELLED.
+ */
+async function probeUntilMissed(options: ObserveOptions, server: string, signal: AbortSignal): Promise<Probe> {
+  const until = Date.now() + timeoutMs;
+  for (;;) {
+    const probe = await observeCluster({ ...options, signal });
+    if (misses(probe, server)) return probe;
+    if (Date.now() > until) {
+      throw new RelightError(
+        "SERVER_START_FAILED",
+        `the cluster did not notice within ${timeoutMs / 1000} s that ${server} is down`,
+      );
+    }
+    await sleep(500, undefined, { signal }).catch(() => {});
+  }
+}
+
+function misses({ servers, meta }: Probe, server: string): boolean {
+  const silent = servers.some(({ name, answers }) => name === server && knownOr(answers, true) === false);
+  if (!silent || !isKnown(meta) || meta.leader === null || meta.leader === server) return false;
+  const member = knownOr(meta.peers, []).find(({ name }) => name === server);
+  const standing = member === undefined ? undefined : knownOr(member.standing, undefined);
+  return standing !== undefined && !standing.current;
 }

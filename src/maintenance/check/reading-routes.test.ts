@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { StoryServer } from "../../../test/support/story-server.ts";
 import { createConsumer } from "../../../test/support/stream-setup.ts";
-import { roomForConsumers } from "../../cluster/verify/room-for-consumers.ts";
+import { roomForConsumers } from "../../cluster/verify/open-replica.ts";
 import { readingRoutes } from "./reading-routes.ts";
 
 describe("the way in which a backup would read a stream", () => {

@@ -1,12 +1,11 @@
-import { RelightError } from "../../../errors.ts";
+import { isRelightError, RelightError } from "../../../errors.ts";
 import type { StepKind } from "../../plan/cluster-plan.ts";
 import { backUpFirst, salvage } from "./back-up.ts";
 import { evacuate, removePeer, removeServer, rescueMeta } from "./change-members.ts";
-import { cancelMove, scale, stepDown } from "./change-streams.ts";
 import { deleteStub } from "./delete-stub.ts";
 import { moveStream } from "./move-stream.ts";
 import { restoreLost } from "./restore-lost.ts";
-import type { CarriedOut, StepContext } from "./step-context.ts";
+import { accountOf, ask, type CarriedOut, type StepContext, streamOf, systemApi } from "./step-context.ts";
 
 type Carrier = (context: StepContext) => Promise<CarriedOut>;
 
@@ -35,4 +34,41 @@ export function carryOut(context: StepContext): Promise<CarriedOut> {
     throw new RelightError("INTERNAL", `${id} cannot be carried out by Relight`);
   }
   return carriers[kind](context);
+}
+
+/** Changes a stream's number of replicas. Keeps the rest of its present configuration. */
+export async function scale(context: StepContext): Promise<CarriedOut> {
+  const { api } = accountOf(context);
+  const stream = streamOf(context);
+  const { replicas } = context.step.arguments;
+  if (replicas === null) throw new RelightError("INTERNAL", `${context.step.id} does not say how many replicas`);
+  const { config } = await api.streamInfo(stream);
+  const answer = await ask(api, `STREAM.UPDATE.${stream}`, { ...config, num_replicas: replicas });
+  return { evidence: [`it had num_replicas ${config.num_replicas ?? 1}`, answer] };
+}
+
+/**
+ * Makes a stream's or a consumer's group elect a new leader. A missing leader is no error: it is the reason for the
+ * step.
+ */
+export async function stepDown(context: StepContext): Promise<CarriedOut> {
+  const { api } = accountOf(context);
+  const stream = streamOf(context);
+  const { consumer } = context.step.target;
+  const { preferred } = context.step.arguments;
+  const subject =
+    consumer === null ? `STREAM.LEADER.STEPDOWN.${stream}` : `CONSUMER.LEADER.STEPDOWN.${stream}.${consumer}`;
+  try {
+    return { evidence: [await ask(api, subject, preferred === null ? undefined : { placement: { preferred } })] };
+  } catch (error) {
+    if (isRelightError(error, "STREAM_OFFLINE") || isRelightError(error, "JETSTREAM_UNAVAILABLE")) {
+      return { evidence: [`there was no leader to step down: ${error.message}`] };
+    }
+    throw error;
+  }
+}
+
+async function cancelMove(context: StepContext): Promise<CarriedOut> {
+  const { account } = context.step.target;
+  return { evidence: [await ask(systemApi(context), `ACCOUNT.STREAM.CANCEL_MOVE.${account}.${streamOf(context)}`)] };
 }
