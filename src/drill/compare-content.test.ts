@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { entryBatch } from "../../test/support/entry-batch.ts";
+import type { TestEntryV2 } from "../../test/support/natsarc-writer.ts";
+import type { Outline } from "../formats/compare-outlines.ts";
 import type { ConsumerInfo, StreamInfo } from "../jetstream/api-types.ts";
-import { compareContent } from "./compare-content.ts";
-import type { ContentMessage, StreamContent } from "./stream-content.ts";
+import { compareContent, type StreamContent } from "./compare-content.ts";
+import { messageOutliner } from "./outliner.ts";
 
 const consumer = (name: string, delivered: number, floor: number): ConsumerInfo =>
   ({
@@ -12,13 +15,21 @@ const consumer = (name: string, delivered: number, floor: number): ConsumerInfo 
     num_ack_pending: delivered - floor,
   }) as ConsumerInfo;
 
-const message = (text: string): ContentMessage => ({ time: 1n, hash: text });
+const message = (sequence: number, changes: Partial<TestEntryV2> = {}): TestEntryV2 => {
+  return { sequence, name: "s", time: 1n, payload: `m${sequence}`, ...changes };
+};
+
+function outlineOf(...messages: readonly TestEntryV2[]): Outline {
+  const outliner = messageOutliner();
+  outliner.messages(entryBatch(messages));
+  return outliner.finish();
+}
 
 function content(changes: Partial<StreamContent> = {}): StreamContent {
   return {
     name: "ORDERS",
     info: { config: { name: "ORDERS", num_replicas: 3 } } as StreamInfo,
-    messages: new Map([1, 2, 3].map((sequence) => [sequence, message(`m${sequence}`)])),
+    outline: outlineOf(message(1), message(2), message(3)),
     consumers: [consumer("billing", 3, 2)],
     silentConsumers: [],
     ...changes,
@@ -37,12 +48,8 @@ describe("the comparison of a drill", () => {
   });
 
   it("finds missing, unexpected and changed messages", () => {
-    const messages = new Map([
-      [1, message("m1")],
-      [2, message("another")],
-      [4, message("m4")],
-    ]);
-    assert.deepEqual(differences({ messages }), [
+    const outline = outlineOf(message(1), message(2, { payload: "another" }), message(4));
+    assert.deepEqual(differences({ outline }), [
       "missing: 1 message (sequence 3)",
       "unexpected: 1 message (sequence 4)",
       "changed: 1 message (sequence 2)",
@@ -50,14 +57,14 @@ describe("the comparison of a drill", () => {
   });
 
   it("finds a message with another time", () => {
-    const messages = new Map(content().messages).set(2, { time: 2n, hash: "m2" });
-    assert.deepEqual(differences({ messages }), ["changed: 1 message (sequence 2)"]);
+    const outline = outlineOf(message(1), message(2, { time: 2n }), message(3));
+    assert.deepEqual(differences({ outline }), ["changed: 1 message (sequence 2)"]);
   });
 
   it("expects messages that were acknowledged after the first reading", () => {
     const expected = { added: [4], restored: false };
     assert.deepEqual(differences({}, expected), ["missing: 1 message (sequence 4)"]);
-    assert.deepEqual(differences({ messages: new Map(content().messages).set(4, message("m4")) }, expected), []);
+    assert.deepEqual(differences({ outline: outlineOf(...[1, 2, 3, 4].map((one) => message(one))) }, expected), []);
   });
 
   it("finds consumers that are missing, silent, unexpected, or at another position", () => {

@@ -110,3 +110,11 @@ function instant(text: string): string | undefined {
   const ms = Date.parse(text);
   return Number.isNaN(ms) ? text : new Date(ms).toISOString();
 }
+
+const text = (value: unknown): string =>
+  value === undefined ? "none" : JSON.stringify(value, (key, inner) => (key.startsWith("_nats.") ? undefined : inner));
+
+/** Describes changed fields of a configuration: "max_age: 0 → 3600000000000". Pure. */
+export function describeFields(fields: readonly string[], before: Fields, after: Fields): string[] {
+  return fields.map((field) => `${field}: ${text(before[field])} → ${text(after[field])}`);
+}

@@ -1,5 +1,5 @@
 import { isRelightError } from "../../errors.ts";
-import { sequenceDifference } from "../../formats/sequence-difference.ts";
+import { sequenceDifference } from "../../formats/compare-outlines.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Difference } from "../../repository/differences.ts";

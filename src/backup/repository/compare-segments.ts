@@ -1,4 +1,5 @@
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import { changedRuns, type Run } from "../../formats/compare-outlines.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { reuse } from "../../repository/build-area.ts";
@@ -125,24 +126,26 @@ export class SegmentComparer implements SegmentComparison {
       !this.#repository.readsMessages && current.reduce((sum, { messages }) => sum + messages, 0) === stored.messages;
     // Another name for the same number of messages is a difference, also without the key.
     if (content === undefined && !hasAll) return await onUnreadable?.(stored, current);
-    const { hash } = this.#repository;
-    const marks = new Map<number, string>();
-    this.#reader ??= new SegmentReader();
-    if (content) {
-      this.#reader.read(content, (batch) => {
-        for (let row = 0; row < batch.count; row++) marks.set(batch.rows.sequence[row] ?? 0, markOf(batch, row, hash));
-      });
+    const arrived = this.#marksOf(current.map((piece) => piece.content));
+    for (const run of changedRuns(this.#marksOf(content ? [content] : []), arrived)) {
+      this.changed.append(run.first);
+      this.#differsSince(run.time);
     }
-    for (const piece of current) {
-      this.#reader.read(piece.content, (batch) => {
+  }
+
+  /** One run for each message. */
+  #marksOf(contents: readonly Uint8Array[]): readonly (Run & { readonly time: bigint })[] {
+    const runs: (Run & { readonly time: bigint })[] = [];
+    this.#reader ??= new SegmentReader();
+    for (const content of contents) {
+      this.#reader.read(content, (batch) => {
         for (let row = 0; row < batch.count; row++) {
-          const sequence = batch.rows.sequence[row] as number;
-          if (marks.get(sequence) === markOf(batch, row, hash)) continue;
-          this.changed.append(sequence);
-          this.#differsSince(batch.rows.timestamp[row] as bigint);
+          const [sequence, time] = [batch.rows.sequence[row] as number, batch.rows.timestamp[row] as bigint];
+          runs.push({ first: sequence, last: sequence, time, name: markOf(batch, row, this.#repository.hash) });
         }
       });
     }
+    return runs;
   }
 
   /** Returns undefined if the segment cannot be read, and the caller has a way to go on. */

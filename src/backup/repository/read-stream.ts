@@ -1,5 +1,5 @@
 import { RelightError } from "../../errors.ts";
-import { sequenceDifference } from "../../formats/sequence-difference.ts";
+import { sequenceDifference } from "../../formats/compare-outlines.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { chooseMethods } from "../../jetstream/capture/choose-method.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import type { ArchivedMessage } from "../../archive/read/archived-message.ts";
 import { ExitCode } from "../../errors.ts";
 import type { EntryDifference } from "../../maintenance/inspect/compare-buckets.ts";
-import type { StreamDifference } from "../../maintenance/inspect/compare-streams.ts";
+import type { StreamDifference } from "../../maintenance/inspect/diff-streams.ts";
 import { bucketEntryJson } from "../../results/message-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { countText } from "../../text.ts";
@@ -47,12 +47,12 @@ export function registerRepositoryDiff(parent: Command): void {
   );
   command.action(async (a: string, b: string, names: readonly string[], flags: Flags) => {
     await runCommand(command, { endsWithReader: true }, async ({ signal }) => {
-      const { compareStreams } = await import("../../maintenance/inspect/compare-streams.ts");
+      const { diffStreams } = await import("../../maintenance/inspect/diff-streams.ts");
       const repository = await openRepository(flags);
       const streams: object[] = [];
       const warnings: StreamWarning[] = [];
       const warn = (stream: string, text: string): void => void warnings.push({ stream, text });
-      for await (const difference of compareStreams(repository, [a, b], names, warn)) {
+      for await (const difference of diffStreams(repository, [a, b], names, warn)) {
         signal.throwIfAborted();
         const { stream, change, added, removed, config, consumers } = difference;
         streams.push({ stream, change, added: added.count, removed: removed.count, config, consumers });

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { type CopyFindings, StreamComparer } from "../../formats/stream-comparer.ts";
 import { type OpenReplica, UnreadableReplica } from "./replica-access.ts";
-import { ReplicaComparison, type ReplicaFindings } from "./replica-comparison.ts";
 import { ReplicaReader } from "./replica-reader.ts";
 import type { SequenceRun } from "./verified-stream.ts";
 
@@ -20,7 +20,7 @@ export interface ReadRangesOptions {
 export interface RangesRead {
   /** Messages that at least one replica delivered. */
   readonly messages: number;
-  readonly findings: readonly ReplicaFindings[];
+  readonly findings: readonly CopyFindings[];
   /** By server: the ranges where it stopped delivering although there was more. */
   readonly holes: ReadonlyMap<string, SequenceRanges>;
   /** Replicas that were not read to the end, with the reasons. They were not compared with the others. */
@@ -47,7 +47,7 @@ type Together = Omit<RangesRead, "notRead"> | { readonly lost: string; readonly 
 
 async function readTogether(options: ReadRangesOptions, servers: readonly string[]): Promise<Together> {
   const { averageBytes } = options;
-  const comparison = new ReplicaComparison(servers);
+  const comparison = new StreamComparer(servers);
   const holes = new Map<string, SequenceRanges>();
   if (servers.length === 0) return { messages: 0, findings: [], holes };
   for (const [from, through] of options.ranges) {

@@ -143,7 +143,7 @@ interface Suspect {
 
 function suspectsOf({ findings }: RangesRead): ReadonlyMap<string, Suspect> {
   return new Map(
-    findings.filter(({ missing, unlike }) => missing.count + unlike.count > 0).map((one) => [one.server, one]),
+    findings.filter(({ missing, unlike }) => missing.count + unlike.count > 0).map((one) => [one.name, one]),
   );
 }
 
@@ -174,7 +174,7 @@ function judgeReplica(
 ): VerifiedReplica {
   const failure = read.notRead.get(counted.server);
   if (failure) return { ...counted, verdict: worstOf([counted.verdict, "unproven"]), notRead: failure.message };
-  const found = read.findings.find(({ server }) => server === counted.server);
+  const found = read.findings.find(({ name }) => name === counted.server);
   const { missing = new SequenceRanges(), unlike = new SequenceRanges() } = suspects.get(counted.server) ?? {};
   const stopped = read.holes.get(counted.server) ?? new SequenceRanges();
   // Messages that the stream removed from its front meanwhile do not count as missing.

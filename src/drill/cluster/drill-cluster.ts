@@ -8,15 +8,13 @@ import { defaultGapMs } from "../../cluster/observe/read-cluster-state.ts";
 import type { Probe } from "../../cluster/state/cluster-state.ts";
 import { isKnown, knownOr } from "../../cluster/state/known.ts";
 import { RelightError } from "../../errors.ts";
-import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";
-import { compareContent } from "../compare-content.ts";
-import { prepareDrill, secondsSince } from "../prepare-drill.ts";
+import { compareContent, readContent, unreadable } from "../compare-content.ts";
 import { LocalCluster } from "../servers/local-cluster.ts";
-import { readContent, type StreamContent } from "../stream-content.ts";
 import type { DrillEvent, DrillReport, DrillStep, LostReplica } from "./drill-report.ts";
 import { openDrillSessions } from "./drill-sessions.ts";
 import { drillStreams, publish } from "./drill-streams.ts";
+import { prepareDrill, secondsSince } from "./prepare-drill.ts";
 import { recoverDrill } from "./recover-drill.ts";
 
 export interface DrillOptions {
@@ -135,7 +133,10 @@ async function runDrill(options: DrillOptions): Promise<DrillReport> {
   const comparisons: StreamComparison[] = [];
   for (const before of prepared.before) {
     const restored = lost.some(({ stream, left: others }) => stream === before.name && others === 0);
-    const comparison = await compareStream(api, before, { added: added.get(before.name) ?? [], restored }, signal);
+    const comparison = await readContent(sessions.session, before.name, signal).then(
+      (after) => compareContent(before, after, { added: added.get(before.name) ?? [], restored }),
+      (error: unknown) => unreadable(before.name, error),
+    );
     comparisons.push(comparison);
     onEvent({ kind: "compared", comparison });
   }
@@ -161,22 +162,6 @@ async function runDrill(options: DrillOptions): Promise<DrillReport> {
     },
     directory: keep ? directory : null,
   };
-}
-
-/** A stream that cannot be read was not recovered. That is a result of the drill, and not an error. */
-async function compareStream(
-  api: JetStreamApi,
-  before: StreamContent,
-  expected: { readonly added: readonly number[]; readonly restored: boolean },
-  signal: AbortSignal,
-): Promise<StreamComparison> {
-  try {
-    return compareContent(before, await readContent(api, before.name, signal), expected);
-  } catch (error) {
-    if (!(error instanceof RelightError) || error.code === "CANCELLED") throw error;
-    const differences = [`it cannot be read: ${error.message}`];
-    return { stream: before.name, messages: 0, consumers: 0, differences, notes: [] };
-  }
 }
 
 function lostReplicas(homes: ReadonlyMap<string, readonly string[]>, victim: string): readonly LostReplica[] {

@@ -1,14 +1,12 @@
 import { rolledBackNotes } from "../../archive/captured-state.ts";
-import { readFromSequence } from "../../backup/repository/read-messages.ts";
-import { isRelightError } from "../../errors.ts";
-import { countMessages } from "../../formats/sequence-difference.ts";
+import { compareOutlines, type Outline } from "../../formats/compare-outlines.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";
 import type { KeyedHash } from "../../repository/keyed-hash.ts";
-import { compareConsumers } from "../compare-consumers.ts";
+import { countText } from "../../text.ts";
+import { comparePositions, notCompared, readContent, unreadable } from "../compare-content.ts";
 import { outlinerFor } from "./drill-route.ts";
-import { compareOutlines, type Outline } from "./outline.ts";
 import type { RestoredStream } from "./restore-batch.ts";
 
 /** Compares a restored stream with the repository. Throws CANCELLED. */
@@ -19,17 +17,11 @@ export async function compareRestored(
 ): Promise<StreamComparison> {
   const { record } = restored.planned;
   const { stream } = record;
-  const failed = (text: string): StreamComparison => {
-    return { stream, messages: 0, consumers: 0, differences: [text], notes: [] };
-  };
-  if (restored.error) return failed(`it was not restored: ${restored.error.message}`);
+  if (restored.error) return notCompared(stream, `it was not restored: ${restored.error.message}`);
   const notes = [...restored.notes];
   try {
-    const info = await session.api.streamInfo(stream);
-    const { consumers, missing } = await session.api.consumers(stream);
     const outliner = outlinerFor(restored.route, hash);
-    await readFromSequence(session, info, 0, { sink: outliner, signal });
-    const after = outliner.finish();
+    const { outline: after, consumers, silentConsumers } = await readContent(session, stream, signal, outliner);
     const lasting = record.consumers.filter(outlivesRestart);
     const passing = record.consumers.length - lasting.length;
     if (passing > 0) notes.push(`consumers that end with their client or with the server, not compared: ${passing}`);
@@ -41,17 +33,16 @@ export async function compareRestored(
         ? lasting
             .filter((one) => !consumers.some(({ name }) => name === one.name))
             .map(({ name }) => `consumer ${name} is missing`)
-        : compareConsumers(
+        : comparePositions(
             lasting,
-            { consumers: consumers.filter(outlivesRestart), silentConsumers: missing },
+            { consumers: consumers.filter(outlivesRestart), silentConsumers },
             { restored: true, notes },
           )),
     ];
     if (restored.route) notes.push(...rolledBackNotes(lasting));
     return { stream, messages: after.sequences.count, consumers: lasting.length, differences, notes };
   } catch (error) {
-    if (!isRelightError(error) || error.code === "CANCELLED") throw error;
-    return failed(`it cannot be read: ${error.message}`);
+    return unreadable(stream, error);
   }
 }
 
@@ -65,6 +56,6 @@ const outlivesRestart = ({ config }: ConsumerInfo): boolean => Boolean(config.du
 function isAcknowledged({ outline, mayDrop }: RestoredStream, after: Outline, notes: string[]): boolean {
   const dropped = outline.sequences.difference(after.sequences).count;
   if (dropped === 0 || dropped > mayDrop || after.sequences.difference(outline.sequences).count > 0) return false;
-  notes.push(`${countMessages(dropped)} had been acknowledged by every consumer, and the server removed them`);
+  notes.push(`${countText(dropped, "message")} had been acknowledged by every consumer, and the server removed them`);
   return true;
 }

@@ -13,7 +13,7 @@ import { writeReport } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { originNames } from "../../restore/plan/restore-order.ts";
 import { findStreams, type StreamSelection } from "../../source/select-streams.ts";
-import { secondsSince } from "../prepare-drill.ts";
+import { secondsSince } from "../cluster/prepare-drill.ts";
 import { compareRestored } from "./compare-restored.ts";
 import { findDrillServer, openDrillSession, startDrillServer } from "./drill-server.ts";
 import { checkSpace, planDrill } from "./plan-drill.ts";

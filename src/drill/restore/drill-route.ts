@@ -4,8 +4,7 @@ import type { StreamRecord } from "../../repository/stream-record.ts";
 import { unlimitedAccount } from "../../restore/plan/account-limits.ts";
 import { factsOfState } from "../../restore/plan/foresee-facts.ts";
 import { messageRoute } from "../../restore/plan/plan-by-message.ts";
-import { ContentOutliner } from "./content-outliner.ts";
-import { Outliner } from "./outline.ts";
+import { messageOutliner, type Outliner, segmentOutliner } from "../outliner.ts";
 
 export type MessageRoute = ReturnType<typeof messageRoute>;
 
@@ -16,5 +15,7 @@ export function drillRoute({ config, live }: StreamRecord, version: ServerVersio
 }
 
 /** Outlines all that a route keeps of the messages. */
-export const outlinerFor = (route: MessageRoute, hash: KeyedHash): Outliner | ContentOutliner =>
-  route ? new ContentOutliner({ withTimes: route === "through-mirror" }) : new Outliner(hash);
+export const outlinerFor = (route: MessageRoute, hash: KeyedHash): Outliner =>
+  route
+    ? messageOutliner({ runLength: 1_000, withTimes: route === "through-mirror", withNatsHeaders: false })
+    : segmentOutliner(hash);

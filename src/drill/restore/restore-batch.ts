@@ -2,6 +2,7 @@ import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { readBackup, type StoredStream } from "../../archive/read-backup.ts";
 import { asRelightError, isRelightError, type RelightError } from "../../errors.ts";
+import type { Outline } from "../../formats/compare-outlines.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { restoreStreams, type StreamRestoreResult } from "../../restore/restore-streams.ts";
@@ -9,7 +10,6 @@ import { exportStream } from "../../source/export-stream.ts";
 import { fileNameOf } from "../../system/files/file-name-of.ts";
 import { drillRoute, type MessageRoute, outlinerFor } from "./drill-route.ts";
 import { MessageAges } from "./message-ages.ts";
-import type { Outline } from "./outline.ts";
 import type { PlannedStream } from "./plan-drill.ts";
 
 /** What became of a stream. */

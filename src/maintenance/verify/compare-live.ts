@@ -1,6 +1,5 @@
 import { accountName } from "../../backup/repository/account-name.ts";
 import { asRelightError } from "../../errors.ts";
-import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { inParallel } from "../../in-parallel.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -10,7 +9,7 @@ import { readableSnapshots } from "../../repository/read-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { ifWritable } from "../../repository/verify-and-report.ts";
 import { isNamed } from "../../source/select-streams.ts";
-import { compareLiveStream, type LiveStreamOptions, type StreamFindings } from "./live-stream.ts";
+import { compareLiveStream, type LiveStreamOptions, noFindings, type StreamFindings } from "./live-stream.ts";
 
 /** A running stream, and what its last backup lacks. */
 export interface LiveStream extends Omit<StreamFindings, "verdict"> {
@@ -46,7 +45,7 @@ export async function compareLive(
   const lastRun = Math.max(0, ...runs.map(({ started }) => Date.parse(started)));
   const results: LiveStream[] = [];
   const settle = (result: Pick<LiveStream, "stream" | "verdict"> & Partial<LiveStream>): void => {
-    const whole = { problems: [], newer: 0, removed: new SequenceRanges(), config: [], consumers: [], ...result };
+    const whole = { ...noFindings(), ...result };
     results.push(whole);
     onResult?.(whole);
   };
@@ -77,11 +76,10 @@ export async function compareLive(
         return;
       }
       try {
-        const streamOptions = {
-          ...options,
-          onMessages: (done: number, total: number) => onMessages?.(stream, done, total),
-        };
-        settle({ stream, ...(await compareLiveStream(session, repository, { entry, listed }, streamOptions)) });
+        const record = await repository.readRecord(entry.record);
+        const progress = (done: number, total: number): void => onMessages?.(stream, done, total);
+        const context = { ...options, session, repository, record, onMessages: progress };
+        settle({ stream, ...(await compareLiveStream(context, listed)) });
       } catch (error) {
         options.signal?.throwIfAborted();
         const { code, message } = asRelightError(error);

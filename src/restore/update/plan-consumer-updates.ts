@@ -1,11 +1,10 @@
 import { adaptConsumer, withFields } from "../../jetstream/adapt-consumer.ts";
 import type { ConsumerConfig, ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
-import { comparedConsumer, differingFields } from "../../jetstream/compared-config.ts";
+import { comparedConsumer, describeFields, differingFields } from "../../jetstream/compared-config.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { shellCommand } from "../../shell-command.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import { startNote, startWithin, withExistingStart } from "../publish/start-within.ts";
-import { describeFields } from "./describe-fields.ts";
 import { filtersOf, uncovered } from "./filters-of.ts";
 import { fixedConsumerFields } from "./fixed-settings.ts";
 import type { ConsumerUpdate, LiveStream, Loss, WantedStream } from "./update-plan.ts";

@@ -1,12 +1,11 @@
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
-import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
+import { comparedStream, describeFields, differingFields } from "../../jetstream/compared-config.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { limitRefusals } from "../plan/account-limits.ts";
 import { configRefusals, sourceRefusals } from "../plan/config-refusals.ts";
 import { planConfig } from "../plan/plan-config.ts";
 import type { Refusal, RestoreTarget } from "../plan/restore-plan.ts";
 import { consumerConflicts } from "./consumer-conflicts.ts";
-import { describeFields } from "./describe-fields.ts";
 import { fixedStreamFields } from "./fixed-settings.ts";
 import { lostPositions } from "./lost-positions.ts";
 import type { MeasuredLosses } from "./measure-losses.ts";

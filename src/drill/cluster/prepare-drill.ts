@@ -1,13 +1,13 @@
-import { backupAccount } from "../backup/account/backup-account.ts";
-import { mergeLedgerFile } from "../cluster/ledger/ledger-file.ts";
-import { readClusterState } from "../cluster/observe/read-cluster-state.ts";
-import { RelightError } from "../errors.ts";
-import type { JetStreamApi } from "../jetstream/jetstream-api.ts";
-import type { DrillEvent } from "./cluster/drill-report.ts";
-import type { DrillSessions } from "./cluster/drill-sessions.ts";
-import { type DrillStream, homesOf, loadStream } from "./cluster/drill-streams.ts";
-import type { LocalCluster } from "./servers/local-cluster.ts";
-import { readContent, type StreamContent } from "./stream-content.ts";
+import { backupAccount } from "../../backup/account/backup-account.ts";
+import { mergeLedgerFile } from "../../cluster/ledger/ledger-file.ts";
+import { readClusterState } from "../../cluster/observe/read-cluster-state.ts";
+import { RelightError } from "../../errors.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { readContent, type StreamContent } from "../compare-content.ts";
+import type { LocalCluster } from "../servers/local-cluster.ts";
+import type { DrillEvent } from "./drill-report.ts";
+import type { DrillSessions } from "./drill-sessions.ts";
+import { type DrillStream, homesOf, loadStream } from "./drill-streams.ts";
 
 /** The streams before the loss: their content and their servers. */
 export interface PreparedDrill {
@@ -38,14 +38,14 @@ export async function prepareDrill(
   const before: StreamContent[] = [];
   const homes = new Map<string, readonly string[]>();
   for (const { name, replicas } of streams) {
-    const content = await readContent(api, name, signal);
+    const content = await readContent(session, name, signal);
     before.push(content);
     homes.set(name, homesOf(content.info));
     onEvent({
       kind: "loaded",
       stream: name,
       replicas,
-      messages: content.messages.size,
+      messages: content.outline.sequences.count,
       consumers: content.consumers.length,
       unacknowledged: content.consumers.reduce((sum, consumer) => sum + consumer.num_ack_pending, 0),
       homes: homesOf(content.info),

@@ -1,17 +1,15 @@
 import { RelightError } from "../../errors.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import type { ConsumerInfo } from "../../jetstream/api-types.ts";
-import { comparedConsumer, comparedStream, differingFields } from "../../jetstream/compared-config.ts";
+import { compareSettings, type SettingsChanges } from "../../jetstream/compare-settings.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { isOtherBranch, type StreamRecord } from "../../repository/stream-record.ts";
-import { describeFields } from "../../restore/update/describe-fields.ts";
+import { isOtherBranch } from "../../repository/stream-record.ts";
 import { type StreamState, statesOf } from "../../source/choose-state.ts";
 import { restoreWarnings } from "../../source/moment-warnings.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { StreamReader } from "../../source/stream-reader.ts";
 
 /** How a stream differs between two moments. */
-export interface StreamDifference {
+export interface StreamDifference extends SettingsChanges {
   /** "APP/ORDERS". */
   readonly stream: string;
   /** "replaced" means that the stream was recreated or rolled back, so its sequences cannot be compared. */
@@ -19,9 +17,6 @@ export interface StreamDifference {
   /** Sequences that only the later moment has. */
   readonly added: SequenceRanges;
   readonly removed: SequenceRanges;
-  /** Changed settings of the stream and its consumers, for people: "max_age: none → 3600000000000". */
-  readonly config: readonly string[];
-  readonly consumers: readonly string[];
   /** The stream at both moments. */
   readonly before: StreamReader | undefined;
   readonly after: StreamReader | undefined;
@@ -32,7 +27,7 @@ export interface StreamDifference {
  * these streams, unless it is empty. `onWarning` learns what is not exact at a time, also of streams that do not
  * differ. Throws STREAM_NOT_FOUND, and what reading the repository throws.
  */
-export async function* compareStreams(
+export async function* diffStreams(
   repository: Repository,
   moments: readonly [before: string, after: string],
   names: readonly string[],
@@ -87,8 +82,7 @@ async function compare(
   if (!before) return after && { ...whole, change: "added" };
   if (!after) return { ...whole, change: "removed" };
   const [a, b] = [before.record, after.record];
-  const fields = differingFields(comparedStream(a.config), comparedStream(b.config));
-  const settings = { config: describeFields(fields, a.config, b.config), consumers: compareConsumers(a, b) };
+  const settings = compareSettings(a, b);
   const isOther = a.created !== b.created || isOtherBranch(a, b);
   if (isOther) return { ...whole, ...settings, change: "replaced" };
   const [added, removed] = [has.difference(had), had.difference(has)];
@@ -98,26 +92,3 @@ async function compare(
 
 const sequencesOf = async (reader: StreamReader | undefined): Promise<SequenceRanges> =>
   (await reader?.sequences()) ?? new SequenceRanges();
-
-type StreamSettings = Pick<StreamRecord, "config" | "consumers">;
-
-/** Describes changes of consumers. `isReported` decides which changes of the acknowledgement floor are listed. */
-export function compareConsumers(
-  a: StreamSettings,
-  b: StreamSettings,
-  isReported = (was: number, is: number): boolean => was !== is,
-): readonly string[] {
-  const [old, now] = [byName(a), byName(b)];
-  return [...new Set([...old.keys(), ...now.keys()])].sort().flatMap((name) => {
-    const [was, is] = [old.get(name), now.get(name)];
-    if (!was || !is) return [`consumer "${name}" ${was ? "removed" : "added"}`];
-    const fields = differingFields(comparedConsumer(was.config, a.config), comparedConsumer(is.config, b.config));
-    const changes = describeFields(fields, was.config, is.config);
-    const [from, to] = [was.ack_floor.stream_seq, is.ack_floor.stream_seq];
-    if (isReported(from, to)) changes.push(`acknowledged up to ${from} → ${to}`);
-    return changes.length === 0 ? [] : [`consumer "${name}": ${changes.join("; ")}`];
-  });
-}
-
-const byName = ({ consumers }: StreamSettings): ReadonlyMap<string, ConsumerInfo> =>
-  new Map(consumers.map((one) => [one.name, one]));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { ReplicaComparison } from "./replica-comparison.ts";
+import { StreamComparer } from "./stream-comparer.ts";
 
 interface Told {
   readonly missing: readonly (readonly [number, number])[];
@@ -10,20 +10,18 @@ interface Told {
 
 /** What a comparison of whole replicas says; of each, the messages as sequence: digest. */
 function compare(replicas: Readonly<Record<string, Readonly<Record<number, number>>>>): Readonly<Record<string, Told>> {
-  const comparison = new ReplicaComparison(Object.keys(replicas));
+  const comparison = new StreamComparer(Object.keys(replicas));
   for (const [server, messages] of Object.entries(replicas)) {
     comparison.add(server, Object.keys(messages).map(Number), Object.values(messages), 100);
   }
   return Object.fromEntries(
-    comparison
-      .findings()
-      .map(({ server, missing, unlike }) => [server, { missing: [...missing], unlike: [...unlike] }]),
+    comparison.findings().map(({ name, missing, unlike }) => [name, { missing: [...missing], unlike: [...unlike] }]),
   );
 }
 
 const nothing: Told = { missing: [], unlike: [] };
 
-describe("ReplicaComparison", () => {
+describe("StreamComparer", () => {
   it("finds nothing if all replicas are equal, with or without deleted messages", () => {
     const same = { 1: 11, 2: 12, 5: 15 };
     assert.deepEqual(compare({ n1: same, n2: same, n3: same }), { n1: nothing, n2: nothing, n3: nothing });
@@ -52,7 +50,7 @@ describe("ReplicaComparison", () => {
   });
 
   it("counts all messages, and those of each replica", () => {
-    const comparison = new ReplicaComparison(["n1", "n2"]);
+    const comparison = new StreamComparer(["n1", "n2"]);
     comparison.add("n1", [1, 2], [1, 2], 2);
     assert.equal(comparison.messages, 0, "nothing is compared before the other has told");
     comparison.add("n2", [2], [2], 2);
@@ -72,8 +70,8 @@ describe("ReplicaComparison", () => {
         fc.infiniteStream(fc.integer({ min: 1, max: 9 })),
         (replicas, steps) => {
           const messages = replicas.map((one) => [...one].sort(([a], [b]) => a - b));
-          const expected = new ReplicaComparison(messages.map((_, index) => `n${index}`));
-          const cut = new ReplicaComparison(messages.map((_, index) => `n${index}`));
+          const expected = new StreamComparer(messages.map((_, index) => `n${index}`));
+          const cut = new StreamComparer(messages.map((_, index) => `n${index}`));
           for (const [index, all] of messages.entries()) {
             expected.add(
               `n${index}`,
@@ -95,7 +93,7 @@ describe("ReplicaComparison", () => {
               );
             }
           }
-          const plain = (comparison: ReplicaComparison): object =>
+          const plain = (comparison: StreamComparer): object =>
             comparison.findings().map((one) => ({ ...one, missing: [...one.missing], unlike: [...one.unlike] }));
           assert.deepEqual(plain(cut), plain(expected));
           assert.equal(cut.messages, expected.messages);

@@ -5,7 +5,7 @@ import { objectName, openShop, orders, user } from "../../../test/support/shop.t
 import { createConsumer, createStream, deleteMessage } from "../../../test/support/stream-setup.ts";
 import { sourceOf } from "../../source/stream-source.ts";
 import { compareBuckets } from "./compare-buckets.ts";
-import { compareStreams } from "./compare-streams.ts";
+import { diffStreams } from "./diff-streams.ts";
 
 describe("a comparison of two moments", () => {
   it("names exactly the messages, keys, settings and consumers that changed in between", async () => {
@@ -29,7 +29,7 @@ describe("a comparison of two moments", () => {
 
     const compare = async (a: string, b: string): Promise<object> => {
       const found: Record<string, unknown> = {};
-      for await (const difference of compareStreams(story.repository, [a, b], [])) {
+      for await (const difference of diffStreams(story.repository, [a, b], [])) {
         const { stream, change, added, removed, config, consumers, before, after } = difference;
         const entries = await compareBuckets(before && sourceOf(before), after && sourceOf(after));
         const keys = [...entries].map(({ change, entry }) => `${change} ${"key" in entry ? entry.key : entry.name}`);

@@ -1,15 +1,16 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { entryBatch } from "../../../test/support/entry-batch.ts";
-import { Kernels } from "../../formats/kernels/kernels.ts";
-import { KeyedHash } from "../../repository/keyed-hash.ts";
-import { compareOutlines, type Outline, Outliner } from "./outline.ts";
+import { entryBatch } from "../../test/support/entry-batch.ts";
+import { compareOutlines, type Outline } from "../formats/compare-outlines.ts";
+import { Kernels } from "../formats/kernels/kernels.ts";
+import { KeyedHash } from "../repository/keyed-hash.ts";
+import { segmentOutliner } from "./outliner.ts";
 
 const hash = new KeyedHash("key");
 
 /** Of messages with these payloads; undefined: deleted. `atOnce`: messages in a batch. */
 function outlineOf(payloads: readonly (string | undefined)[], atOnce = 100): Outline {
-  const outliner = new Outliner(hash);
+  const outliner = segmentOutliner(hash);
   const messages = payloads.flatMap((text, index) =>
     text === undefined ? [] : [{ sequence: index + 1, name: "s", payload: Buffer.alloc(20_000, text) }],
   );
