@@ -15,6 +15,7 @@ export interface AgentHost {
    * throws.
    */
   readonly preparePage: (settings: AgentSettings) => Promise<PreparedPage>;
+  /** Relight's name and version, for manifests and reports. */
   readonly tool: string;
 }
 
@@ -24,9 +25,12 @@ export interface PreparedPage {
   readonly address: (port: number) => string;
   /** Undefined: the agent speaks plain HTTP. */
   readonly tls: { readonly cert: string; readonly key: string } | undefined;
+  /** The caller disposes the page. `repository` and `view` must stay usable until then. */
   readonly open: (repository: Repository, view: RepositoryView) => AgentPage;
 }
 
+/** Disposing it waits for a restore or a recovery that the page has started. */
 export interface AgentPage extends AsyncDisposable {
+  /** Answers every request that it gets, also with an error. */
   readonly handle: RequestListener;
 }

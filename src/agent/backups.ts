@@ -4,8 +4,8 @@ import { nextNewStreams, streamsWithoutBackup } from "../maintenance/overview/ne
 import { countText, groupDigits, shortTextList } from "../text.ts";
 import type { AccountLine } from "./account-line.ts";
 import { backUpRound } from "./backup-round.ts";
+import type { JobContext, JobName } from "./job-context.ts";
 import { request } from "./notifications/request.ts";
-import type { JobName, ShiftContext } from "./shift-context.ts";
 
 /** An account whose cluster is in trouble is looked at again after this time. */
 const obstacleMs = 10_000;
@@ -13,9 +13,9 @@ const failuresSaid = 5;
 
 type BeginJob = (job: JobName, work: () => Promise<boolean>) => void;
 
-/** The backups of a shift, and why some of them wait. */
+/** The backups of a scheduler, and why some of them wait. */
 export class Backups {
-  readonly #context: ShiftContext;
+  readonly #context: JobContext;
   readonly #signal: AbortSignal;
   readonly #begin: BeginJob;
   /** Accounts whose cluster is in trouble, since when, and whether that was said. */
@@ -28,7 +28,7 @@ export class Backups {
   restsUntil = 0;
 
   /** `begin`: begins a job beside this one. */
-  constructor(context: ShiftContext, signal: AbortSignal, begin: BeginJob) {
+  constructor(context: JobContext, signal: AbortSignal, begin: BeginJob) {
     this.#context = context;
     this.#signal = signal;
     this.#begin = begin;

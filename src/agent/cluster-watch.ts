@@ -8,8 +8,8 @@ import { watchedThings } from "../cluster/watch/watched-things.ts";
 import { asRelightError } from "../errors.ts";
 import type { Alarm } from "../maintenance/overview/alarm.ts";
 import { ClusterAlarms } from "./cluster-alarms.ts";
+import type { JobContext } from "./job-context.ts";
 import { openCluster } from "./open-cluster.ts";
-import type { ShiftContext } from "./shift-context.ts";
 
 /** Every probe asks every server for every stream. */
 const probeEveryMs = 20_000;
@@ -17,7 +17,7 @@ const retryMs = 30_000;
 /** How often the repository gets what is remembered of the cluster. */
 const shareEveryMs = 5 * 60_000;
 
-type WatchContext = Pick<ShiftContext, "settings" | "repository" | "tool" | "report">;
+type WatchContext = Pick<JobContext, "settings" | "repository" | "tool" | "report">;
 
 /** Watches the cluster with a user of the system account. It changes nothing. */
 export class ClusterWatch {

@@ -7,13 +7,13 @@ import type { Repository } from "../repository/repository.ts";
 import { retryIfForgotten } from "../repository/retry-if-forgotten.ts";
 import { countText } from "../text.ts";
 import type { CopySettings, RepositorySettings } from "./configuration/settings.ts";
-import type { ShiftContext } from "./shift-context.ts";
+import type { JobContext } from "./job-context.ts";
 import { thinOut } from "./upkeep.ts";
 
 /** Copies may run every few minutes, but retention is needed only once a day. */
 const retainEveryMs = dayMs;
 
-type CopyContext = Pick<ShiftContext, "repository" | "view" | "tool" | "report" | "openRepository">;
+type CopyContext = Pick<JobContext, "repository" | "view" | "tool" | "report" | "openRepository">;
 
 /** Copies the backups to further repositories, and deletes there what is too old. */
 export class Copies {

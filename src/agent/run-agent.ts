@@ -10,10 +10,10 @@ import type { AgentHost } from "./agent-host.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 import { Metrics } from "./http/metrics.ts";
 import { serveStatus } from "./http/status-server.ts";
+import type { JobContext } from "./job-context.ts";
 import { openConfigured } from "./open-repository.ts";
 import { RepositoryView } from "./repository-view.ts";
-import { Shift } from "./shift.ts";
-import type { ShiftContext } from "./shift-context.ts";
+import { Scheduler } from "./scheduler.ts";
 import { workUnderLease } from "./work-under-lease.ts";
 
 export interface RunOptions {
@@ -48,18 +48,18 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
   const self = { host: hostname(), process: process.pid, id: randomBytes(8).toString("hex") };
   lease = new Lease(repository.store, Buffer.from(JSON.stringify(self)));
   const view = new RepositoryView(repository);
-  let shift: Shift | undefined;
+  let scheduler: Scheduler | undefined;
   const metrics = new Metrics({
     view,
-    isWorking: () => shift !== undefined,
-    isPaused: () => shift?.isPaused === true,
+    isWorking: () => scheduler !== undefined,
+    isPaused: () => scheduler?.isPaused === true,
   });
   await using page = prepared.open(repository, view);
   await using server = await serveStatus(settings.listen, {
     ...{ tls: prepared.tls, others: page.handle },
     metrics: async () => ({ type: metrics.registry.contentType, text: await metrics.registry.metrics() }),
     health: () => {
-      const silentMs = shift ? performance.now() - shift.lookedAt : 0;
+      const silentMs = scheduler ? performance.now() - scheduler.lookedAt : 0;
       return { fault: silentMs > hangingMs ? "the agent hangs" : undefined };
     },
     readiness: () => ({
@@ -69,7 +69,7 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
   report("page", `the page is at ${prepared.address(server.port)}`);
   const standBy = async (): Promise<void> => {
     while (!signal.aborted) {
-      if (!shift) await view.refresh().catch(() => {});
+      if (!scheduler) await view.refresh().catch(() => {});
       await wait(standByMs, undefined, { signal }).catch(() => {});
     }
   };
@@ -84,16 +84,16 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
     async (held) => {
       report("working", `working on ${repository.store.address}`);
       const lines = settings.accounts.map((account) => new AccountLine(account));
-      const context: ShiftContext = {
+      const context: JobContext = {
         ...{ settings, repository, view, lines, tool: host.tool, report, confirm },
         openRepository: (other) => openConfigured(host, other, (store) => guardedStore(store, confirm)),
         onDone: (job, seconds, ok) => metrics.done(job, seconds, ok),
       };
-      shift = new Shift(context, held);
+      scheduler = new Scheduler(context, held);
       try {
-        await shift.run();
+        await scheduler.run();
       } finally {
-        shift = undefined;
+        scheduler = undefined;
         for (const line of lines) await line[Symbol.asyncDispose]();
       }
     },

@@ -26,30 +26,30 @@ export async function workUnderLease(
   { signal, onTrouble, onWait, sleep = timer }: LeaseOptions,
   work: (signal: AbortSignal) => Promise<void>,
 ): Promise<void> {
-  let shift: Shift | undefined;
+  let scheduler: Scheduler | undefined;
   let isWaiting = false;
   try {
     while (!signal.aborted) {
       const isHeld = await lease.ask().catch((error: unknown) => {
         onTrouble?.(asRelightError(error));
-        return shift !== undefined;
+        return scheduler !== undefined;
       });
-      if (isHeld && !signal.aborted) shift ??= new Shift(work);
-      else await shift?.end();
-      if (!isHeld) shift = undefined;
+      if (isHeld && !signal.aborted) scheduler ??= new Scheduler(work);
+      else await scheduler?.end();
+      if (!isHeld) scheduler = undefined;
       if (!isHeld && !isWaiting) onWait?.(await lease.holder().catch(() => undefined));
       isWaiting = !isHeld;
       const pause = sleep(isHeld ? renewEveryMs : askEveryMs, signal);
-      await (shift ? shift.unlessFailed(pause) : pause);
+      await (scheduler ? scheduler.unlessFailed(pause) : pause);
     }
   } finally {
-    await shift?.end();
+    await scheduler?.end();
     await lease.release().catch((error: unknown) => onTrouble?.(asRelightError(error)));
   }
 }
 
 /** The work from one taking of the lease to its loss. */
-class Shift {
+class Scheduler {
   readonly #controller = new AbortController();
   readonly #ended: Promise<void>;
   #hasFailed = false;

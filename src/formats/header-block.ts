@@ -49,3 +49,19 @@ export function isKeyMarker(fields: readonly HeaderField[]): boolean {
   const [reason] = headerValues(fields, "Nats-Marker-Reason");
   return reason === "MaxAge" || reason === "Purge" || reason === "Remove";
 }
+
+export interface PlaceInBatch {
+  readonly id?: string | undefined;
+  /** Counts from 1. A message that is in no atomic batch has position 1. */
+  readonly position: number;
+  /** More messages of its atomic batch follow. */
+  readonly isOpen: boolean;
+}
+
+/** Servers mark the last message of an atomic batch as its commit, also if the client ended the batch without one. */
+export function batchPlaceOf(fields: readonly HeaderField[]): PlaceInBatch {
+  const [id, position, commit] = ["Id", "Sequence", "Commit"].map(
+    (name) => headerValues(fields, `Nats-Batch-${name}`)[0],
+  );
+  return { id, position: Number(position) || 1, isOpen: position !== undefined && commit === undefined };
+}

@@ -47,7 +47,7 @@ const hints: readonly Hint[] = [
     says: /filter subject is not a valid subset/i,
     hint: "Restore the streams that this one copies from first, or restore to nats-server 2.10 or newer.",
   },
-  // No client can ask a server for these limits, so a plan cannot foresee them.
+  // No client can ask a server for these limits, so a plan cannot check them.
   {
     says: /max ack pending exceeds/i,
     hint: "Raise max_ack_pending in the server's jetstream limits, or in the limits of the account or stream.",

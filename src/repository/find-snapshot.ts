@@ -1,9 +1,19 @@
 import { RelightError } from "../errors.ts";
 import type { Catalogue, SnapshotName } from "./catalogue.ts";
+import { timeIn } from "./moment.ts";
 
-/** `wanted`: "latest", or the id of a snapshot or a unique part of it. Throws SNAPSHOT_NOT_FOUND. */
-export async function findSnapshot(catalogue: Pick<Catalogue, "snapshots">, wanted: string): Promise<SnapshotName> {
+/**
+ * `wanted`: "latest", the id of a snapshot or a unique part of it, or a time. A time means the last snapshot up to then.
+ * With `exactTime`, it must be the time of one snapshot, to the second. Throws SNAPSHOT_NOT_FOUND.
+ */
+export async function findSnapshot(
+  catalogue: Pick<Catalogue, "snapshots">,
+  wanted: string,
+  { exactTime = false } = {},
+): Promise<SnapshotName> {
   const all = await catalogue.snapshots();
+  const at = timeIn(wanted);
+  if (at) return snapshotAt(all, at, exactTime);
   const exact = all.filter(({ id }) => id === wanted);
   const matching =
     wanted === "latest" ? all.slice(-1) : exact.length > 0 ? exact : all.filter(({ id }) => id.includes(wanted));
@@ -12,4 +22,19 @@ export async function findSnapshot(catalogue: Pick<Catalogue, "snapshots">, want
   const message =
     matching.length > 1 ? `${matching.length} snapshots match "${wanted}"` : `there is no snapshot "${wanted}"`;
   throw new RelightError("SNAPSHOT_NOT_FOUND", message, { context: { snapshot: wanted } });
+}
+
+function snapshotAt(all: readonly SnapshotName[], at: Date, isExact: boolean): SnapshotName {
+  // People leave out the milliseconds that an id has.
+  const end = at.getTime() + (at.getMilliseconds() === 0 ? 999 : 0);
+  const earlier = all.filter(({ time }) => time.getTime() <= end);
+  const [last, exact] = [earlier.at(-1), earlier.filter(({ time }) => time >= at)];
+  const snapshot = at.toISOString();
+  if (!last)
+    throw new RelightError("SNAPSHOT_NOT_FOUND", `there is no snapshot up to ${snapshot}`, { context: { snapshot } });
+  if (!isExact || exact.length === 1) return last;
+  throw new RelightError("SNAPSHOT_NOT_FOUND", `${exact.length || "no"} snapshots have the time ${snapshot}`, {
+    context: { snapshot },
+    hint: `Name the snapshot by its id or its exact time. The last one up to then is ${last.id}.`,
+  });
 }

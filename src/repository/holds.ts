@@ -1,6 +1,7 @@
 import { RelightError } from "../errors.ts";
 import type { Catalogue } from "./catalogue.ts";
 import { findSnapshot } from "./find-snapshot.ts";
+import { timeIn } from "./moment.ts";
 
 const prefix = "snapshots/hold-";
 
@@ -33,7 +34,7 @@ export async function releaseSnapshot(
   { dryRun }: HoldOptions = {},
 ): Promise<string> {
   const held = [...(await heldSnapshots(catalogue))];
-  const name = wanted === "latest" ? (await findSnapshot(catalogue, wanted)).id : wanted;
+  const name = wanted === "latest" || timeIn(wanted) ? (await findSnapshot(catalogue, wanted)).id : wanted;
   const matching = held.filter((id) => id.includes(name));
   const [id] = matching;
   if (id === undefined || matching.length > 1) {

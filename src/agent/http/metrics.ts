@@ -3,8 +3,8 @@ import { copyReport } from "../../maintenance/overview/facts.ts";
 import { coveredLosses } from "../../maintenance/overview/history-alarms.ts";
 import { streamsWithoutBackup } from "../../maintenance/overview/new-streams.ts";
 import { visibleText } from "../../visible-text.ts";
+import type { JobName } from "../job-context.ts";
 import type { RepositoryView } from "../repository-view.ts";
-import type { JobName } from "../shift-context.ts";
 
 export interface MetricsSource {
   readonly view: RepositoryView;

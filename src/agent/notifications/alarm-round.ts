@@ -7,8 +7,8 @@ import { strictestLossMs } from "../../repository/targets.ts";
 import type { AccountLine } from "../account-line.ts";
 import type { ClusterWatch } from "../cluster-watch.ts";
 import { endsWithin } from "../ends-within.ts";
-import type { ShiftContext } from "../shift-context.ts";
-import { AlarmDesk } from "./alarm-desk.ts";
+import type { JobContext } from "../job-context.ts";
+import { AlarmService } from "./alarm-service.ts";
 import { publishAlarms } from "./request.ts";
 
 /** An alarm waits this long for the store to confirm it. */
@@ -16,10 +16,10 @@ const timeoutMs = 4_000;
 
 /** Finds what is wrong, again and again. Each alarm is told once, and so is its end. */
 export class AlarmRound {
-  readonly #context: ShiftContext;
+  readonly #context: JobContext;
   readonly #watch: ClusterWatch | undefined;
   readonly #signal: AbortSignal;
-  readonly #desk: AlarmDesk;
+  readonly #service: AlarmService;
   /** The open alarms; undefined: the repository has not been read yet. */
   #lasting: readonly RaisedAlarm[] | undefined;
   /** Alarms that have ended since the last report. */
@@ -29,27 +29,27 @@ export class AlarmRound {
   #writing: Promise<void> | undefined;
   readonly #began = performance.now();
 
-  constructor(context: ShiftContext, watch: ClusterWatch | undefined, signal: AbortSignal) {
+  constructor(context: JobContext, watch: ClusterWatch | undefined, signal: AbortSignal) {
     this.#context = context;
     this.#watch = watch;
     this.#signal = signal;
     const publish = async (subject: string, message: string): Promise<void> => {
       await publishAlarms(await (context.lines[0] as AccountLine).session(signal), subject, message);
     };
-    this.#desk = new AlarmDesk(context.settings.alarms, publish, context.report);
+    this.#service = new AlarmService(context.settings.alarms, publish, context.report);
   }
 
-  /** Sends and records alarms until the shift ends. Never throws. */
+  /** Sends and records alarms until the scheduler ends. Never throws. */
   async run(pause: () => Promise<void>): Promise<void> {
     while (!this.#signal.aborted) {
       await this.tell();
       // Most messages arrive at once, and then one report is enough.
-      await endsWithin(this.#desk.settled(), 500);
-      // The shift also calls `write`, and logs its failures.
+      await endsWithin(this.#service.settled(), 500);
+      // The scheduler also calls `write`, and logs its failures.
       if (!this.#writing) this.write().catch(() => {});
       await pause();
     }
-    await Promise.allSettled([this.#desk.settled(), this.#writing]);
+    await Promise.allSettled([this.#service.settled(), this.#writing]);
     await this.write().catch(() => {});
   }
 
@@ -60,10 +60,10 @@ export class AlarmRound {
       const { lasting = [], unsent = {} } = view.facts.newest.alarms?.content ?? {};
       this.#written = { lasting, unsent };
       this.#lasting = [...new Map([...lasting, ...(this.#lasting ?? [])].map((one) => [one.id, one])).values()];
-      this.#desk.takeOver(unsent);
+      this.#service.takeOver(unsent);
     }
     const seen = this.#changes();
-    if (seen.began.length + seen.ended.length === 0) return this.#desk.repeat(seen);
+    if (seen.began.length + seen.ended.length === 0) return this.#service.repeat(seen);
     try {
       // Somebody else may have backed up since the repository was read, or may have the lease.
       await view.tryRefresh(timeoutMs);
@@ -78,7 +78,7 @@ export class AlarmRound {
     this.#ended.push(...ended);
     for (const { text, cure } of began) report("alarm", text, cure);
     for (const { text } of ended) report("alarm-ended", `over: ${text}`);
-    this.#desk.tell(changes);
+    this.#service.tell(changes);
   }
 
   /** Records open, ended and undelivered alarms in the repository. Throws what the repository throws. */
@@ -91,7 +91,7 @@ export class AlarmRound {
 
   async #write(): Promise<void> {
     const { repository, view } = this.#context;
-    const state = { lasting: this.#lasting ?? [], unsent: this.#desk.unsent };
+    const state = { lasting: this.#lasting ?? [], unsent: this.#service.unsent };
     const ended = [...this.#ended];
     if (this.#written === undefined || (ended.length === 0 && isDeepStrictEqual(state, this.#written))) return;
     await reportOf(repository, "alarms", { ...state, ended });

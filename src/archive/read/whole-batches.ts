@@ -1,5 +1,5 @@
 import type { MessageSelection } from "../../formats/edit/message-filter.ts";
-import { headerValues } from "../../formats/header-block.ts";
+import { batchPlaceOf } from "../../formats/header-block.ts";
 import type { ArchivedMessage } from "./archived-message.ts";
 import { copiedMessages, type MessageSource } from "./message-source.ts";
 
@@ -50,9 +50,8 @@ async function startOfBatch(
   { sequence, headers }: ArchivedMessage,
   signal?: AbortSignal,
 ): Promise<ArchivedMessage | undefined> {
-  const [id] = headerValues(headers, "Nats-Batch-Id");
-  const position = Number(headerValues(headers, "Nats-Batch-Sequence")[0]);
-  if (id === undefined || !(position > 1)) return undefined;
+  const { id, position } = batchPlaceOf(headers);
+  if (id === undefined || position <= 1) return undefined;
   const earlier = { firstSequence: Math.max(1, sequence - position + 1), lastSequence: sequence - 1 };
   return await firstOf(read, { ...earlier, headers: [{ name: "Nats-Batch-Id", value: id }] }, signal);
 }

@@ -40,13 +40,13 @@ export async function readBySnapshot<Sink extends MessageSink & { readonly taken
   const path = await scratchDirectory(scratch);
   try {
     const stream = info.config.name;
-    const foreseen = await foreseenLive(session, info);
+    const estimated = await estimateLive(session, info);
     let sink = openSink();
     const read = (file: string, live: SequenceRanges): ArchiveReading => {
       if (sink.taken.count > 0) sink = openSink();
       return new ArchiveReading(file, live, sink);
     };
-    const readMeanwhile = (file: string): ArchiveReading => read(file, foreseen);
+    const readMeanwhile = (file: string): ArchiveReading => read(file, estimated);
     const options = { stream, path, fileName: archiveName, consumers: false, signal, readMeanwhile };
     const { received } = await takeProvenArchive(session, options, info);
     const archive = join(path, received.fileName);
@@ -68,7 +68,7 @@ export async function readBySnapshot<Sink extends MessageSink & { readonly taken
  * Returns the current live sequences and all future ones. A v1 archive lists its deletions only at its end, so we ask
  * the server first. The result is empty if there are too many deletions to list.
  */
-async function foreseenLive(session: Session, info: StreamInfo): Promise<SequenceRanges> {
+async function estimateLive(session: Session, info: StreamInfo): Promise<SequenceRanges> {
   const isKnown = versionRules(session.api.serverVersion).writes === "v2" || !hasGaps(info.state);
   const state = (isKnown ? info : await streamWithDeleted(session.api, info))?.state;
   if (state === undefined) return new SequenceRanges();

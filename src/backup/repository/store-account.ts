@@ -16,7 +16,7 @@ export interface AccountInRun extends Pick<AccountStreams, "found" | "vanished">
   readonly results: readonly StreamInRun[];
 }
 
-export interface AccountWishes extends BackupSelection {
+export interface AccountOptions extends BackupSelection {
   readonly onResult?: ((result: StreamInRun) => void) | undefined;
 }
 
@@ -30,14 +30,14 @@ const smallAtOnce = 12;
 export async function storeAccount(
   context: StoreContext,
   known: ReadonlyMap<string, StreamEntry>,
-  wishes: AccountWishes,
+  options: AccountOptions,
 ): Promise<AccountInRun> {
   const { account, signal } = context;
-  const { streams, silent, found, vanished } = await accountStreams(context, known, wishes);
+  const { streams, silent, found, vanished } = await accountStreams(context, known, options);
   const results: StreamInRun[] = [];
   const settle = (result: StreamInRun): void => {
     results.push(result);
-    wishes.onResult?.(result);
+    options.onResult?.(result);
   };
   for (const one of silent) settle(one);
   const newBytes = (info: StreamInfo): number => {

@@ -24,7 +24,7 @@ export interface CheckedBase {
 /** Stores a stream that has no backup. A killed run may have stored a part of it. */
 export async function storeFirst(context: StoreContext, first: SeenStream): Promise<StoredChanges> {
   const resumed = await resume(context, first, undefined);
-  if (typeof resumed === "object") return { stored: resumed, how: "continued" };
+  if (resumed.kind === "stored") return { stored: resumed.stored, how: "continued" };
   return { stored: await storeAllMessages(context, first, undefined), how: "whole" };
 }
 
@@ -41,9 +41,10 @@ export async function storeChanges(
   });
   if (checked.kind !== "unread" && checked.kind !== "confirmed") return await storeAll(first, checked);
   const base = checked.kind === "confirmed" ? checked.record : last.record;
-  const stored = (await resume(context, first, base)) ?? (await storeNewMessages(context, first, base));
-  if (stored === undefined) return await storeAll(await see(), { kind: "unconfirmed" });
-  if (typeof stored === "string") return await storeAll(await see(), { kind: "diverged", reason: stored });
+  const resumed = await resume(context, first, base);
+  const result = resumed.kind === "unconfirmed" ? await storeNewMessages(context, first, base) : resumed;
+  if (result.kind !== "stored") return await storeAll(await see(), result);
+  const { stored } = result;
   if (isInDoubt || !sizeDisagrees(last.record, stored)) return { stored, how: "continued", checked };
   const inFull = await checkBackup(context, last, { info: stored.info, isInDoubt: true });
   return await storeChanges(context, await see(), { last, checked: inFull, isInDoubt: true });
@@ -57,10 +58,11 @@ async function resume(
 ): ReturnType<typeof storeNewMessages> {
   const { config, created } = first.info;
   const part = context.run.findPart(context.account, config.name);
-  if (part?.created !== created || part.through <= (known?.through ?? 0)) return undefined;
+  if (part?.created !== created || part.through <= (known?.through ?? 0)) return { kind: "unconfirmed" };
   // The killed run may have started a new branch without reporting it.
   const end = known && (await unlessTooLarge(compareEnd(context, known, first.info)));
-  if (known && (end === undefined || end.other !== undefined)) return end?.other;
+  if (known && end === undefined) return { kind: "unconfirmed" };
+  if (end?.other !== undefined) return { kind: "diverged", reason: end.other };
   const resumed = await storeNewMessages(context, first, part);
-  return typeof resumed === "object" ? resumed : undefined;
+  return resumed.kind === "stored" ? resumed : { kind: "unconfirmed" };
 }

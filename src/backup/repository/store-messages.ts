@@ -14,17 +14,21 @@ export interface StoredMessages extends Omit<ReadStream, "sink">, Pick<StreamRec
   readonly added: StreamSink["added"];
 }
 
-/**
- * Stores the messages that came since the last backup. If this is a different stream, returns the reason instead.
- * Returns undefined if the server does not confirm the last backup, so that the whole stream has to be read.
- */
+export type NewMessages =
+  | { readonly kind: "stored"; readonly stored: StoredMessages }
+  /** It is another stream. */
+  | { readonly kind: "diverged"; readonly reason: string }
+  /** The server does not confirm the last backup, so the whole stream has to be read. */
+  | { readonly kind: "unconfirmed" };
+
+/** Stores the messages that came since the last backup. */
 export async function storeNewMessages(
   context: StoreContext,
   first: SeenStream,
   known: StreamRecord,
-): Promise<StoredMessages | string | undefined> {
+): Promise<NewMessages> {
   const other = otherStream(known, first.info);
-  if (other !== undefined) return other;
+  if (other !== undefined) return { kind: "diverged", reason: other };
   try {
     const exact = await exactState(context.session, first, { known, now: context.now });
     const live = exact?.live ?? (await survivors(context, first, known));
@@ -33,13 +37,17 @@ export async function storeNewMessages(
     const openSink = (): StreamSink => new StreamSink(context, first.info, { known, plan, check });
     const { sink, ...read } = await readStream(context, exact ?? first, { from: plan.from, known, openSink });
     const again = otherStream(known, read.info) ?? check.verdict(read.info);
-    if (again !== undefined) return again;
+    if (again !== undefined) return { kind: "diverged", reason: again };
     const kept = read.live.upTo(plan.keptThrough);
-    if (kept.last > check.confirmed || read.live.difference(sink.taken).count > 0) return undefined;
+    if (kept.last > check.confirmed || read.live.difference(sink.taken).count > 0) return { kind: "unconfirmed" };
     const through = Math.max(known.through, read.through);
-    return { ...read, ...(await sink.finish(read.live)), through, isAllRead: kept.count === 0, added: sink.added };
+    const finished = await sink.finish(read.live);
+    return {
+      kind: "stored",
+      stored: { ...read, ...finished, through, isAllRead: kept.count === 0, added: sink.added },
+    };
   } catch (error) {
-    if (isRelightError(error, "HISTORY_DIVERGED")) return error.message;
+    if (isRelightError(error, "HISTORY_DIVERGED")) return { kind: "diverged", reason: error.message };
     throw error;
   }
 }

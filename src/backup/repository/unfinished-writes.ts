@@ -1,5 +1,5 @@
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
-import { headerFields, headerValues } from "../../formats/header-block.ts";
+import { batchPlaceOf, headerFields, type PlaceInBatch } from "../../formats/header-block.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { ObjectVersions } from "./object-versions.ts";
 
@@ -32,18 +32,7 @@ export class UnfinishedWrites {
   }
 }
 
-export interface PlaceInBatch {
-  /** Counts from 1. */
-  readonly position: number;
-  /** More messages of its atomic batch follow. */
-  readonly isOpen: boolean;
-}
-
-/** Servers mark the last message of an atomic batch as its commit, also if the client ended the batch without one. */
 export function placeInBatch({ kernels, rows }: EntryBatch, row: number): PlaceInBatch {
   const at = (rows.offset[row] as number) + (rows.nameLength[row] as number);
-  const fields = headerFields(kernels.bytes.subarray(at, at + (rows.headerLength[row] as number)));
-  const [position] = headerValues(fields, "Nats-Batch-Sequence");
-  if (position === undefined) return alone;
-  return { position: Number(position) || 1, isOpen: headerValues(fields, "Nats-Batch-Commit").length === 0 };
+  return batchPlaceOf(headerFields(kernels.bytes.subarray(at, at + (rows.headerLength[row] as number))));
 }

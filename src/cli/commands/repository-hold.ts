@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
+import { timeIn } from "../../repository/moment.ts";
 import { releaseJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { shellCommand } from "../../shell-command.ts";
@@ -22,7 +23,7 @@ export function registerHold(parent: Command): void {
   )
     .option("--dry-run", "say which snapshot would be held; change nothing")
     .option("--json", "one JSON document on stdout")
-    .addHelpText("after", examples("hold latest -r /backups/nats", "hold 20261218T1736"));
+    .addHelpText("after", examples("hold latest -r /backups/nats", "hold 20261218T1736", "hold 2026-12-18T18:00:00Z"));
   command.action(async (wanted: string, { dryRun = false, json, ...flags }: Flags) => {
     await runCommand(command, {}, async () => {
       const { holdSnapshot } = await import("../../repository/holds.ts");
@@ -85,4 +86,5 @@ export function registerRelease(parent: Command): void {
 }
 
 /** A snapshot id has digits and a few letters. A stream name can look the same, unless it includes its account. */
-const isSnapshot = (name: string): boolean => /^(?:latest|\d[0-9a-fTZ.-]*)$/.test(name);
+const isSnapshot = (name: string): boolean =>
+  /^(?:latest|\d[0-9a-fTZ.-]*)$/.test(name) || (!name.includes("/") && timeIn(name) !== undefined);

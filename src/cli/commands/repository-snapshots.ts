@@ -131,7 +131,9 @@ export function registerForget(parent: Command): void {
     await runCommand(command, { validate: () => validatePolicy(named, flags) }, async () => {
       const { forgetSnapshots } = await import("../../repository/forget.ts");
       const repository = await openRepository(flags);
-      const ids = await Promise.all(named.map(async (name) => (await findSnapshot(repository, name)).id));
+      const ids = await Promise.all(
+        named.map(async (name) => (await findSnapshot(repository, name, { exactTime: true })).id),
+      );
       const policy = {
         only: ids.length > 0 ? ids : undefined,
         ...{ last: flags.keepLast, hourly: flags.keepHourly, daily: flags.keepDaily },

@@ -28,10 +28,10 @@ export function readEditedJson(bytes: Uint8Array, { name, code }: EditedJsonOpti
 
 /** The text of a file that an editor or a shell may have saved. Throws an error of the given code, with the line. */
 export function savedText(bytes: Uint8Array, { name, code }: EditedJsonOptions): string {
-  const text = decodeText(bytes);
-  if (typeof text === "string") return text;
-  throw new RelightError(code, `${name}, line ${text.line}: ${text.reason}`, {
+  const decoded = decodeText(bytes);
+  if (decoded.kind === "text") return decoded.text;
+  throw new RelightError(code, `${name}, line ${decoded.line}: ${decoded.reason}`, {
     context: { path: name },
-    hint: text.hint,
+    hint: decoded.hint,
   });
 }

@@ -47,14 +47,18 @@ export async function readBySubject(
   return true;
 }
 
-async function* subjectPages(api: JetStreamApi, stream: string): AsyncGenerator<object> {
+/** The number of messages of each subject, page by page. Throws what the API throws. */
+export async function* subjectPages(
+  api: JetStreamApi,
+  stream: string,
+): AsyncGenerator<Readonly<Record<string, number>>> {
   for (let offset = 0, total = 1; offset < total; ) {
     const query = { subjects_filter: ">", offset };
     const page = await api.request<StreamInfo & { readonly total?: number }>(`STREAM.INFO.${stream}`, query);
-    const subjects = page.state.subjects ?? {};
+    const subjects = (page.state.subjects ?? {}) as Readonly<Record<string, number>>;
     if (Object.keys(subjects).length === 0) return;
     yield subjects;
     offset += Object.keys(subjects).length;
-    total = page.total ?? 0;
+    total = page.total ?? page.state.num_subjects ?? 0;
   }
 }

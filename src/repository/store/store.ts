@@ -14,19 +14,21 @@ export interface ByteRange {
 }
 
 /**
- * Stores objects under names such as "packs/5f1c". An object is readable as soon as it is written. The optional `pace`
- * limits the transfer rate.
+ * Stores objects under names such as "packs/5f1c". An object never changes. Once `put` has returned, `get` and `list`
+ * must show it to every process. Calls may overlap, also from several hosts. The optional `pace` limits the transfer
+ * rate.
  *
- * An unusable store throws STORE_FAILED, STORE_DENIED or BUCKET_NOT_FOUND. A directory throws FILE_SYSTEM.
+ * An unusable store throws STORE_FAILED, STORE_DENIED or BUCKET_NOT_FOUND. A directory throws FILE_SYSTEM. After such
+ * an error, a `put` or a `delete` may have taken effect or not.
  */
 export interface Store {
-  /** The address for messages: a path, or "s3://bucket/prefix". */
+  /** The address for messages: a path, or "s3://bucket/prefix". It must not contain a secret. */
   readonly address: string;
-  /** Lists the objects whose names begin with `prefix`, sorted by name. */
+  /** Lists all objects whose names begin with `prefix`, sorted by name. */
   list(prefix: string): Promise<readonly StoredObject[]>;
   /** Reads an object or a range of it. A range past the end returns fewer bytes. Throws OBJECT_MISSING. */
   get(name: string, range?: ByteRange, pace?: Pace): Promise<Uint8Array>;
-  /** Writes an object whole and durably, or not at all. Never overwrites: throws OBJECT_EXISTS. */
+  /** Writes an object whole and durably, or not at all. Of several writers of one name, all but one get OBJECT_EXISTS. */
   put(name: string, bytes: Uint8Array, pace?: Pace): Promise<void>;
   /** Deletes an object. A missing or locked object causes no error, so list again to see whether it is gone. */
   delete(name: string): Promise<void>;

@@ -3,6 +3,7 @@ import { messageTtl } from "../../formats/message-ttl.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { captureStream } from "../../jetstream/capture/capture-stream.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
+import { subjectPages } from "../../jetstream/capture/read-by-subject.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { linkLimit } from "../../jetstream/link-limit.ts";
 import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
@@ -55,13 +56,10 @@ async function countOverEach(api: JetStreamApi, info: StreamInfo, each: number):
   const listBytes = Math.min(info.state.bytes, (info.state.num_subjects ?? 0) * subjectBytes);
   if (listBytes > linkLimit(api, info) / 2) return null;
   let over = 0;
-  for (let offset = 0; ; ) {
-    const { state } = await api.request<StreamInfo>(`STREAM.INFO.${stream}`, { subjects_filter: ">", offset });
-    const counts = Object.values((state.subjects ?? {}) as Readonly<Record<string, number>>);
-    for (const messages of counts) over += Math.max(0, messages - each);
-    offset += counts.length;
-    if (counts.length === 0 || offset >= Number(state.num_subjects ?? 0)) return over;
+  for await (const counts of subjectPages(api, stream)) {
+    for (const messages of Object.values(counts)) over += Math.max(0, messages - each);
   }
+  return over;
 }
 
 /** Counts messages older than a time, with a binary search: later sequences have later times. */

@@ -8,7 +8,7 @@
  * GET  /api/cluster?gone=n1&gone=n2                  ClusterDocument   gone: servers that will not come back
  * GET  /api/drills                                   DrillsDocument
  * GET  /api/drills/:id                               DrillDocument
- * POST /api/restore/plan    RestoreWish              RestorePlanDocument
+ * POST /api/restore/plan    RestoreRequest              RestorePlanDocument
  * POST /api/restore         RestoreOrder             JobDocument
  * POST /api/recover         RecoverOrder             JobDocument
  * GET  /api/jobs/:id                                 JobDocument
@@ -126,7 +126,7 @@ export interface MessageDocument {
   readonly bytes: number;
 }
 
-export interface RestoreWish {
+export interface RestoreRequest {
   readonly account: string;
   readonly stream: string;
   /** null: all of the newest backup, including the messages that arrived while it ran. */

@@ -2,7 +2,7 @@ import { RelightError } from "../../errors.ts";
 import { isStreamName } from "../../formats/directory/backup-json.ts";
 import { timeIn } from "../../repository/moment.ts";
 import type { Change } from "./access/access-settings.ts";
-import type { ClusterDocument, JobDocument, RestorePlanDocument, RestoreWish } from "./api.ts";
+import type { ClusterDocument, JobDocument, RestorePlanDocument, RestoreRequest } from "./api.ts";
 import type { Route } from "./http/routes.ts";
 import type { Ask } from "./read-routes.ts";
 
@@ -12,28 +12,28 @@ export const changeRoutes: readonly Route<(ask: Ask) => Promise<unknown>>[] = [
   { method: "POST", path: "/api/restore", answer: restore },
   { method: "GET", path: "/api/cluster", answer: cluster },
   { method: "POST", path: "/api/recover", answer: recover },
-  { method: "GET", path: "/api/jobs/:id", answer: async ({ words: [id = ""], desks }) => desks.jobs.get(id) },
+  { method: "GET", path: "/api/jobs/:id", answer: async ({ words: [id = ""], services }) => services.jobs.get(id) },
 ];
 
 /** Changes nothing, so everybody who sees the page may ask. */
-function planRestore({ body, desks, signal }: Ask): Promise<RestorePlanDocument> {
-  return desks.restore.plan(restoreWish(body), signal);
+function planRestore({ body, services, signal }: Ask): Promise<RestorePlanDocument> {
+  return services.restore.plan(restoreRequest(body), signal);
 }
 
-async function restore({ body, desks, session }: Ask): Promise<JobDocument> {
+async function restore({ body, services, session }: Ask): Promise<JobDocument> {
   const user = permittedUser(session, "restore");
-  return await desks.restore.begin({ plan: text(body, "plan"), confirm: text(body, "confirm") }, user);
+  return await services.restore.begin({ plan: text(body, "plan"), confirm: text(body, "confirm") }, user);
 }
 
-function cluster({ query, desks, signal }: Ask): Promise<ClusterDocument> {
-  return desks.recovery.plan(query.getAll("gone"), signal);
+function cluster({ query, services, signal }: Ask): Promise<ClusterDocument> {
+  return services.recovery.plan(query.getAll("gone"), signal);
 }
 
-async function recover({ body, desks, session }: Ask): Promise<JobDocument> {
+async function recover({ body, services, session }: Ask): Promise<JobDocument> {
   const user = permittedUser(session, "recover");
   const { confirm } = body;
   const typed = Array.isArray(confirm) ? confirm.map(String) : [];
-  return await desks.recovery.begin({ plan: text(body, "plan"), confirm: typed }, user);
+  return await services.recovery.begin({ plan: text(body, "plan"), confirm: typed }, user);
 }
 
 function permittedUser({ user, allow }: Ask["session"], change: Change): string {
@@ -43,7 +43,7 @@ function permittedUser({ user, allow }: Ask["session"], change: Change): string 
   });
 }
 
-function restoreWish(body: Ask["body"]): RestoreWish {
+function restoreRequest(body: Ask["body"]): RestoreRequest {
   const at = body.at === null ? null : text(body, "at");
   const { as = null, replace = false } = body;
   if (at !== null && !timeIn(at)) throw new RelightError("USAGE", `"${at}" is not a time such as 2026-12-18T03:10:00Z`);

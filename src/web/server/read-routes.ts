@@ -10,16 +10,16 @@ import type {
   SessionDocument,
   StreamDocument,
 } from "./api.ts";
-import type { Desks } from "./desks.ts";
 import { drillDocument, drillRow } from "./documents/drills-document.ts";
 import { messagesDocument } from "./documents/messages-document.ts";
 import { streamDocument } from "./documents/stream-document.ts";
 import type { Route } from "./http/routes.ts";
 import type { PageView } from "./page-view.ts";
+import type { Services } from "./services.ts";
 
 /** A request for a document. */
 export interface Ask {
-  readonly desks: Desks;
+  readonly services: Services;
   readonly words: readonly string[];
   readonly query: URLSearchParams;
   readonly session: SessionDocument;

@@ -38,8 +38,8 @@ describe("the page of a stream", () => {
       return document;
     });
     assert.deepEqual(events.map(({ kind }) => kind).sort(), ["alarm", "deleted", "failed-drill", "purge"]);
-    const wish = { account: "", stream: "ORDERS", at: since, as: "COPY" };
-    const { steps } = await page.post<RestorePlanDocument>("/api/restore/plan", wish);
+    const request = { account: "", stream: "ORDERS", at: since, as: "COPY" };
+    const { steps } = await page.post<RestorePlanDocument>("/api/restore/plan", request);
     assert.match(steps[0] ?? "", /^Create COPY, and restore 30 messages/);
   });
 

@@ -9,13 +9,13 @@ import { Door } from "./access/door.ts";
 import type { ErrorDocument, JobDocument } from "./api.ts";
 import { changeRoutes } from "./change-routes.ts";
 import type { Servers } from "./changes/servers.ts";
-import { Desks } from "./desks.ts";
 import { EventHub } from "./http/event-hub.ts";
 import { readJson } from "./http/read-json.ts";
 import { type Answer, respond } from "./http/respond.ts";
 import { findRoute } from "./http/routes.ts";
 import { PageView } from "./page-view.ts";
 import { type Ask, readRoutes } from "./read-routes.ts";
+import { Services } from "./services.ts";
 
 export interface PageOptions {
   readonly repository: Repository;
@@ -33,7 +33,7 @@ const lookEveryMs = 10_000;
 export class WebPage implements AsyncDisposable {
   readonly #view: PageView;
   readonly #door: Door;
-  readonly #desks: Desks;
+  readonly #services: Services;
   readonly #events = new EventHub();
   readonly #end = new AbortController();
   readonly #looking: Promise<void>;
@@ -41,7 +41,7 @@ export class WebPage implements AsyncDisposable {
   constructor({ repository, view, access = localAccess, servers }: PageOptions) {
     const { signal } = this.#end;
     const onChange = (job: JobDocument): void => this.#events.send("job", job);
-    this.#desks = new Desks({ repository, servers, signal, onChange });
+    this.#services = new Services({ repository, servers, signal, onChange });
     this.#door = new Door(access);
     this.#view = new PageView(repository, view, this.#end.signal);
     this.#view.onChange = () => this.#events.send("overview", {});
@@ -78,7 +78,7 @@ export class WebPage implements AsyncDisposable {
     const left = new AbortController();
     response.once("close", () => left.abort());
     const ask: Ask = {
-      ...{ words: route.words, query, session, view: this.#view, desks: this.#desks },
+      ...{ words: route.words, query, session, view: this.#view, services: this.#services },
       body: method === "GET" ? {} : await readJson(request),
       signal: AbortSignal.any([left.signal, this.#end.signal]),
     };
@@ -116,7 +116,7 @@ export class WebPage implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#end.abort();
-    await this.#desks[Symbol.asyncDispose]();
+    await this.#services[Symbol.asyncDispose]();
     this.#events[Symbol.dispose]();
     await Promise.all([this.#looking, this.#view.end()]);
   }

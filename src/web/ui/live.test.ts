@@ -4,7 +4,7 @@ import { eventually } from "../../../test/support/eventually.ts";
 import { openBrowser } from "../../../test/support/page/open-browser.ts";
 import { safe } from "../../../test/support/page/scenes.ts";
 import { StandInServer } from "../../../test/support/page/stand-in-server.ts";
-import type { ClusterDocument, RestoreWish, StreamDocument } from "../server/api.ts";
+import type { ClusterDocument, RestoreRequest, StreamDocument } from "../server/api.ts";
 
 it("an open page stays true while things change behind it", async (t) => {
   await using server = await StandInServer.start(safe);
@@ -21,7 +21,11 @@ it("an open page stays true while things change behind it", async (t) => {
     await page.getByRole("button", { name: "Show the plan" }).click();
     await page.getByLabel("to confirm").fill("ORD");
     const [order = assert.fail("no plan was requested")] = server.orders;
-    assert.equal((order.body as RestoreWish).at, null, "a time would cut off the last messages of the newest backup");
+    assert.equal(
+      (order.body as RestoreRequest).at,
+      null,
+      "a time would cut off the last messages of the newest backup",
+    );
     const stream = safe["GET streams/APP/ORDERS"] as StreamDocument;
     const row = { ...stream.row, safeUntil: new Date().toISOString(), messages: 777_777 };
     server.answers = { ...safe, "GET streams/APP/ORDERS": { ...stream, row } };

@@ -111,8 +111,8 @@ describe("the page in a browser", () => {
     await tabTo("Show the plan");
     await page.keyboard.press("Enter");
     await page.getByText("Restore 48,211 messages into it").waitFor();
-    const wish = { account: "APP", stream: "ORDERS", at, as: "ORDERS_RESTORED", replace: false };
-    assert.deepEqual(server.orders, [{ to: "POST restore/plan", body: wish }]);
+    const request = { account: "APP", stream: "ORDERS", at, as: "ORDERS_RESTORED", replace: false };
+    assert.deepEqual(server.orders, [{ to: "POST restore/plan", body: request }]);
     assert.ok(await role("button", "Restore").isDisabled(), "nothing was typed yet");
     await page.keyboard.press("Tab");
     await page.keyboard.type("ORDERS_RESTORED");

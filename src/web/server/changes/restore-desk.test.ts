@@ -21,8 +21,8 @@ describe("a restore on the page", () => {
     await story.publish("ORDERS", 12);
     await story.backUp();
     await using page = await PageClient.ofStory(story, ["restore"]);
-    const plan = (wish: object): Promise<RestorePlanDocument> =>
-      page.post("/api/restore/plan", { account: "$G", stream: "ORDERS", at, ...wish });
+    const plan = (request: object): Promise<RestorePlanDocument> =>
+      page.post("/api/restore/plan", { account: "$G", stream: "ORDERS", at, ...request });
 
     const refused = await plan({});
     assert.match(refused.refusals[0]?.text ?? "", /^Stream "ORDERS" already exists$/);
@@ -74,16 +74,16 @@ describe("a restore on the page", () => {
     await using story = await RepositoryStory.start("2.15", { encrypted: false });
     await createStream(story.server.nc, { name: "ORDERS", subjects: ["ORDERS.>"] });
     await story.backUp();
-    const wish = { account: "$G", stream: "ORDERS", at: await story.moment(), as: "COPY" };
+    const request = { account: "$G", stream: "ORDERS", at: await story.moment(), as: "COPY" };
     await using page = await PageClient.ofStory(story);
-    const { plan } = await page.post<RestorePlanDocument>("/api/restore/plan", wish);
+    const { plan } = await page.post<RestorePlanDocument>("/api/restore/plan", request);
     const refusal = await page.post<ErrorDocument>("/api/restore", { plan, confirm: "COPY" }, 403);
     assert.equal(refusal.code, "NOT_ALLOWED");
-    await page.post("/api/restore/plan", { ...wish, as: "A.B" }, 400);
-    await page.post("/api/restore/plan", { ...wish, stream: "NONE" }, 404);
+    await page.post("/api/restore/plan", { ...request, as: "A.B" }, 400);
+    await page.post("/api/restore/plan", { ...request, stream: "NONE" }, 404);
 
     await story.server.server.stop();
-    const { refusals, warnings, command } = await page.post<RestorePlanDocument>("/api/restore/plan", wish);
+    const { refusals, warnings, command } = await page.post<RestorePlanDocument>("/api/restore/plan", request);
     assert.deepEqual([refusals, warnings.length], [[], 1]);
     assert.match(command, /^relight restore latest '\$G\/ORDERS' --at .* --as COPY/);
   });

@@ -3,9 +3,9 @@ import type { Session } from "../../../jetstream/session.ts";
 
 /** How the page reaches nats-servers. */
 export interface Servers {
-  /** Throws what connecting throws. */
+  /** Opens a new session, which the caller disposes. Throws what connecting throws. */
   readonly openAccount: (account: string, signal: AbortSignal) => Promise<Session>;
-  /** The same. */
+  /** The same, with the connections that a recovery needs. */
   readonly openCluster: (signal: AbortSignal) => Promise<ClusterSession>;
   /** The options of a command that lead to the same servers. They hold secrets, which `shellCommand` hides. */
   readonly connectionOptions: (to: { readonly account: string } | "cluster") => readonly string[];

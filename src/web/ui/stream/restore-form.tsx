@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import type { RestorePlanDocument, RestoreWish, StreamRow } from "../../server/api.ts";
+import type { RestorePlanDocument, RestoreRequest, StreamRow } from "../../server/api.ts";
 import { Time } from "../parts/time.tsx";
 import { TroubleNote } from "../parts/trouble-note.tsx";
 import { ask } from "../server.ts";
@@ -13,7 +13,7 @@ interface Props {
   readonly mayRestore: boolean;
 }
 
-/** Asks for the plan of a restore. Any other wish makes the plan void. */
+/** Asks for the plan of a restore. Any other request makes the plan void. */
 export function RestoreForm({ row: { account, stream, vanishedAt }, at, isNewest, mayRestore }: Props) {
   const isGone = vanishedAt !== null;
   const [isRenamed, setRenamed] = useState(!isGone);
@@ -22,20 +22,20 @@ export function RestoreForm({ row: { account, stream, vanishedAt }, at, isNewest
   const [plan, setPlan] = useState<RestorePlanDocument & { readonly at: string }>();
   const { run, isRunning, trouble } = useAction();
   const makePlan = async (): Promise<void> => {
-    const wish: RestoreWish = {
+    const request: RestoreRequest = {
       account,
       stream,
       at: isNewest ? null : at,
       as: isRenamed ? name : null,
       replace: !isRenamed && !isGone,
     };
-    setPlan({ ...(await ask<RestorePlanDocument>("restore/plan", { method: "POST", body: wish })), at });
+    setPlan({ ...(await ask<RestorePlanDocument>("restore/plan", { method: "POST", body: request })), at });
   };
   return (
     <section aria-labelledby="restore">
       <h2 id="restore">Restore</h2>
       <form
-        class="wish"
+        class="request"
         onChange={() => setPlan(undefined)}
         onSubmit={(event) => {
           event.preventDefault();

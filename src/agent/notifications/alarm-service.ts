@@ -30,7 +30,7 @@ const mostWaiting = 50;
 const alarmsInMessage = 500;
 
 /** Sends alarms to all receivers in the background, and retries until they arrive. */
-export class AlarmDesk {
+export class AlarmService {
   readonly #channels: readonly Channel[];
   readonly #report: Report;
   #lasting: AlarmChanges["lasting"] = [];

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { RaisedAlarm } from "../../maintenance/overview/alarm.ts";
-import { AlarmDesk } from "./alarm-desk.ts";
+import { AlarmService } from "./alarm-service.ts";
 import { alertmanagerAlerts } from "./messages.ts";
 
 const alarm = (id: string): RaisedAlarm => ({
@@ -12,18 +12,18 @@ const receivers = { subject: "alarms", slack: undefined, alertmanager: undefined
 
 describe("the delivery of alarms", () => {
   it("keeps a bounded backlog for a receiver that is down, and loses no open alarm", async () => {
-    const desk = new AlarmDesk(
+    const service = new AlarmService(
       receivers,
       () => Promise.reject(new Error("down")),
       () => {},
     );
     for (let index = 0; index < 200; index++) {
       const began = [alarm(`n${index}`)];
-      desk.tell({ lasting: [], began, ended: [] });
-      if (index !== 7) desk.tell({ lasting: [], began: [], ended: began });
+      service.tell({ lasting: [], began, ended: [] });
+      if (index !== 7) service.tell({ lasting: [], began: [], ended: began });
     }
-    await desk.settled();
-    const { subject: backlog = [] } = desk.unsent;
+    await service.settled();
+    const { subject: backlog = [] } = service.unsent;
     assert.ok(backlog.length <= 50);
     const open = new Set<string>();
     for (const { began, ended } of backlog) {
@@ -35,15 +35,15 @@ describe("the delivery of alarms", () => {
 
   it("splits thousands of alarms into messages that NATS accepts", async () => {
     const sent: number[] = [];
-    const desk = new AlarmDesk(
+    const service = new AlarmService(
       receivers,
       async (_, text) => void sent.push(JSON.parse(text).began.length),
       () => {},
     );
     const began = Array.from({ length: 1_200 }, (_, index) => alarm(`n${index}`));
-    desk.tell({ lasting: began, began, ended: [] });
-    await desk.settled();
-    assert.deepEqual([sent, desk.unsent], [[500, 500, 200], {}]);
+    service.tell({ lasting: began, began, ended: [] });
+    await service.settled();
+    assert.deepEqual([sent, service.unsent], [[500, 500, 200], {}]);
   });
 
   it("gives Alertmanager different labels for different alarms of one kind", () => {

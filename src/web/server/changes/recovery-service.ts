@@ -21,7 +21,7 @@ interface OpenPlan {
 /**
  * Plans the recovery of a cluster as `relight cluster plan` does, with the repository's backups, and carries it out.
  */
-export class RecoveryDesk {
+export class RecoveryService {
   readonly #repository: Repository;
   readonly #servers: Servers;
   readonly #jobs: Jobs;

@@ -14,13 +14,13 @@ import { shellCommand } from "../../../shell-command.ts";
 import type { StreamState } from "../../../source/choose-state.ts";
 import { findStreams } from "../../../source/select-streams.ts";
 import { countText } from "../../../text.ts";
-import type { JobDocument, RestoreOrder, RestorePlanDocument, RestoreWish } from "../api.ts";
+import type { JobDocument, RestoreOrder, RestorePlanDocument, RestoreRequest } from "../api.ts";
 import type { JobOrder, Jobs, RunningJob } from "./jobs.ts";
 import type { Servers } from "./servers.ts";
 
 /** A plan that can still be ordered. */
 interface OpenPlan {
-  readonly wish: RestoreWish;
+  readonly request: RestoreRequest;
   readonly document: RestorePlanDocument;
   readonly states: readonly StreamState[];
   /** By `performance.now()`. */
@@ -31,7 +31,7 @@ interface OpenPlan {
 const planMs = 15 * 60_000;
 
 /** Plans restores as `relight restore --dry-run` does, and carries them out. */
-export class RestoreDesk implements AsyncDisposable {
+export class RestoreService implements AsyncDisposable {
   readonly #repository: Repository;
   readonly #servers: Servers;
   readonly #jobs: Jobs;
@@ -46,8 +46,8 @@ export class RestoreDesk implements AsyncDisposable {
   }
 
   /** Throws what selecting and reading the stream throws. */
-  async plan(wish: RestoreWish, signal: AbortSignal): Promise<RestorePlanDocument> {
-    const planned = this.#planning.then(() => this.#plan(wish, signal));
+  async plan(request: RestoreRequest, signal: AbortSignal): Promise<RestorePlanDocument> {
+    const planned = this.#planning.then(() => this.#plan(request, signal));
     this.#planning = planned.catch(() => {});
     return await planned;
   }
@@ -60,17 +60,17 @@ export class RestoreDesk implements AsyncDisposable {
         hint: "Make the plan again.",
       });
     }
-    const { wish, document } = open;
+    const { request, document } = open;
     if (confirm !== document.confirm)
       throw new RelightError("USAGE", `"${document.confirm}" has to be typed to confirm it`);
     this.#open = undefined;
-    const steps = [`Read the backup of ${wish.stream}, and check it`, ...document.steps];
+    const steps = [`Read the backup of ${request.stream}, and check it`, ...document.steps];
     const order: JobOrder = {
       ...{
         user,
         steps,
         command: document.command,
-        what: `Restore of ${wish.stream}${wish.as ? ` as ${wish.as}` : ""}`,
+        what: `Restore of ${request.stream}${request.as ? ` as ${request.as}` : ""}`,
       },
       work: (job, signal) => this.#restore(open, { job, signal }),
     };
@@ -86,15 +86,19 @@ export class RestoreDesk implements AsyncDisposable {
     await this.#planning;
   }
 
-  async #plan(wish: RestoreWish, signal: AbortSignal): Promise<RestorePlanDocument> {
+  async #plan(request: RestoreRequest, signal: AbortSignal): Promise<RestorePlanDocument> {
     signal.throwIfAborted();
-    const { account, stream, at } = wish;
+    const { account, stream, at } = request;
     const key = `${account}/${stream}`;
     this.#open = undefined;
     const selection = { snapshot: "latest", at: at === null ? undefined : new Date(at), streams: [key] };
     const states = await findStreams(this.#repository, selection);
-    const about = { command: this.#commandOf(wish), plan: randomBytes(8).toString("hex"), confirm: wish.as ?? stream };
-    const wishes = wishesOf(wish);
+    const about = {
+      command: this.#commandOf(request),
+      plan: randomBytes(8).toString("hex"),
+      confirm: request.as ?? stream,
+    };
+    const wishes = wishesOf(request);
     const foreseen = await foreseeSource(this.#repository, states[0] as StreamState, wishes);
     const doubts = [...(foreseen?.warnings ?? [])];
     await using exported = foreseen
@@ -133,16 +137,16 @@ export class RestoreDesk implements AsyncDisposable {
     const warnings = [...doubts, ...plan.warnings, ...changes];
     const document = { ...about, refusals, warnings, steps: stepsOf(plan, account) };
     if (refusals.length === 0) {
-      this.#open = { wish, document, states, until: performance.now() + planMs };
+      this.#open = { request, document, states, until: performance.now() + planMs };
     }
     return document;
   }
 
   async #restore(
-    { wish, document, states }: OpenPlan,
+    { request, document, states }: OpenPlan,
     { job, signal }: { readonly job: RunningJob; readonly signal: AbortSignal },
   ): Promise<string> {
-    const { account } = wish;
+    const { account } = request;
     const safetyDirectory = join(dirname(defaultDebtsDirectory()), "replaced");
     await using session = await this.#servers.openAccount(account, signal);
     const command = (directory: string, ifExists: string, anew: boolean): string =>
@@ -151,7 +155,7 @@ export class RestoreDesk implements AsyncDisposable {
         : shellCommand`relight stream restore ${directory} --if-exists ${ifExists} ${{ typed: this.#servers.connectionOptions({ account }) }}`;
     const [result] = await restoreStates(this.#repository, session, states, {
       onBytes: (_stream, done, total) => job.step(0, percent(done, total)),
-      ...{ wishes: wishesOf(wish), safetyDirectory, tool: this.#servers.tool, signal },
+      ...{ wishes: wishesOf(request), safetyDirectory, tool: this.#servers.tool, signal },
       debts: await DebtNotes.open(session.api, { registry: defaultDebtsDirectory(), near: [safetyDirectory], command }),
       onEvent: (event) => tell(event, job),
     });
@@ -166,14 +170,14 @@ export class RestoreDesk implements AsyncDisposable {
     ].join(" ");
   }
 
-  #commandOf({ account, stream, at, as, replace }: RestoreWish): string {
+  #commandOf({ account, stream, at, as, replace }: RestoreRequest): string {
     const typed = [...this.#servers.repositoryOptions, ...this.#servers.connectionOptions({ account })];
     const ifExists = replace ? "replace" : undefined;
     return shellCommand`relight restore latest ${account}/${stream} --at ${at} --as ${as} --if-exists ${ifExists} ${{ typed }}`;
   }
 }
 
-const wishesOf = ({ as, replace }: RestoreWish): RestoreWishes => ({
+const wishesOf = ({ as, replace }: RestoreRequest): RestoreWishes => ({
   ifExists: replace ? "replace" : "fail",
   ...(as === null ? {} : { as }),
 });

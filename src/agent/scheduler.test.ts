@@ -11,9 +11,9 @@ import { listReports, writeReport } from "../repository/reports.ts";
 import { AccountLine } from "./account-line.ts";
 import { Backups } from "./backups.ts";
 import { readSettings } from "./configuration/settings.ts";
+import type { JobContext } from "./job-context.ts";
 import { RepositoryView } from "./repository-view.ts";
-import { Shift } from "./shift.ts";
-import type { ShiftContext } from "./shift-context.ts";
+import { Scheduler } from "./scheduler.ts";
 
 async function startStory(): Promise<RepositoryStory> {
   const story = await RepositoryStory.start("2.15");
@@ -22,13 +22,13 @@ async function startStory(): Promise<RepositoryStory> {
   return story;
 }
 
-/** A shift in this process, so that a test can disturb its store. */
-async function prepareShift(story: RepositoryStory, more: string, watch: Watch = (_, work) => work()) {
+/** A scheduler in this process, so that a test can disturb its store. */
+async function prepareScheduler(story: RepositoryStory, more: string, watch: Watch = (_, work) => work()) {
   const text = `server: ${story.server.server.url}\nrepository: /b\ndrill: {every: never}\n${more}`;
   const settings = readSettings(text, "/relight.yaml");
   const repository = await story.open(watchedStore(story.store, watch));
   const log: string[] = [];
-  const context: ShiftContext = {
+  const context: JobContext = {
     ...{ settings, repository, view: new RepositoryView(repository), tool: "test", onDone: () => {} },
     ...{ confirm: async () => {}, openRepository: async () => repository },
     lines: settings.accounts.map((account) => new AccountLine(account)),
@@ -38,9 +38,9 @@ async function prepareShift(story: RepositoryStory, more: string, watch: Watch =
   let running: Promise<void> | undefined;
   return {
     context,
-    /** Starts the shift if needed, and waits for a line of its log. */
+    /** Starts the scheduler if needed, and waits for a line of its log. */
     async runUntil(line: RegExp): Promise<void> {
-      running ??= new Shift(context, end.signal).run();
+      running ??= new Scheduler(context, end.signal).run();
       await eventually(() => assert.match(log.join("\n"), line));
     },
     async [Symbol.asyncDispose](): Promise<void> {
@@ -51,26 +51,26 @@ async function prepareShift(story: RepositoryStory, more: string, watch: Watch =
   };
 }
 
-describe("a shift of the agent", { concurrency: true }, () => {
+describe("a scheduler of the agent", { concurrency: true }, () => {
   it("raises an alarm while the store hangs", async () => {
     await using story = await startStory();
     const { promise: released, resolve: release } = Promise.withResolvers<void>();
     let hangs = false;
-    await using shift = await prepareShift(story, "lose at most: 10s", (_, work) =>
+    await using scheduler = await prepareScheduler(story, "lose at most: 10s", (_, work) =>
       hangs ? released.then(work) : work(),
     );
-    await shift.runUntil(/retention: /);
+    await scheduler.runUntil(/retention: /);
     hangs = true;
-    await shift.runUntil(/alarm: .* been backed up/).finally(release);
+    await scheduler.runUntil(/alarm: .* been backed up/).finally(release);
   });
 
   it("raises an alarm if it could never read the repository", async () => {
     await using story = await startStory();
-    await using shift = await prepareShift(story, "lose at most: 10s", async ({ name }, work) => {
+    await using scheduler = await prepareScheduler(story, "lose at most: 10s", async ({ name }, work) => {
       if (name.startsWith("snapshots/")) throw new RelightError("STORE_DENIED", "denied");
       return await work();
     });
-    await shift.runUntil(/alarm: no backups are made, .*: denied/);
+    await scheduler.runUntil(/alarm: no backups are made, .*: denied/);
   });
 
   it("backs up despite a damaged report, and verifies although retention fails", async () => {
@@ -78,16 +78,16 @@ describe("a shift of the agent", { concurrency: true }, () => {
     const damaged = await writeReport(story.repository, "alarms", { lasting: [], ended: [] });
     await story.store.delete(damaged.name);
     await story.store.put(damaged.name, Buffer.alloc(300, 7));
-    await using shift = await prepareShift(story, "", async ({ kind, name }, work) => {
+    await using scheduler = await prepareScheduler(story, "", async ({ kind, name }, work) => {
       if (kind === "put" && name.endsWith("-retention")) throw new RelightError("STORE_DENIED", "denied");
       return await work();
     });
-    await shift.runUntil(/backup: backed up.*retention failed.*verification: verified/s);
-    shift.context.view.outdate();
-    assert.ok(shift.context.view.isRead, "/readyz would fail after each job");
+    await scheduler.runUntil(/backup: backed up.*retention failed.*verification: verified/s);
+    scheduler.context.view.outdate();
+    assert.ok(scheduler.context.view.isRead, "/readyz would fail after each job");
   });
 
-  it("delivers an alarm that the last shift could not deliver", async () => {
+  it("delivers an alarm that the last scheduler could not deliver", async () => {
     await using story = await startStory();
     await using hooks = await startHooks();
     await story.backUp();
@@ -95,12 +95,12 @@ describe("a shift of the agent", { concurrency: true }, () => {
     await story.backUp();
     hooks.status = 500;
     {
-      await using first = await prepareShift(story, `alarms: {webhook: ${hooks.url}/wrong}`);
+      await using first = await prepareScheduler(story, `alarms: {webhook: ${hooks.url}/wrong}`);
       await first.runUntil(/status 500/);
       await eventually(async () => assert.ok((await listReports(story.repository, "alarms")).length > 0));
     }
     hooks.status = 200;
-    await using second = await prepareShift(story, `alarms: {webhook: ${hooks.url}/right}`);
+    await using second = await prepareScheduler(story, `alarms: {webhook: ${hooks.url}/right}`);
     await second.runUntil(/^/);
     await eventually(() => assert.match(hooks.calls[0]?.body ?? "", /vanished/));
   });
@@ -108,10 +108,10 @@ describe("a shift of the agent", { concurrency: true }, () => {
   it("knows a stream whose first backup has not finished", async () => {
     await using story = await startStory();
     const { promise: released, resolve: release } = Promise.withResolvers<void>();
-    await using shift = await prepareShift(story, "", ({ kind, name }, work) =>
+    await using scheduler = await prepareScheduler(story, "", ({ kind, name }, work) =>
       kind === "put" && name.startsWith("packs/") ? released.then(work) : work(),
     );
-    await shift.runUntil(/^/);
+    await scheduler.runUntil(/^/);
     const other = new RepositoryView(story.repository);
     const waiting = (count: number): Promise<void> =>
       eventually(async () => {
@@ -126,8 +126,8 @@ describe("a shift of the agent", { concurrency: true }, () => {
     await using story = await startStory();
     await using hooks = await startHooks();
     const beatsAfter = async (more: string): Promise<number> => {
-      await using shift = await prepareShift(story, `heartbeat: ${hooks.url}\n${more}`);
-      await new Backups(shift.context, new AbortController().signal, () => {}).run(shift.context.lines);
+      await using scheduler = await prepareScheduler(story, `heartbeat: ${hooks.url}\n${more}`);
+      await new Backups(scheduler.context, new AbortController().signal, () => {}).run(scheduler.context.lines);
       return hooks.calls.length;
     };
     assert.equal(await beatsAfter("streams: ODRERS"), 0);

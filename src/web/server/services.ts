@@ -2,27 +2,27 @@ import type { Repository } from "../../repository/repository.ts";
 import type { JobDocument } from "./api.ts";
 import { noteChange } from "./changes/change-log.ts";
 import { Jobs } from "./changes/jobs.ts";
-import { RecoveryDesk } from "./changes/recovery-desk.ts";
-import { RestoreDesk } from "./changes/restore-desk.ts";
+import { RecoveryService } from "./changes/recovery-service.ts";
+import { RestoreService } from "./changes/restore-service.ts";
 import type { Servers } from "./changes/servers.ts";
 
-interface DesksOptions {
+interface ServicesOptions {
   readonly repository: Repository;
   readonly servers: Servers;
   readonly signal: AbortSignal;
   readonly onChange: (job: JobDocument) => void;
 }
 
-/** Where people plan and order what changes something. */
-export class Desks implements AsyncDisposable {
+/** Plans and runs the restores and recoveries that people ask for on the page. */
+export class Services implements AsyncDisposable {
   readonly jobs: Jobs;
-  readonly restore: RestoreDesk;
-  readonly recovery: RecoveryDesk;
+  readonly restore: RestoreService;
+  readonly recovery: RecoveryService;
 
-  constructor({ repository, servers, signal, onChange }: DesksOptions) {
+  constructor({ repository, servers, signal, onChange }: ServicesOptions) {
     this.jobs = new Jobs({ signal, onChange, note: (change) => noteChange(repository, change) });
-    this.restore = new RestoreDesk(repository, servers, this.jobs);
-    this.recovery = new RecoveryDesk(repository, servers, this.jobs);
+    this.restore = new RestoreService(repository, servers, this.jobs);
+    this.recovery = new RecoveryService(repository, servers, this.jobs);
   }
 
   /** Waits for what runs. */

@@ -9,19 +9,19 @@ import { ClusterWatch } from "./cluster-watch.ts";
 import { Copies } from "./copies.ts";
 import { dueWork } from "./due-work.ts";
 import { endsWithin } from "./ends-within.ts";
+import type { JobContext, JobName } from "./job-context.ts";
 import { AlarmRound } from "./notifications/alarm-round.ts";
-import type { JobName, ShiftContext } from "./shift-context.ts";
 import { drill, retain, verify } from "./upkeep.ts";
 
 const lookEveryMs = 2_000;
 /** The pause after a failure of the repository. A strict `lose at most` shortens it. */
 const againAfterMs = 30_000;
-/** How long jobs may take to clean up when the shift ends. */
+/** How long jobs may take to clean up when the scheduler ends. */
 const endMs = 6_000;
 
 /** Does all work while this process has the lease. */
-export class Shift {
-  readonly #context: ShiftContext;
+export class Scheduler {
+  readonly #context: JobContext;
   readonly #signal: AbortSignal;
   readonly #alarms: AlarmRound;
   readonly #backups: Backups;
@@ -33,7 +33,7 @@ export class Shift {
   readonly #notBefore = new Map<string, number>();
   readonly #againAfterMs: number;
 
-  constructor(context: ShiftContext, signal: AbortSignal) {
+  constructor(context: JobContext, signal: AbortSignal) {
     this.#context = context;
     this.#signal = signal;
     const { settings } = context;
