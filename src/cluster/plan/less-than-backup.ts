@@ -4,7 +4,7 @@ import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { ObservedStream } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
-import { creationTimes, isBackupOf, reusesSequences } from "../state/stream-identity.ts";
+import { creationTimes, isBackupOf, reusesSequences, wentBack } from "../state/stream-identity.ts";
 import type { UsableBackup } from "./plan-request.ts";
 import type { View } from "./view.ts";
 
@@ -108,7 +108,7 @@ function judge(
   if (leader === null || seen === null || state === null || backup.messages === 0) return [];
   const isEarlier = backup.role === "superseded";
   const same = !isEarlier && isBackupOf(backup, creationTimes(seen), state);
-  if (overwritten && state.lastSeq >= backup.lastSeq) {
+  if (overwritten && wentBack(state, backup.lastSeq, backup.trace) === "began-again") {
     return [{ ...found, same, text: `${key} began again: ${taken}, and the stream has newer messages under them` }];
   }
   // A replica that is still being copied, or that leads for a moment, may hold less than another one.

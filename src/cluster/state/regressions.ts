@@ -2,7 +2,7 @@ import type { ClusterState, ObservedStream, Probe, StreamCounters } from "./clus
 import { isKnown, knownOr } from "./known.ts";
 import { type Ledger, type LedgerStream, streamKey } from "./ledger.ts";
 import { isRestored, pendingText } from "./pending-restores.ts";
-import { isSameHistory, isSameStream } from "./stream-identity.ts";
+import { isSameStream, wentBack } from "./stream-identity.ts";
 
 /** A sign that something is lost that the ledger remembers. */
 export interface Regression {
@@ -118,15 +118,11 @@ function compare(
   }
   const text = `${name} held sequences up to ${baseline?.lastSeq ?? "?"} on ${countersAt ?? known.seenAt}`;
   if (state === null || baseline === null) return;
-  if (state.lastSeq < baseline.lastSeq) {
-    if (state.lastSeq === 0) sign("emptied", `${text}, but is empty now, with the same creation time`, certain);
-    else sign("went-back", `${text}, but ends at ${state.lastSeq} now`, certain);
-    return;
-  }
-  if (isSameHistory(baseline, state) === false) {
-    sign("went-back", `${text}; it was emptied since, and holds only later messages`, certain);
-    return;
-  }
+  const how = wentBack(state, baseline.lastSeq, baseline);
+  if (how === "emptied") sign("emptied", `${text}, but is empty now, with the same creation time`, certain);
+  else if (how === "ends-earlier") sign("went-back", `${text}, but ends at ${state.lastSeq} now`, certain);
+  else if (how !== null) sign("went-back", `${text}; it was emptied since, and holds only later messages`, certain);
+  if (how !== null) return;
   for (const consumer of knownOr(seen.consumers, [])) {
     const floor = knownOr(consumer.ackFloor, null);
     const before = known.consumers.find((one) => one.name === consumer.name)?.ackFloor ?? null;

@@ -93,6 +93,26 @@ export function reusesSequences(stream: HistoryTrace | null, backup: HistoryTrac
   return first !== null && last !== null && first > last + sameMomentMs;
 }
 
+export type WentBack =
+  /** It has no sequence at all. */
+  | "emptied"
+  /** Its last sequence is lower. */
+  | "ends-earlier"
+  /** It reaches as far, but has newer messages under the same sequences. */
+  | "began-again"
+  /** It reaches as far, but the times of its messages do not fit in another way. */
+  | "other-messages";
+
+/**
+ * How a stream fails to continue an earlier state, which ended at `lastSeq`: the ledger's baseline or a backup. null:
+ * nothing shows that it went back.
+ */
+export function wentBack(now: HistoryTrace, lastSeq: number, before: HistoryTrace | undefined): WentBack | null {
+  if (now.lastSeq < lastSeq) return now.lastSeq === 0 ? "emptied" : "ends-earlier";
+  if (reusesSequences(now, before)) return "began-again";
+  return isSameHistory(before ?? null, now) === false ? "other-messages" : null;
+}
+
 /** The time in whole ms, because formats differ in the digits after that. */
 function timeOf(time: string | null | undefined): number | null {
   const ms = time == null ? Number.NaN : Date.parse(time);
