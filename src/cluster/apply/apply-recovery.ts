@@ -6,7 +6,6 @@ import type { Ledger } from "../state/ledger.ts";
 import { checkNames } from "./check-names.ts";
 import { type ClusterSession, observersOf } from "./cluster-session.ts";
 import { findBackups, savedStreams } from "./find-backups.ts";
-import { proveBackups } from "./prove-backups.ts";
 import { recoverCluster } from "./recover-cluster.ts";
 import type { RecoveryOptions, RecoveryOutcome, RecoveryRequest } from "./recovery-request.ts";
 import { usableBackups } from "./usable-backups.ts";
@@ -56,7 +55,7 @@ export async function applyRecovery(request: ApplyRequest, options: ApplyOptions
   const probe = await observeCluster({ ...observersOf(session), signal });
   checkNames(words, { probe, ledger: before, inBackups: savedStreams(found) });
   const onReading = (count: number, bytes: number): void => onEvent?.({ kind: "reading-backups", count, bytes });
-  const { refused } = usableBackups(await proveBackups(found, probe, { signal, onReading }), probe);
+  const { refused } = await usableBackups(found, probe, { signal, onReading });
   onStart?.({ probe, ledger: before, refused });
   const { session: account, others } = session;
   // `await` keeps the connections open until the recovery has ended.

@@ -26,7 +26,7 @@ import { withEarlierBackups } from "./earlier-backups.ts";
 import { dropFetched } from "./fetch-backup.ts";
 import { findBackups } from "./find-backups.ts";
 import { planWithDoubts } from "./plan-recovery.ts";
-import { usableBackups } from "./usable-backups.ts";
+import { selectForCluster } from "./usable-backups.ts";
 
 // 2.9 does not name the account, so its backups fit the sketched cluster.
 const story = await RepositoryStory.start("2.9");
@@ -79,7 +79,7 @@ describe("the backups of a recovery", () => {
 
   it("CP-116: show that a stream was created again and backed up since, until a person accepts that", async () => {
     const found = await findBackups([], repository);
-    const { backups } = usableBackups(found, sketchRequest(emptied).clusterState.later);
+    const { backups } = selectForCluster(found, sketchRequest(emptied).clusterState.later);
     const times = { "APP/ONE": "2999-01-01T00:00:00.000Z" };
     const steps = (changes: Partial<Situation>): readonly string[] =>
       planWithDoubts(sketchRequest({ ...emptied, backups, ...changes })).steps.map(({ id }) => id);
@@ -95,8 +95,8 @@ describe("the backups of a recovery", () => {
     const { later } = sketchRequest(emptied).clusterState;
     const inHub = { ...later, servers: later.servers.map((one) => ({ ...one, domain: "hub" })) };
     const inRepository = found.inRepository?.map((one) => ({ ...one, entry: { ...one.entry, account: "@hub" } })) ?? [];
-    assert.equal(usableBackups(found, inHub).backups.length, 0);
-    assert.equal(usableBackups({ ...found, inRepository }, inHub).backups.length, 2);
+    assert.equal(selectForCluster(found, inHub).backups.length, 0);
+    assert.equal(selectForCluster({ ...found, inRepository }, inHub).backups.length, 2);
   });
 
   it("show a loss even if they cannot be restored", async () => {

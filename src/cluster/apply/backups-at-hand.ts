@@ -13,7 +13,7 @@ import { needsConfirmation } from "./next-step.ts";
 import { type ProveBackupsOptions, proveBackups } from "./prove-backups.ts";
 import type { LeftOver, RecoveryOptions } from "./recovery-request.ts";
 import { reliedOn, type SpoiledBackup, spoiledBackups } from "./spoiled-backups.ts";
-import { usableBackups } from "./usable-backups.ts";
+import { selectForCluster } from "./usable-backups.ts";
 
 /**
  * The backups that a run may restore from: those given for this cluster and those made by the run, without the damaged
@@ -44,7 +44,7 @@ export class BackupsAtHand {
   async backups(probe: Probe, options: ProveBackupsOptions): Promise<readonly UsableBackup[]> {
     const found = await proveBackups(this.#found, probe, { ...options, needed: this.#needed });
     const proven = found.backups.filter(({ backup }) => backup.proven).length;
-    if (proven !== this.#proven) this.#backups = usableBackups(found, probe).backups;
+    if (proven !== this.#proven) this.#backups = selectForCluster(found, probe).backups;
     this.#proven = proven;
     return [...this.#backups, ...this.#made].filter((one) => !this.#dropped.has(one));
   }
@@ -96,7 +96,7 @@ export class BackupsAtHand {
 
   async #fetch(remote: RepositoryBackup, probe: Probe, signal: AbortSignal | undefined): Promise<void> {
     const copy = await fetchBackup(remote, this.#fetched, signal);
-    const [refusal] = usableBackups({ backups: [copy], refused: [] }, probe).refused;
+    const [refusal] = selectForCluster({ backups: [copy], refused: [] }, probe).refused;
     if (refusal !== undefined) throw new RelightError("RESTORE_REFUSED", refusal);
     this.#made.push(copy.backup);
     this.#read.add(copy.backup);

@@ -42,9 +42,14 @@ export async function findBackups(paths: readonly string[], repository?: Reposit
     const { streams, failures } = await storedIn(path);
     refused.push(...failures);
     for (const stored of streams) {
+      if (stored.manifest?.edit !== undefined) {
+        refused.push(
+          `${stored.path} (${stored.stream}): it was made from another backup and may lack some of its data`,
+        );
+        continue;
+      }
       const found = await describeBackup(stored);
-      if (typeof found === "string") refused.push(`${stored.path} (${stored.stream}): ${found}`);
-      else backups.push(stored.path === path ? { ...found, backup: { ...found.backup, role: "single" } } : found);
+      backups.push(stored.path === path ? { ...found, backup: { ...found.backup, role: "single" } } : found);
     }
   }
   if (repository === undefined) return { backups, refused };
@@ -90,10 +95,9 @@ export function consumersOf({ consumers, format }: ArchiveFacts): readonly Backe
   });
 }
 
-/** Describes a stored stream, or returns the reason why it does not count. */
-async function describeBackup(stored: StoredStream): Promise<DirectoryBackup | string> {
+/** Describes a stored stream without reading its archive. */
+async function describeBackup(stored: StoredStream): Promise<DirectoryBackup> {
   const { stream, path, manifest, config, state } = stored;
-  if (manifest?.edit !== undefined) return "it was made from another backup and may lack some of its data";
   const backup: UsableBackup = {
     // Neither the manifest nor the `nats` CLI records the stream's account.
     account: null,

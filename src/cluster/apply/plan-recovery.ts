@@ -20,7 +20,6 @@ import { checkNames } from "./check-names.ts";
 import { type ClusterSession, observersOf } from "./cluster-session.ts";
 import { withEarlierBackups } from "./earlier-backups.ts";
 import { findBackups, savedStreams } from "./find-backups.ts";
-import { proveBackups } from "./prove-backups.ts";
 import { usableBackups } from "./usable-backups.ts";
 
 /** The operator's request for a plan. */
@@ -83,8 +82,7 @@ export async function planRecovery(request: PlanningRequest): Promise<PlannedRec
       ? mergeLedger(emptyLedger, clusterState)
       : await mergeLedgerFile(file.path, clusterState, accept, inBackups);
   const needed = unsettledStreams(known.before, words.restore);
-  const proven = await proveBackups(found, clusterState.later, { needed, signal, onReading });
-  const { backups, refused } = usableBackups(proven, clusterState.later);
+  const { backups, refused } = await usableBackups(found, clusterState.later, { needed, signal, onReading });
   const now = new Date().toISOString();
   const plan = planWithDoubts({ clusterState, ledger, backups, words, thresholds: defaultThresholds, now });
   return { plan: withNotes(plan, known.path !== null, refused), clusterState, ledger, file };

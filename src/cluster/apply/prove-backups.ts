@@ -16,11 +16,12 @@ export interface ProveBackupsOptions {
   readonly onReading?: ((backups: number, bytes: number) => void) | undefined;
 }
 
-/**
- * Results by archive, kept for the life of the process because a recovery asks at every probe. A string is the reason
- * why the archive is no valid backup.
- */
-const proofs = new Map<string, DirectoryBackup | string>();
+type Proof =
+  | { readonly kind: "proven"; readonly found: DirectoryBackup }
+  | { readonly kind: "invalid"; readonly reason: string };
+
+/** By archive, and kept for the life of the process, because a recovery asks at every probe. */
+const proofs = new Map<string, Proof>();
 
 /**
  * Reads the archives of backups without proof, such as those of the `nats` CLI. If an archive is complete, the backup
@@ -51,8 +52,8 @@ export async function proveBackups(
     }
     const proof = proofs.get(keyOf(one)) ?? (await prove(one, signal));
     proofs.set(keyOf(one), proof);
-    if (typeof proof === "string") bad.push(`${one.backup.path} (${one.backup.stream}): ${proof}`);
-    else settled.push(proof);
+    if (proof.kind === "invalid") bad.push(`${one.backup.path} (${one.backup.stream}): ${proof.reason}`);
+    else settled.push(proof.found);
   }
   return { backups: settled, inRepository, refused: bad };
 }
@@ -71,13 +72,13 @@ function mayBeNeeded({ backup, stored }: DirectoryBackup, { accounts }: Probe): 
   return streams.length === 0 || well.length < streams.length;
 }
 
-async function prove(found: DirectoryBackup, signal: AbortSignal | undefined): Promise<DirectoryBackup | string> {
+async function prove(found: DirectoryBackup, signal: AbortSignal | undefined): Promise<Proof> {
   try {
     await using archive = await openArchive(found.stored);
     const { facts } = await proveArchive(archive.stored, { signal });
-    return provenBy(found, facts, archive.stored.config);
+    return { kind: "proven", found: provenBy(found, facts, archive.stored.config) };
   } catch (error) {
     signal?.throwIfAborted();
-    return asRelightError(error).message;
+    return { kind: "invalid", reason: asRelightError(error).message };
   }
 }

@@ -6,15 +6,34 @@ import type { UsableBackup } from "../plan/plan-request.ts";
 import type { Probe } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
 import type { DirectoryBackup, FoundBackups } from "./find-backups.ts";
+import { type ProveBackupsOptions, proveBackups } from "./prove-backups.ts";
+
+export interface UsableBackups {
+  readonly backups: readonly UsableBackup[];
+  /** Why each of the others does not count, for a person. */
+  readonly refused: readonly string[];
+}
+
+/**
+ * The backups that a plan for this cluster can rely on. Reads the archives that have no proof yet and may be needed;
+ * each is read once in the life of the process. Throws CANCELLED.
+ */
+export async function usableBackups(
+  found: FoundBackups,
+  probe: Probe,
+  options: ProveBackupsOptions = {},
+): Promise<UsableBackups> {
+  return selectForCluster(await proveBackups(found, probe, options), probe);
+}
 
 /**
  * Selects the backups that this plan can use, and gives the reasons against the others. A stream of the same name on
  * another cluster is a different stream, and a backup that no server here can restore does not count. Pure.
  */
-export function usableBackups(
+export function selectForCluster(
   { backups, refused, inRepository = [] }: FoundBackups,
   { servers, takenAt }: Probe,
-): { readonly backups: readonly UsableBackup[]; readonly refused: readonly string[] } {
+): UsableBackups {
   const here = servers.flatMap(({ cluster }) => (typeof cluster === "string" ? [cluster] : []));
   const versions = new Map<string, ServerVersion>();
   for (const { version, answers } of servers) {

@@ -7,7 +7,6 @@ import { AuditLog } from "../apply/audit-log.ts";
 import { ClusterObserver } from "../apply/cluster-observer.ts";
 import { findBackups } from "../apply/find-backups.ts";
 import { performStep } from "../apply/perform-step.ts";
-import { proveBackups } from "../apply/prove-backups.ts";
 import { recoverCluster } from "../apply/recover-cluster.ts";
 import type { RecoveryRequest } from "../apply/recovery-request.ts";
 import { openSharedRecovery } from "../apply/share-recovery.ts";
@@ -179,7 +178,7 @@ async function judge(
   for (let probes = 0; probes < 3 && isMetaSilent(clusterState); probes++)
     clusterState = await observer.clusterState(gapMs);
   const ledger = await mergeLedgerFile(path, clusterState);
-  const { backups } = usableBackups(await proveBackups(found, clusterState.later), clusterState.later);
+  const { backups } = await usableBackups(found, clusterState.later);
   const planned: PlanRequest = { ...asked, clusterState, ledger, backups, now: new Date().toISOString() };
   return { planned, plan: planCluster(planned) };
 }

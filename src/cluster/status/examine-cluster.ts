@@ -1,7 +1,6 @@
 import type { Repository } from "../../repository/repository.ts";
 import { observersOf } from "../apply/cluster-session.ts";
 import { findBackups } from "../apply/find-backups.ts";
-import { proveBackups } from "../apply/prove-backups.ts";
 import { usableBackups } from "../apply/usable-backups.ts";
 import { type Examination, examine } from "../doctor/examine.ts";
 import { checkLedger } from "../ledger/open-ledger.ts";
@@ -38,8 +37,7 @@ export async function examineCluster(
   const clusterState = await readClusterState({ ...observers, enough: () => once, onWait, signal });
   await tellNoStreams(session, clusterState, onNotice);
   await memory.remember(clusterState);
-  const proven = found && (await proveBackups(found, clusterState.later, { all: true, signal, onReading }));
-  const usable = proven && usableBackups(proven, clusterState.later);
+  const usable = found && (await usableBackups(found, clusterState.later, { all: true, signal, onReading }));
   for (const text of usable?.refused ?? []) onNotice({ text: `not counted as a backup: ${text}` });
   if (sample !== undefined) request.onSample(sample);
   const reading = { ...observers, clusterState, streams: [], deep: true, sample, signal };

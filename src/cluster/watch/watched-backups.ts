@@ -1,7 +1,6 @@
 import { asRelightError } from "../../errors.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { type FoundBackups, findBackups } from "../apply/find-backups.ts";
-import { proveBackups } from "../apply/prove-backups.ts";
 import { usableBackups } from "../apply/usable-backups.ts";
 import type { UsableBackup } from "../plan/plan-request.ts";
 import type { Probe } from "../state/cluster-state.ts";
@@ -44,7 +43,7 @@ export class WatchedBackups {
         this.#onTrouble(message, hint);
       }
     }
-    const { backups, refused } = usableBackups(await proveBackups(this.#found, probe), probe);
+    const { backups, refused } = await usableBackups(this.#found, probe);
     for (const text of refused) {
       this.#onTrouble(`not counted as a backup: ${text}`, "Make a new backup with: relight account backup.");
     }

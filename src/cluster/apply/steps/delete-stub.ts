@@ -21,8 +21,8 @@ const silence: ReadonlySet<ErrorCode> = new Set(["TIMEOUT", "STREAM_OFFLINE", "J
  */
 export async function deleteStub(context: StepContext): Promise<CarriedOut> {
   const { api } = accountOf(context);
-  const info = await infoOf(context);
-  const seen = typeof info === "string" ? info : await saveMessages(context, info);
+  const stub = await askStub(context);
+  const seen = stub.kind === "silent" ? stub.text : await saveMessages(context, stub.info);
   // Delete the stream even if it was not found: on 2.10, an interrupted restore leaves a name that is listed and taken.
   try {
     return { evidence: [seen, await ask(api, `STREAM.DELETE.${streamOf(context)}`)] };
@@ -34,18 +34,24 @@ export async function deleteStub(context: StepContext): Promise<CarriedOut> {
 
 const keyOf = ({ step: { target } }: StepContext): string => `${target.account}/${target.stream}`;
 
-/** The stream, or why there is none. Throws if a stream with a leader does not answer: it may hold new messages. */
-async function infoOf(context: StepContext): Promise<StreamInfo | string> {
+type Stub =
+  | { readonly kind: "answered"; readonly info: StreamInfo }
+  | { readonly kind: "silent"; readonly text: string };
+
+/** Throws if a stream with a leader does not answer: it may hold new messages. */
+async function askStub(context: StepContext): Promise<Stub> {
   const { api } = accountOf(context);
   const stream = streamOf(context);
-  const isLed = context.view.streamsByKey.get(keyOf(context))?.leader != null;
+  const hasLeader = context.view.streamsByKey.get(keyOf(context))?.leader != null;
   try {
-    if (isLed) return await api.streamInfo(stream);
-    return await api.request<StreamInfo>(`STREAM.INFO.${stream}`, undefined, { timeoutMs: 2_000 });
+    const info = hasLeader
+      ? await api.streamInfo(stream)
+      : await api.request<StreamInfo>(`STREAM.INFO.${stream}`, undefined, { timeoutMs: 2_000 });
+    return { kind: "answered", info };
   } catch (error) {
     if (!isRelightError(error)) throw error;
-    if (error.code !== "STREAM_NOT_FOUND" && (isLed || !silence.has(error.code))) throw error;
-    return `it did not answer: ${error.message}`;
+    if (error.code !== "STREAM_NOT_FOUND" && (hasLeader || !silence.has(error.code))) throw error;
+    return { kind: "silent", text: `it did not answer: ${error.message}` };
   }
 }
 
