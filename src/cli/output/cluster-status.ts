@@ -119,7 +119,7 @@ function streams(status: ClusterStatus, { later }: ClusterState, view: StatusVie
     view.all || status.streams.length <= shortList
       ? status.streams
       : status.streams.filter(({ light }) => light !== "green");
-  const accounts = later.accounts.length > 1;
+  const accounts = later.accounts.length > 1 || new Set(listed.map(({ account }) => account)).size > 1;
   const rows = listed.map((stream): MarkedRow => {
     const { light, account, stream: name, replicas, leader, messages, lastSeq } = stream;
     const number = (value: number | null): string => (value === null ? "?" : groupDigits(value));

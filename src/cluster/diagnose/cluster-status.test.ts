@@ -8,6 +8,7 @@ import { isKnown, type Unknown } from "../state/known.ts";
 import { emptyLedger, type Ledger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
 import { clusterStatus, isPlainlyHealthy } from "./cluster-status.ts";
+import { vanishedStreams } from "./vanished-streams.ts";
 
 const three = ["n1", "n2", "n3"];
 const good = sketchStream("GOOD", { peers: ["+n1", "+n2", "+n3"], leader: "n1" });
@@ -35,6 +36,21 @@ describe("clusterStatus", () => {
     assert.equal(status.meta.slack, 1);
     assert.deepEqual(status.notSeen, []);
     assert.ok(isPlainlyHealthy(healthy));
+  });
+
+  it("is not green for an emptied cluster whose ledger knows streams, but is after a deletion on request", () => {
+    const ledger = mergeLedger(emptyLedger, sketchClusterState(healthy));
+    const told = (probe: Probe): readonly string[] => {
+      const state = sketchClusterState(probe);
+      const { light, streams } = clusterStatus(state, ledger, vanishedStreams(ledger, state));
+      assert.equal(isPlainlyHealthy(probe, ledger), light === "green");
+      return [light, ...streams.map(({ stream, state }) => `${stream} ${state}`)];
+    };
+    const deleted = sketchProbe(three, []);
+    const wiped = { ...deleted, servers: deleted.servers.map((server) => ({ ...server, id: `new-${server.name}` })) };
+    assert.deepEqual(told(deleted), ["green"]);
+    assert.deepEqual(told(wiped), ["red", "GOOD gone"]);
+    assert.deepEqual(told({ ...wiped, accounts: [] }), ["unknown", "GOOD unknown"], "with only the system account");
   });
 
   it("is not green if a stream with the same creation time holds less than before, even with healthy replicas", () => {

@@ -10,6 +10,7 @@ import { diagnoseStreams, type StreamState, type StreamVerdict } from "./diagnos
 import { removedAndBack } from "./removed-and-back.ts";
 import { differenceText, replicaDifferences } from "./replica-differences.ts";
 import { silentConsumers } from "./silent-consumers.ts";
+import { vanishedStreams } from "./vanished-streams.ts";
 
 /** The state of a stream, with other facts for a person. */
 export interface StreamStatus extends StreamVerdict {
@@ -45,14 +46,20 @@ const lights: Readonly<Record<StreamState, Light>> = {
 
 /**
  * The traffic lights for a cluster state. The ledger tells which servers were removed, and which streams hold less than
- * before.
+ * before. `unlisted` are streams to report although the cluster does not list them, see `vanishedStreams`.
  */
-export function clusterStatus(clusterState: ClusterState, ledger: Ledger = emptyLedger): ClusterStatus {
+export function clusterStatus(
+  clusterState: ClusterState,
+  ledger: Ledger = emptyLedger,
+  unlisted: readonly StreamVerdict[] = [],
+): ClusterStatus {
   const { later } = clusterState;
   const less = regressions(ledger, clusterState);
   const meta = diagnoseMeta(later);
   const servers = later.servers.map((server) => diagnoseServer(server, later, ledger));
-  const streams = diagnoseStreams(clusterState).map((verdict) => worseFor(streamStatus(verdict, clusterState), less));
+  const streams = [...diagnoseStreams(clusterState), ...unlisted].map((verdict) =>
+    worseFor(streamStatus(verdict, clusterState), less),
+  );
   // A stable sort: within one light they stay in the cluster state's order.
   streams.sort((a, b) => byLight(a.light, b.light));
   // Without a system credential Relight knows nothing about the servers. `notSeen` says so.
@@ -102,12 +109,12 @@ function streamStatus(verdict: StreamVerdict, { earlier, later }: ClusterState):
 }
 
 /** Whether one probe already shows that all is well, so that a second one is not needed. */
-export function isPlainlyHealthy(probe: Probe, ledger?: Ledger): boolean {
+export function isPlainlyHealthy(probe: Probe, ledger: Ledger = emptyLedger): boolean {
   const clusterState: ClusterState = {
     format: "relight-cluster-picture",
     formatVersion: 1,
     earlier: null,
     later: probe,
   };
-  return clusterStatus(clusterState, ledger).light === "green";
+  return clusterStatus(clusterState, ledger, vanishedStreams(ledger, clusterState)).light === "green";
 }

@@ -1,5 +1,6 @@
 import { observersOf } from "../apply/cluster-session.ts";
 import { type ClusterStatus, clusterStatus, isPlainlyHealthy } from "../diagnose/cluster-status.ts";
+import { vanishedStreams } from "../diagnose/vanished-streams.ts";
 import { checkLedger } from "../ledger/open-ledger.ts";
 import { readClusterState } from "../observe/read-cluster-state.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
@@ -23,5 +24,6 @@ export async function readClusterStatus({
   const clusterState = await readClusterState({ ...observersOf(session), enough, onWait, signal });
   await memory.remember(clusterState);
   await tellNoStreams(session, clusterState, onNotice);
-  return { status: clusterStatus(clusterState, known), clusterState };
+  const vanished = known === undefined ? [] : vanishedStreams(known, clusterState);
+  return { status: clusterStatus(clusterState, known, vanished), clusterState };
 }
