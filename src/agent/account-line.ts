@@ -3,7 +3,7 @@ import { backupObstacles } from "../cluster/observe/backup-obstacles.ts";
 import type { StreamList } from "../jetstream/jetstream-api.ts";
 import type { Session } from "../jetstream/session.ts";
 import type { AccountSettings } from "./configuration/settings.ts";
-import { openAccount } from "./open-account.ts";
+import { openAccount } from "./open-repository.ts";
 
 /** What an account looks like before a backup. */
 export interface AccountLook {

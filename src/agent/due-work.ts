@@ -2,8 +2,8 @@ import { crc32 } from "node:zlib";
 import { hourMs } from "../duration.ts";
 import { copyReport, type RepositoryFacts, type StreamDrills } from "../maintenance/overview/facts.ts";
 import type { RepositoryOverview, StreamOverview } from "../maintenance/overview/overview.ts";
-import { isInFuture } from "../repository/clock-tolerance.ts";
 import { keyOf } from "../repository/latest-entries.ts";
+import { isInFuture } from "../repository/times.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 import { isDue, type Schedule } from "./schedule.ts";
 

@@ -1,9 +1,12 @@
 import { type ErrorCode, isRelightError, RelightError } from "../errors.ts";
+import { resolveConnectionSettings } from "../jetstream/connection/resolve-connection-settings.ts";
+import { openSettingsSession } from "../jetstream/connection/settings-session.ts";
+import type { Session } from "../jetstream/session.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { Store } from "../repository/store/store.ts";
 import { shellCommand } from "../shell-command.ts";
 import type { AgentHost } from "./agent-host.ts";
-import type { RepositorySettings } from "./configuration/settings.ts";
+import { type AccountSettings, accountEnvironment, type RepositorySettings } from "./configuration/settings.ts";
 
 /** The catalogue's hints name flags, which the agent does not take. */
 const hints: Partial<Record<ErrorCode, (address: string) => string>> = {
@@ -28,4 +31,13 @@ export async function openConfigured(
     if (!isRelightError(error) || hint === undefined) throw error;
     throw new RelightError(error.code, error.message, { context: error.context, cause: error, hint });
   }
+}
+
+/**
+ * Reads contexts and credentials anew each time, as they may have changed. Throws what `resolveConnectionSettings` and
+ * `connect` throw.
+ */
+export async function openAccount({ connection }: AccountSettings, signal: AbortSignal): Promise<Session> {
+  const settings = resolveConnectionSettings({ ...connection, connectionName: "relight-agent" }, accountEnvironment());
+  return await openSettingsSession(settings, { signal });
 }

@@ -14,8 +14,7 @@ import { type AgentSettings, accountEnvironment, type RepositorySettings } from 
 import { openCopy } from "./copies.ts";
 import { plainMessage } from "./notifications/messages.ts";
 import { publishAlarms, reasonOf } from "./notifications/request.ts";
-import { openAccount } from "./open-account.ts";
-import { openConfigured } from "./open-repository.ts";
+import { openAccount, openConfigured } from "./open-repository.ts";
 
 /** Something that the configuration names, and what came of trying it. */
 export interface Tried {

@@ -1,7 +1,7 @@
 import { readdir, readFile, stat } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { RelightError } from "../errors.ts";
-import { isDirectory } from "../system/files/is-directory.ts";
+import { isDirectory } from "../system/files/make-directory.ts";
 import type { KeptFile } from "./pack-snapshot.ts";
 import type { StoredStream } from "./stored-stream.ts";
 

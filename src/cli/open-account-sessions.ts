@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { isRelightError, type RelightError } from "../errors.ts";
-import { resolveAccountSettings } from "../jetstream/connection/resolve-account-settings.ts";
 import { resolveConnectionSettings } from "../jetstream/connection/resolve-connection-settings.ts";
+import { resolveAccountSettings } from "../jetstream/connection/resolve-system-settings.ts";
 import { openSettingsSession } from "../jetstream/connection/settings-session.ts";
 import type { Session } from "../jetstream/session.ts";
 import { nameOfAccount } from "./open-cluster-session.ts";

@@ -4,15 +4,13 @@ import type { ClusterSession } from "../cluster/apply/cluster-session.ts";
 import { isRelightError, RelightError } from "../errors.ts";
 import { connect } from "../jetstream/connection/connect.ts";
 import type { ConnectionSettings } from "../jetstream/connection/connection-settings.ts";
-import { resolveAccountSettings } from "../jetstream/connection/resolve-account-settings.ts";
 import { resolveConnectionSettings } from "../jetstream/connection/resolve-connection-settings.ts";
-import { resolveSystemSettings } from "../jetstream/connection/resolve-system-settings.ts";
+import { resolveAccountSettings, resolveSystemSettings } from "../jetstream/connection/resolve-system-settings.ts";
 import { openSettingsSession } from "../jetstream/connection/settings-session.ts";
 import { orAnnouncedServers } from "../jetstream/connection/with-announced-servers.ts";
 import type { Session } from "../jetstream/session.ts";
-import { accountFlags } from "./options/account-options.ts";
+import { accountFlags, systemFlags } from "./options/account-options.ts";
 import { connectionFlags } from "./options/connection-options.ts";
-import { systemFlags } from "./options/system-options.ts";
 import { printMessage } from "./output/print-text.ts";
 import { reportDebts } from "./report-debts.ts";
 

@@ -9,7 +9,7 @@ import { type SelectFlags, selectionOf } from "./options/edit-options.ts";
 import { keyTable, objectTable } from "./output/message-lines.ts";
 import { printMessage } from "./output/print-text.ts";
 import { printWarnings, warningsOf } from "./output/stream-warnings.ts";
-import { terminalWidth } from "./output/terminal-width.ts";
+import { terminalWidth } from "./output/terminal-text.ts";
 import { writeEach, writeStdout } from "./output/write-stdout.ts";
 
 export interface MessageFlags extends SelectFlags {
@@ -122,7 +122,7 @@ async function eachMessage(
   visit: (message: ArchivedMessage) => boolean | Promise<boolean>,
 ): Promise<void> {
   const { copiedMessages } = await import("../archive/read/message-source.ts");
-  const { brokenObjectWarnings, objectListFor } = await import("../archive/read/broken-objects.ts");
+  const { brokenObjectWarnings, objectListFor } = await import("../archive/read/bucket-content.ts");
   // Whoever filters by subject or content does not expect whole objects.
   const {
     firstSequence: _first,

@@ -6,7 +6,7 @@ import type { LedgerChoice } from "../cluster/ledger/open-ledger.ts";
 import type { PlanStep } from "../cluster/plan/cluster-plan.ts";
 import { RelightError } from "../errors.ts";
 import { shellCommand } from "../shell-command.ts";
-import { addLedgerOptions } from "./options/ledger-options.ts";
+import { addLedgerOptions } from "./options/connection-options.ts";
 import { runCommand } from "./run-command.ts";
 
 /** The flags of every command that changes a Raft group. */

@@ -3,8 +3,7 @@ import { ExitCode } from "../errors.ts";
 import { countText, formatBytes } from "../text.ts";
 import { openBackupSources } from "./options/backup-sources.ts";
 import { operatorWords, type RecoveryFlags } from "./options/recovery-options.ts";
-import { printNotice } from "./output/print-notice.ts";
-import { printMessage, printText } from "./output/print-text.ts";
+import { printMessage, printNotice, printText } from "./output/print-text.ts";
 import { useColor } from "./output/use-color.ts";
 import { printJson, runCommand } from "./run-command.ts";
 

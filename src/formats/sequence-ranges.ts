@@ -1,6 +1,5 @@
 import { RelightError } from "../errors.ts";
 import { RangeCursor } from "./range-cursor.ts";
-import { maxUvarintBytes, writeUvarint } from "./uvarint.ts";
 
 /** Number of ranges between two entries of the sparse index that speeds up searches. */
 const runsPerMark = 256;
@@ -238,4 +237,19 @@ export class SequenceRanges implements Iterable<readonly [first: number, last: n
 
 function notAscending(first: number, last: number): RelightError {
   return new RelightError("INTERNAL", `the run ${first}-${last} does not follow the runs before it`);
+}
+
+/** Maximum size of a uvarint below 2^53. */
+const maxUvarintBytes = 8;
+
+/** Writes a whole number below 2^53 as an unsigned LEB128 varint at `at`; returns the offset after it. */
+function writeUvarint(bytes: Uint8Array, at: number, value: number): number {
+  let rest = value;
+  let to = at;
+  while (rest >= 128) {
+    bytes[to++] = (rest % 128) | 0x80;
+    rest = Math.floor(rest / 128);
+  }
+  bytes[to++] = rest;
+  return to;
 }

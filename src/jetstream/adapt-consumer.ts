@@ -1,4 +1,4 @@
-import { subjectsOverlap } from "../formats/subjects/subject-overlap.ts";
+import { subjectsOverlap } from "../formats/subjects/subject-pattern.ts";
 import type { AccountLimits, StreamConfig } from "./api-types.ts";
 import { unknownConsumerFields } from "./config-fields.ts";
 import { isAtLeast, type ServerVersion } from "./server-version.ts";

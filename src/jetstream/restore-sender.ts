@@ -6,8 +6,7 @@ import type { ApiErrorBody, StreamConfig, StreamInfo } from "./api-types.ts";
 import { hintFor } from "./error-hints.ts";
 import { permissionDenied, subscriptionError } from "./permission-denied.ts";
 import { Silence } from "./silence.ts";
-import { onRefusedPublish } from "./wire/on-refused-publish.ts";
-import type { Wire, WireMessage } from "./wire/wire.ts";
+import { onRefusedPublish, type Wire, type WireMessage } from "./wire/wire.ts";
 
 export interface RestoreProgress {
   /** Bytes that the server has acknowledged. */

@@ -3,8 +3,7 @@ import { BlockQueue, blockBytes } from "./block-queue.ts";
 import { ChunkQueue } from "./chunk-queue.ts";
 import { permissionDenied, subscriptionError } from "./permission-denied.ts";
 import { Silence } from "./silence.ts";
-import { onRefusedPublish } from "./wire/on-refused-publish.ts";
-import type { Wire, WireMessage } from "./wire/wire.ts";
+import { onRefusedPublish, type Wire, type WireMessage } from "./wire/wire.ts";
 
 export interface SnapshotProgress {
   readonly bytes: number;

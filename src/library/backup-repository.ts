@@ -1,5 +1,5 @@
 import type { ArchivedMessage } from "../archive/read/archived-message.ts";
-import { brokenObjectWarnings, objectListFor } from "../archive/read/broken-objects.ts";
+import { brokenObjectWarnings, objectListFor } from "../archive/read/bucket-content.ts";
 import { copiedMessages } from "../archive/read/message-source.ts";
 import { accountName } from "../backup/repository/account-name.ts";
 import { backupToRepository } from "../backup/repository/backup-to-repository.ts";

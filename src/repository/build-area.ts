@@ -1,6 +1,6 @@
 import type { EntryRows, Kernels } from "../formats/kernels/kernels.ts";
 import { SpareMemory } from "../jetstream/spare-memory.ts";
-import { copyBytes } from "../system/workers/copy-bytes.ts";
+import { copyBytes } from "../system/workers/shared-pipe.ts";
 
 /** Extra space for an entry's header and for the kernels. */
 const headBytes = 64;

@@ -1,5 +1,5 @@
 /** The worker that compresses segments. */
-import { copyBytes } from "../system/workers/copy-bytes.ts";
+import { copyBytes } from "../system/workers/shared-pipe.ts";
 import { serveOrders } from "../system/workers/worker-task.ts";
 import { compressNow } from "./compress-now.ts";
 import { freeMemory } from "./free-memory.ts";

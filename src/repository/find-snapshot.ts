@@ -1,6 +1,6 @@
-import { RelightError } from "../errors.ts";
+import { isRelightError, RelightError } from "../errors.ts";
 import type { Catalogue, SnapshotName } from "./catalogue.ts";
-import { timeIn } from "./moment.ts";
+import { timeIn } from "./times.ts";
 
 /**
  * `wanted`: "latest", the id of a snapshot or a unique part of it, or a time. A time means the last snapshot up to then.
@@ -37,4 +37,18 @@ function snapshotAt(all: readonly SnapshotName[], at: Date, isExact: boolean): S
     context: { snapshot },
     hint: `Name the snapshot by its id or its exact time. The last one up to then is ${last.id}.`,
   });
+}
+
+/** An attempt fails only if yet another snapshot is forgotten while it runs. */
+const attempts = 10;
+
+/** Runs `work`, and retries if a snapshot is forgotten between being listed and being read. */
+export async function retryIfForgotten<Result>(work: () => Promise<Result>): Promise<Result> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await work();
+    } catch (error) {
+      if (attempt === attempts || !isRelightError(error, "OBJECT_MISSING")) throw error;
+    }
+  }
 }

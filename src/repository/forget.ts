@@ -1,12 +1,12 @@
 import { readAhead } from "../in-parallel.ts";
 import type { Catalogue, SnapshotName } from "./catalogue.ts";
-import { isInFuture } from "./clock-tolerance.ts";
+import { retryIfForgotten } from "./find-snapshot.ts";
 import { heldSnapshots } from "./holds.ts";
 import { keyOf } from "./latest-entries.ts";
 import { readableSnapshots, readUndamaged } from "./read-snapshots.ts";
 import { isReleased, readReleases } from "./releases.ts";
-import { retryIfForgotten } from "./retry-if-forgotten.ts";
 import type { StreamEntry } from "./snapshot.ts";
+import { isInFuture } from "./times.ts";
 import { removeTruncatedObjects } from "./truncated-objects.ts";
 import { unreleasedLosses } from "./unreleased-losses.ts";
 

@@ -1,7 +1,7 @@
 import { RelightError } from "../errors.ts";
 import type { Catalogue } from "./catalogue.ts";
 import { findSnapshot } from "./find-snapshot.ts";
-import { timeIn } from "./moment.ts";
+import { timeIn } from "./times.ts";
 
 const prefix = "snapshots/hold-";
 

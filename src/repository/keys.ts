@@ -1,7 +1,8 @@
+import { createDecipheriv, scrypt } from "node:crypto";
 import { buffer } from "node:stream/consumers";
-import type { Encrypter } from "age-encryption";
+import { promisify } from "node:util";
+import type { Encrypter, Identity } from "age-encryption";
 import { RelightError } from "../errors.ts";
-import { passwordIdentity } from "./password-identity.ts";
 
 /** One age key. The public half encrypts; the secret half, `identity`, also decrypts. */
 export interface KeyPair {
@@ -136,4 +137,38 @@ export function keyKind(file: Uint8Array): "password" | "age key" | "nothing: no
   const begin = new TextDecoder().decode(file.subarray(0, 4096));
   if (!begin.startsWith(ageMagic)) return "nothing: not encrypted";
   return begin.includes("\n-> scrypt ") ? "password" : "age key";
+}
+
+const derive = promisify<string, Buffer, number, object, Buffer>(scrypt);
+/** A higher scrypt cost would take unreasonably long. */
+const mostRounds = 22;
+
+/**
+ * Opens an age file with a password. It uses Node's scrypt, which is several times faster than the age library's, and
+ * starts at once in another thread. `header` is the beginning of the file.
+ * Source: the age format, "The scrypt recipient type" (c2sp.org/age).
+ */
+function passwordIdentity(password: string, header: string): Identity {
+  const [line, salt = "", factor = ""] = /(?<=\n-> )scrypt (\S+) ([1-9]\d?)(?=\n)/.exec(header) ?? [];
+  const salted = Buffer.concat([Buffer.from("age-encryption.org/v1/scrypt"), Buffer.from(salt, "base64")]);
+  const rounds = 2 ** Number(factor);
+  const isUsable = line !== undefined && Number(factor) <= mostRounds;
+  const deriving = isUsable && derive(password, salted, 32, { N: rounds, r: 8, p: 1, maxmem: 256 * 8 * rounds });
+  // The error is thrown later, when the key is awaited.
+  if (deriving) deriving.catch(() => {});
+  return {
+    async unwrapFileKey(stanzas) {
+      const [stanza] = stanzas;
+      if (!deriving || stanza === undefined || stanzas.length > 1 || stanza.args.join(" ") !== line) return null;
+      const opening = createDecipheriv("chacha20-poly1305", await deriving, Buffer.alloc(12), { authTagLength: 16 });
+      opening.setAuthTag(stanza.body.subarray(-16));
+      const fileKey = opening.update(stanza.body.subarray(0, -16));
+      try {
+        opening.final();
+        return fileKey;
+      } catch {
+        return null;
+      }
+    },
+  };
 }

@@ -1,6 +1,6 @@
 import type { Catalogue } from "./catalogue.ts";
+import { retryIfForgotten } from "./find-snapshot.ts";
 import { readUndamaged } from "./read-snapshots.ts";
-import { retryIfForgotten } from "./retry-if-forgotten.ts";
 import type { Snapshot, StreamEntry } from "./snapshot.ts";
 
 /** How many of the newest snapshots are merged. Overlapping runs do not see each other's results. */

@@ -1,10 +1,10 @@
 import { isRelightError } from "../errors.ts";
 import { inParallel } from "../in-parallel.ts";
 import type { Catalogue, PackObject } from "./catalogue.ts";
-import { isInFuture } from "./clock-tolerance.ts";
 import { isNote, pendingPacks, readPruneNotes, writePruneNote } from "./prune-notes.ts";
 import { packsOf } from "./snapshot.ts";
 import type { StoredObject } from "./store/store.ts";
+import { isInFuture } from "./times.ts";
 import { removeTruncatedObjects } from "./truncated-objects.ts";
 
 export interface PruneOptions {

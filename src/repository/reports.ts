@@ -1,6 +1,6 @@
 import type { Catalogue } from "./catalogue.ts";
-import { isInFuture } from "./clock-tolerance.ts";
 import { snapshotId, timeOf } from "./snapshot.ts";
+import { isInFuture } from "./times.ts";
 
 /** A small JSON object about the repository or its streams, such as the result of a drill. It is written once. */
 export interface ReportName {

@@ -1,7 +1,7 @@
 import { countText } from "../text.ts";
 import type { Catalogue, SnapshotName, SnapshotOrder } from "./catalogue.ts";
-import { isInFuture } from "./clock-tolerance.ts";
 import { placeBetween } from "./misdated-snapshots.ts";
+import { isInFuture } from "./times.ts";
 
 /** Reads a server's clock. Returns undefined if no server tells it. */
 export type ServerClock = () => Promise<Date | undefined>;

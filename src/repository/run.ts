@@ -2,13 +2,13 @@ import { randomBytes } from "node:crypto";
 import { RelightError } from "../errors.ts";
 import { newestTime } from "../newest-time.ts";
 import type { Catalogue, PieceWriter } from "./catalogue.ts";
-import { isInFuture } from "./clock-tolerance.ts";
 import { keyOf, latestEntries } from "./latest-entries.ts";
 import { pendingPrefix, readPruneNotes } from "./prune-notes.ts";
 import { encodeProgress, type RunProgress, readProgress } from "./run-progress.ts";
 import { chooseRunTime, type RunTime, type ServerClock } from "./run-time.ts";
 import { packsOf, type Snapshot, type StreamEntry, snapshotId } from "./snapshot.ts";
 import { packsOfRecord, type StreamRecord } from "./stream-record.ts";
+import { isInFuture } from "./times.ts";
 import { removeTruncatedObjects } from "./truncated-objects.ts";
 
 /** The state of the repository at the start of a run. */

@@ -2,8 +2,7 @@ import type { EntryBatch } from "../formats/archive/archive-sink.ts";
 import type { Kernels } from "../formats/kernels/kernels.ts";
 import { SequenceRanges } from "../formats/sequence-ranges.ts";
 import { BuildArea, sizeOf } from "./build-area.ts";
-import type { KeyedHash } from "./keyed-hash.ts";
-import { lastMarks, marked } from "./message-mark.ts";
+import { type KeyedHash, lastMarks, marked } from "./keyed-hash.ts";
 import { OutlineBuilder } from "./segment-outline.ts";
 import type { MessageMark, Segment } from "./stream-record.ts";
 

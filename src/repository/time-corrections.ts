@@ -1,8 +1,8 @@
 import { newestTime } from "../newest-time.ts";
-import { isInFuture } from "./clock-tolerance.ts";
 import type { PiecePlace } from "./pack-writer.ts";
 import type { Snapshot } from "./snapshot.ts";
 import type { StreamRecord } from "./stream-record.ts";
+import { isInFuture } from "./times.ts";
 
 /** Gives another time to a snapshot that a wrong clock has dated. All times are RFC 3339. */
 export interface TimeCorrection {

@@ -1,7 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { isRelightError } from "../errors.ts";
 import type { Move, SnapshotName, SnapshotOrder } from "./catalogue.ts";
-import { isInFuture } from "./clock-tolerance.ts";
 import { placeByContent } from "./misdated-snapshots.ts";
 import { byPlace, type PiecePlace } from "./pack-writer.ts";
 import { isDamage } from "./read-snapshots.ts";
@@ -9,6 +8,7 @@ import { decodeSnapshot, type Snapshot, timeOf } from "./snapshot.ts";
 import type { Store } from "./store/store.ts";
 import { decodeRecord } from "./stream-record.ts";
 import { correctionOf, type TimeCorrection, TimeCorrections } from "./time-corrections.ts";
+import { isInFuture } from "./times.ts";
 
 export const correctionPrefix = "snapshots/clock-";
 

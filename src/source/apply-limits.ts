@@ -1,8 +1,7 @@
 import type { EntryBatch } from "../formats/archive/archive-sink.ts";
 import { SequenceRanges } from "../formats/sequence-ranges.ts";
 import type { StreamConfig } from "../jetstream/api-types.ts";
-import { limitOf } from "../jetstream/limit-of.ts";
-import { storedBytes } from "../jetstream/stored-bytes.ts";
+import { limitOf, storedBytes } from "../jetstream/limit-of.ts";
 
 /** A stream at a moment between two backups. */
 export interface BetweenBackups {

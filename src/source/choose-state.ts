@@ -1,9 +1,9 @@
 import { type Difference, readDifferences } from "../repository/differences.ts";
 import { findSnapshot } from "../repository/find-snapshot.ts";
 import { exactEntries, keyOf } from "../repository/latest-entries.ts";
-import { timeIn } from "../repository/moment.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { StreamEntry } from "../repository/snapshot.ts";
+import { timeIn } from "../repository/times.ts";
 
 /** A stream as it was at one moment. */
 export interface StreamState {

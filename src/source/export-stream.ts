@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { ArchiveFileWriter } from "../archive/archive-file-writer.ts";
 import { capturedState, longestState } from "../archive/captured-state.ts";
 import { archivedMessages } from "../archive/read/archived-message.ts";
-import { brokenObjectWarnings, objectListFor } from "../archive/read/broken-objects.ts";
+import { brokenObjectWarnings, objectListFor } from "../archive/read/bucket-content.ts";
 import { RelightError } from "../errors.ts";
 import type { EntryBatch } from "../formats/archive/archive-sink.ts";
 import { isoTime } from "../formats/directory/archive-facts.ts";
@@ -18,8 +18,7 @@ import {
   writeDurably,
 } from "../system/files/staged-directory.ts";
 import type { StreamState } from "./choose-state.ts";
-import type { ConsumerOutcome } from "./consumers-of-moment.ts";
-import { consumersOfMoment } from "./consumers-of-moment.ts";
+import { type ConsumerOutcome, consumersOfMoment } from "./consumers-of-moment.ts";
 import { restoreWarnings } from "./moment-warnings.ts";
 import { storedConsumers } from "./stored-consumers.ts";
 import { type LostMessages, StreamReader } from "./stream-reader.ts";

@@ -1,5 +1,10 @@
-import type { ByteRange, Store, StoredObject } from "../../src/repository/store/store.ts";
-import { objectExists, objectMissing } from "../../src/repository/store/store-errors.ts";
+import {
+  type ByteRange,
+  objectExists,
+  objectMissing,
+  type Store,
+  type StoredObject,
+} from "../../src/repository/store/store.ts";
 
 interface Stored {
   readonly bytes: Uint8Array;

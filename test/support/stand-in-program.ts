@@ -1,6 +1,6 @@
 import { chmod, mkdir, symlink, writeFile } from "node:fs/promises";
 import { delimiter, dirname, join } from "node:path";
-import { isExecutable } from "../../src/drill/servers/installed-servers.ts";
+import { isExecutable } from "../../src/drill/servers/find-server.ts";
 
 /** The text of a program that only answers `--version`, like a nats-server. */
 export function versionTeller(version: string): string {

@@ -1,8 +1,7 @@
 import { Cron } from "croner";
 import { requireDuration } from "../../duration.ts";
 import { parseListenAddress } from "../listen.ts";
-import { scalar } from "./kinds.ts";
-import { nearestName } from "./nearest-name.ts";
+import { nearestName, scalar } from "./kinds.ts";
 
 export const text = scalar("a text", { type: "string" }, (typed) => typed);
 

@@ -2,7 +2,7 @@ import { setImmediate } from "node:timers/promises";
 import { RelightError } from "../../errors.ts";
 import { permissionDenied } from "../../jetstream/permission-denied.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { onRefusedPublish } from "../../jetstream/wire/on-refused-publish.ts";
+import { onRefusedPublish } from "../../jetstream/wire/wire.ts";
 
 const answerMs = 10_000;
 

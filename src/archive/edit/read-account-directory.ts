@@ -3,7 +3,7 @@ import { basename, join } from "node:path";
 import { isRelightError, type RelightError } from "../../errors.ts";
 import { backupJsonName } from "../../formats/directory/backup-json.ts";
 import { configFileName } from "../../formats/directory/config-layout.ts";
-import { isDirectory } from "../../system/files/is-directory.ts";
+import { isDirectory } from "../../system/files/make-directory.ts";
 import { replacedTarget } from "../../system/files/staged-directory.ts";
 import { passedOverNotes, type ReadBackupOptions, readAccountBackup, type StoredStream } from "../read-backup.ts";
 import { isConfigurationLayout, readConfiguration } from "../read-configuration.ts";

@@ -1,5 +1,5 @@
 import { tmpdir } from "node:os";
-import { serverTime } from "../../jetstream/server-time.ts";
+import { serverTime } from "../../jetstream/server-times.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { readSuspects } from "../../repository/differences.ts";
 import { keyOf } from "../../repository/latest-entries.ts";

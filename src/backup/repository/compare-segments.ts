@@ -3,7 +3,7 @@ import { changedRuns, type Run } from "../../formats/compare-outlines.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { reuse } from "../../repository/build-area.ts";
-import { markOf } from "../../repository/message-mark.ts";
+import { markOf } from "../../repository/keyed-hash.ts";
 import { isDamage } from "../../repository/read-snapshots.ts";
 import { type CutSegment, SegmentCutter } from "../../repository/segment-cutter.ts";
 import { firstRowAfter, onlySequences, rowsOf, SegmentReader } from "../../repository/segment-reader.ts";

@@ -1,3 +1,4 @@
+import type { Wire } from "../../jetstream/wire/wire.ts";
 /** What a backup of one stream reports while it runs. */
 export type StreamBackupEvent =
   | {
@@ -12,3 +13,18 @@ export type StreamBackupEvent =
     }
   | { readonly kind: "started"; readonly stream: string; readonly messages: number; readonly bytes: number }
   | { readonly kind: "retry"; readonly stream: string; readonly attempt: number; readonly reason: string };
+
+/** Does work while a connection is being opened. Closes the connection if the work fails. */
+export async function whileConnecting<T>(connection: Promise<Wire>, run: () => Promise<T>): Promise<T> {
+  // Its error is handled by whoever uses the connection.
+  connection.catch(() => {});
+  try {
+    return await run();
+  } catch (error) {
+    await connection.then(
+      (made) => made.close(),
+      () => {},
+    );
+    throw error;
+  }
+}

@@ -6,10 +6,10 @@ import { formatManifest, type Manifest, manifestName } from "../../formats/direc
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { StagedDirectory, writeDurably } from "../../system/files/staged-directory.ts";
+import { whileConnecting } from "./backup-events.ts";
 import { describeBackup, restoreOrigins } from "./describe-backup.ts";
 import type { StreamMovement } from "./stream-movement.ts";
 import { type TakeOptions, takeProvenArchive } from "./take-proven-archive.ts";
-import { whileConnecting } from "./while-connecting.ts";
 
 export interface StreamBackupOptions extends Omit<TakeOptions, "connection" | "path" | "fileName"> {
   readonly directory: string;

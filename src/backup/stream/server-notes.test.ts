@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { parseServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
-import { serverNotes } from "./server-notes.ts";
+import { serverNotes } from "./describe-backup.ts";
 
 function notesOf(version: string, config: Partial<StreamConfig>): readonly string[] {
   const parsed = parseServerVersion(version);

@@ -6,12 +6,12 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { Wire } from "../../jetstream/wire/wire.ts";
+import { whileConnecting } from "./backup-events.ts";
 import { captureArchive, needsCapture } from "./capture-archive.ts";
 import { type BackupVerdict, judgeBackup } from "./judge-backup.ts";
 import { type ListedConsumers, lacksConsumers, listedConsumers, mustInsertConsumers } from "./listed-consumers.ts";
 import { type ReceivedArchive, type ReceiveOptions, receiveArchive } from "./receive-archive.ts";
 import { streamMovements } from "./stream-movement.ts";
-import { whileConnecting } from "./while-connecting.ts";
 
 export interface TakeOptions extends Omit<ReceiveOptions, "expectedBytes"> {
   /** Maximum number of attempts. Default 4. */

@@ -7,7 +7,7 @@ import { backupResultJson, configurationBackupJson } from "../../results/backup-
 import { summaryJson } from "../../results/summary-json.ts";
 import { countText, formatBytes } from "../../text.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
-import { parsePositive, parseSize } from "../options/size.ts";
+import { parsePositive, parseSize } from "../options/values.ts";
 import { backupReporter } from "../output/backup-report.ts";
 import { printMessage, printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";

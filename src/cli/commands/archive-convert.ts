@@ -14,7 +14,7 @@ import {
   salvageHelp,
   subjectRule,
 } from "../options/edit-options.ts";
-import { parsePositive } from "../options/size.ts";
+import { parsePositive } from "../options/values.ts";
 import { printConverted, printConvertedSummary } from "../output/converted-streams.ts";
 import { printEdit, readingProgress } from "../output/edit-report.ts";
 import { printMessage } from "../output/print-text.ts";

@@ -11,7 +11,7 @@ import {
   selectionOf,
   subjectRule,
 } from "../options/edit-options.ts";
-import { parsePositive } from "../options/size.ts";
+import { parsePositive } from "../options/values.ts";
 import { printEdit, readingProgress } from "../output/edit-report.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { salvageNotes } from "../output/salvage-lines.ts";

@@ -1,14 +1,16 @@
+import { readFile } from "node:fs/promises";
 import type { Command } from "commander";
-import { ExitCode } from "../../errors.ts";
+import { ExitCode, RelightError } from "../../errors.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { archiveOverviewJson } from "../../results/archive-json.ts";
+import { visibleText } from "../../visible-text.ts";
 import { readOneBackup } from "../open-one-backup.ts";
 import { renderOverview } from "../output/archive-overview.ts";
 import { readingProgress } from "../output/edit-report.ts";
-import { printText } from "../output/print-text.ts";
+import { printMessage, printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { writeEach } from "../output/write-stdout.ts";
-import { runCommand } from "../run-command.ts";
+import { printJson, runCommand } from "../run-command.ts";
 
 export function registerArchiveInfo(parent: Command): void {
   const command = parent
@@ -38,6 +40,34 @@ export function registerArchiveInfo(parent: Command): void {
         if (flags.json) await writeEach(archiveOverviewJson(source, config, overview));
         else
           printText(renderOverview({ ...stored, archive: source.archive }, config, overview, flags.subjects ?? false));
+        return ExitCode.ok;
+      });
+    });
+}
+
+export function registerArchiveLookup(parent: Command): void {
+  const command = parent
+    .command("lookup <keyfile> <values...>")
+    .summary("show the original names of an obfuscated backup")
+    .description("Looks up values of an obfuscated backup in its key file: names as a whole, subjects token by token.")
+    .option("--json", "one JSON document on stdout")
+    .addHelpText("after", "\nExamples:\n  relight archive lookup ./for-support.keys.json 0k3l9c2vq0h1s5ab\n")
+    .action(async (keyFile: string, values: readonly string[], flags: { json?: boolean }) => {
+      await runCommand(command, {}, async () => {
+        const { keyFileHint, Obfuscator } = await import("../../formats/edit/obfuscator.ts");
+        const { savedText } = await import("../../formats/json/read-edited-json.ts");
+        const bytes = await readFile(keyFile).catch((error: unknown) => {
+          throw new RelightError("BACKUP_NOT_FOUND", `the key file ${keyFile} cannot be read`, {
+            cause: error,
+            hint: keyFileHint,
+          });
+        });
+        const keys = Obfuscator.fromKeyFile(savedText(bytes, { name: keyFile, code: "BACKUP_INVALID" }), keyFile);
+        const found = values.map((value) => ({ value, original: keys.reveal(value) }));
+        if (flags.json) printJson(found);
+        else for (const { value, original } of found) process.stdout.write(`${visibleText(`${value}: ${original}`)}\n`);
+        const unknown = found.filter(({ value, original }) => value === original).map(({ value }) => value);
+        if (unknown.length > 0) printMessage(`not in ${keyFile}: ${unknown.join(", ")}\n`);
         return ExitCode.ok;
       });
     });

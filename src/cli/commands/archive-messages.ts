@@ -3,7 +3,7 @@ import type { MessageSource } from "../../archive/read/message-source.ts";
 import type { ExitCode } from "../../errors.ts";
 import { openOneBackup } from "../open-one-backup.ts";
 import { addSelectOptions, refuseEmptyRange, selectionOf } from "../options/edit-options.ts";
-import { parsePositive } from "../options/size.ts";
+import { parsePositive } from "../options/values.ts";
 import { messageDetails, messageLine } from "../output/message-lines.ts";
 import { printMessage } from "../output/print-text.ts";
 import {

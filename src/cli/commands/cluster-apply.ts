@@ -2,13 +2,11 @@ import type { Command } from "commander";
 import type { RecoveryOutcome } from "../../cluster/apply/recovery-request.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
-import { addAccountOptions } from "../options/account-options.ts";
+import { addAccountOptions, addSystemOptions } from "../options/account-options.ts";
 import { openBackupSources } from "../options/backup-sources.ts";
-import { addConnectionOptions } from "../options/connection-options.ts";
-import { durationOption } from "../options/duration.ts";
-import { addLedgerOptions } from "../options/ledger-options.ts";
+import { addConnectionOptions, addLedgerOptions } from "../options/connection-options.ts";
 import { addRecoveryOptions, operatorWords, type RecoveryFlags } from "../options/recovery-options.ts";
-import { addSystemOptions } from "../options/system-options.ts";
+import { durationOption } from "../options/values.ts";
 import { printMessage, printText } from "../output/print-text.ts";
 import { useColor } from "../output/use-color.ts";
 import { printJson, runCommand } from "../run-command.ts";
@@ -121,8 +119,7 @@ function validate({ dryRun, yes }: ApplyFlags): void {
 }
 
 async function printOutcome(outcome: RecoveryOutcome): Promise<void> {
-  const { renderRecovery } = await import("../output/recovery-report.ts");
-  const { withAccounts } = await import("../output/with-accounts.ts");
+  const { renderRecovery, withAccounts } = await import("../output/recovery-report.ts");
   printText(renderRecovery(outcome, useColor()));
   const missing = [...new Set(outcome.left.flatMap(({ account = [] }) => account))];
   if (missing.length > 0) printText(`Next: ${withAccounts(process.argv.slice(2), missing)}\n`);

@@ -1,9 +1,7 @@
 import type { Command } from "commander";
-import { addAccountOptions } from "../options/account-options.ts";
-import { addConnectionOptions } from "../options/connection-options.ts";
-import { addLedgerOptions } from "../options/ledger-options.ts";
+import { addAccountOptions, addSystemOptions } from "../options/account-options.ts";
+import { addConnectionOptions, addLedgerOptions } from "../options/connection-options.ts";
 import { addRecoveryOptions, type RecoveryFlags } from "../options/recovery-options.ts";
-import { addSystemOptions } from "../options/system-options.ts";
 import { showClusterPlan } from "../show-cluster-plan.ts";
 
 export function registerClusterPlan(parent: Command): void {

@@ -2,12 +2,9 @@ import type { Command } from "commander";
 import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import { ExitCode } from "../../errors.ts";
 import { clusterStatusJson } from "../../results/cluster-status-json.ts";
-import { addAccountOptions } from "../options/account-options.ts";
-import { addConnectionOptions } from "../options/connection-options.ts";
-import { addLedgerOptions } from "../options/ledger-options.ts";
-import { addSystemOptions } from "../options/system-options.ts";
-import { printNotice } from "../output/print-notice.ts";
-import { printMessage, printText } from "../output/print-text.ts";
+import { addAccountOptions, addSystemOptions } from "../options/account-options.ts";
+import { addConnectionOptions, addLedgerOptions } from "../options/connection-options.ts";
+import { printMessage, printNotice, printText } from "../output/print-text.ts";
 import { useColor } from "../output/use-color.ts";
 import { printJson, runCommand } from "../run-command.ts";
 

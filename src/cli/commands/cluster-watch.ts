@@ -3,14 +3,11 @@ import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import type { WatchEvent } from "../../cluster/watch/watch-request.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
 import { summaryJson } from "../../results/summary-json.ts";
-import { addAccountOptions } from "../options/account-options.ts";
+import { addAccountOptions, addSystemOptions } from "../options/account-options.ts";
 import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/backup-sources.ts";
-import { addConnectionOptions } from "../options/connection-options.ts";
-import { durationOption } from "../options/duration.ts";
-import { addLedgerOptions } from "../options/ledger-options.ts";
-import { addSystemOptions } from "../options/system-options.ts";
-import { printNotice } from "../output/print-notice.ts";
-import { printText } from "../output/print-text.ts";
+import { addConnectionOptions, addLedgerOptions } from "../options/connection-options.ts";
+import { durationOption } from "../options/values.ts";
+import { printNotice, printText } from "../output/print-text.ts";
 import { printJson, runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
 

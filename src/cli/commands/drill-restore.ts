@@ -3,7 +3,7 @@ import { formatSeconds } from "../../duration.ts";
 import { ExitCode } from "../../errors.ts";
 import { drillHistoryJson, restoreDrillJson } from "../../results/restore-drill-json.ts";
 import { groupDigits } from "../../text.ts";
-import { snapshotName, streamInRepository } from "../options/repository-names.ts";
+import { snapshotName, streamInRepository } from "../options/names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { printText } from "../output/print-text.ts";
 import { renderTable } from "../output/table.ts";

@@ -11,14 +11,13 @@ import { countText, formatBytes } from "../../text.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { addAccountOptions } from "../options/account-options.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
-import { durationOption } from "../options/duration.ts";
-import { streamToBackUp } from "../options/repository-names.ts";
+import { streamNames, streamToBackUp } from "../options/names.ts";
 import { addRepositoryOptions, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { streamNames } from "../options/stream-name.ts";
+import { durationOption } from "../options/values.ts";
 import { printBackupPlan } from "../output/backup-plan.ts";
 import { printMessage, printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
-import { printUnreleasedLosses } from "../output/unreleased-losses.ts";
+import { printUnreleasedLosses } from "../output/stream-entries.ts";
 import { printJson, runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
 

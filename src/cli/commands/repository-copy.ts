@@ -3,7 +3,7 @@ import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { copiedSnapshotJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { countText, formatBytes } from "../../text.ts";
-import { snapshotName } from "../options/repository-names.ts";
+import { snapshotName } from "../options/names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { addTargetOptions, openTarget, type TargetFlags } from "../options/target-options.ts";
 import { printText } from "../output/print-text.ts";

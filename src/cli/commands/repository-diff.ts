@@ -7,7 +7,7 @@ import { bucketEntryJson } from "../../results/message-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { countText } from "../../text.ts";
 import { visibleJson } from "../../visible-text.ts";
-import { snapshotName, streamInRepository } from "../options/repository-names.ts";
+import { snapshotName, streamInRepository } from "../options/names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { entryLine, messageLine } from "../output/message-lines.ts";
 import { printText } from "../output/print-text.ts";

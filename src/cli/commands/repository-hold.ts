@@ -1,12 +1,12 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
-import { timeIn } from "../../repository/moment.ts";
+import { timeIn } from "../../repository/times.ts";
 import { releaseJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { countText } from "../../text.ts";
 import { shownName } from "../../visible-text.ts";
-import { snapshotName } from "../options/repository-names.ts";
+import { snapshotName } from "../options/names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { printText } from "../output/print-text.ts";
 import { printJson, runCommand } from "../run-command.ts";

@@ -11,7 +11,7 @@ import {
   type RepositoryFlags,
   storeOf,
 } from "../options/repository-options.ts";
-import { collect } from "../options/size.ts";
+import { collect } from "../options/values.ts";
 import { printText } from "../output/print-text.ts";
 import { renderTable } from "../output/table.ts";
 import { printJson, runCommand } from "../run-command.ts";
@@ -142,7 +142,7 @@ export function registerKey(parent: Command): void {
   remove.action(async (id: string, flags: KeyFlags) => {
     await runCommand(remove, {}, async () => {
       const { dryRun = false } = flags;
-      const { refuseLosingKeys } = await import("../../repository/refuse-losing-keys.ts");
+      const { refuseLosingKeys } = await import("../../repository/key-ring.ts");
       const repository = await openRepository(flags);
       await refuseLosingKeys(repository);
       await repository.keyRing.remove(id, { dryRun });

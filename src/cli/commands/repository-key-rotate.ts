@@ -10,7 +10,7 @@ import {
   type RepositoryFlags,
   sameHolder,
 } from "../options/repository-options.ts";
-import { collect } from "../options/size.ts";
+import { collect } from "../options/values.ts";
 import { printText } from "../output/print-text.ts";
 import { printJson, runCommand } from "../run-command.ts";
 
@@ -51,7 +51,7 @@ export function registerKeyRotate(parent: Command): void {
         });
       }
       keyRing.checkReads();
-      const { refuseLosingKeys } = await import("../../repository/refuse-losing-keys.ts");
+      const { refuseLosingKeys } = await import("../../repository/key-ring.ts");
       await refuseLosingKeys(repository);
       const others = await keyRing.others();
       if (others.length > 0 && !flags.removeOthers && !dryRun) {

@@ -10,15 +10,13 @@ import { unreleasedLossJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { countText, formatBytes, groupDigits } from "../../text.ts";
-import { durationOption } from "../options/duration.ts";
-import { parseMoment, snapshotName } from "../options/repository-names.ts";
+import { parseMoment, snapshotName } from "../options/names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { parsePositive } from "../options/size.ts";
+import { durationOption, parsePositive } from "../options/values.ts";
 import { printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
-import { printEntries } from "../output/stream-entries.ts";
+import { printEntries, printUnreleasedLosses } from "../output/stream-entries.ts";
 import { renderTable } from "../output/table.ts";
-import { printUnreleasedLosses } from "../output/unreleased-losses.ts";
 import { printJson, runCommand } from "../run-command.ts";
 
 interface JsonFlags extends RepositoryFlags {

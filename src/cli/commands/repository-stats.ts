@@ -4,7 +4,7 @@ import type { RepositoryStats } from "../../maintenance/inspect/repository-stats
 import { summaryJson } from "../../results/summary-json.ts";
 import { countText, formatBytes, groupDigits } from "../../text.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { parsePositive } from "../options/size.ts";
+import { parsePositive } from "../options/values.ts";
 import { printText } from "../output/print-text.ts";
 import { renderSections } from "../output/stream-details.ts";
 import { renderTable } from "../output/table.ts";

@@ -2,11 +2,10 @@ import type { NatsConnection } from "@nats-io/nats-core";
 import type { Command } from "commander";
 import type { ClusterSession } from "../../cluster/apply/cluster-session.ts";
 import { RelightError } from "../../errors.ts";
-import { addAccountOptions } from "../options/account-options.ts";
+import { addAccountOptions, addSystemOptions } from "../options/account-options.ts";
 import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/backup-sources.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
-import { streamNames } from "../options/stream-name.ts";
-import { addSystemOptions } from "../options/system-options.ts";
+import { streamNames } from "../options/names.ts";
 import { addChangeOutputOptions, type ChangeFlags, runChange } from "../run-change.ts";
 import { tool } from "../version.ts";
 

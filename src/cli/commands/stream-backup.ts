@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 import { summaryJson } from "../../results/summary-json.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
-import { parseSize } from "../options/size.ts";
-import { streamName } from "../options/stream-name.ts";
+import { streamName } from "../options/names.ts";
+import { parseSize } from "../options/values.ts";
 import { backupExitCode, backupReporter, renderBackup } from "../output/backup-report.ts";
 import { printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";

@@ -1,13 +1,12 @@
 import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { readOnlyStore } from "../../repository/store/read-only-store.ts";
+import { readOnlyStore } from "../../repository/store/guarded-store.ts";
 import type { AccessFiles } from "../../web/server/access/access-settings.ts";
 import type { Servers } from "../../web/server/changes/servers.ts";
-import { accountFlags, addAccountOptions } from "../options/account-options.ts";
+import { accountFlags, addAccountOptions, addSystemOptions, systemFlags } from "../options/account-options.ts";
 import { addConnectionOptions, connectionFlags } from "../options/connection-options.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { addSystemOptions, systemFlags } from "../options/system-options.ts";
 import { printText } from "../output/print-text.ts";
 import { runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
@@ -42,7 +41,7 @@ export function registerWeb(parent: Command): void {
       const { WebPage } = await import("../../web/server/web-page.ts");
       const { listenAddress, servePage } = await import("../../web/server/serve-page.ts");
       const { readAccess, refuseOpenDoor } = await import("../../web/server/access/access-settings.ts");
-      const { connectionWords, optionWords } = await import("../../web/server/option-words.ts");
+      const { connectionWords, optionWords } = await import("../../web/server/agent-servers.ts");
       const [listen, access] = [listenAddress(flags.listen), await readAccess(flags)];
       refuseOpenDoor(listen.host, access);
       const repository = await openRepository(flags, { wrap: readOnlyStore });

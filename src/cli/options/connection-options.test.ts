@@ -6,7 +6,7 @@ import {
   resolveConnectionSettings,
 } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { addConnectionOptions, connectionFlags } from "./connection-options.ts";
-import { durationOption } from "./duration.ts";
+import { durationOption } from "./values.ts";
 
 /** The flags that are set after `relight stream ls <words>`, with the options on the program or on the last command. */
 function flagsOf(words: readonly string[], on: "program" | "command" = "command"): Partial<ConnectionFlags> {

@@ -6,7 +6,7 @@ import type { EditSpec } from "../../formats/edit/run-edit.ts";
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import type { SubjectRule } from "../../formats/subjects/subject-map.ts";
 import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
-import { parsePositive } from "./size.ts";
+import { parsePositive } from "./values.ts";
 
 /** The flags of conversions and restores that cut a stream. */
 export interface CutFlags {

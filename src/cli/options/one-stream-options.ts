@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { RestoreWishes } from "../../restore/plan/restore-plan.ts";
-import { streamName } from "./stream-name.ts";
+import { streamName } from "./names.ts";
 
 /** The flags of a restore that are for one stream. */
 export interface OneStreamFlags {

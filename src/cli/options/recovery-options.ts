@@ -2,7 +2,7 @@ import { type Command, Option } from "commander";
 import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import type { OperatorWords } from "../../cluster/plan/plan-request.ts";
 import { addRepositorySource, type BackupSourceFlags } from "./backup-sources.ts";
-import { streamNames } from "./stream-name.ts";
+import { streamNames } from "./names.ts";
 
 /** The flags of `cluster plan` and `cluster apply`: what only the operator knows or decides. */
 export interface RecoveryFlags extends BackupSourceFlags {

@@ -8,7 +8,7 @@ import type { Repository } from "../../repository/repository.ts";
 import type { Store } from "../../repository/store/store.ts";
 import { fileSystemError } from "../../system/files/file-system-error.ts";
 import { askSecret } from "../ask-secret.ts";
-import { collect, parseRate } from "./size.ts";
+import { collect, parseRate } from "./values.ts";
 
 export interface RepositoryFlags {
   readonly repository?: string | undefined;

@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
 import type { IfExists, RestoreWishes } from "../../restore/plan/restore-plan.ts";
 import { addCutOptions, type CutFlags, cutSpec, isEmpty } from "./edit-options.ts";
-import { collect, parsePositive } from "./size.ts";
+import { collect, parsePositive } from "./values.ts";
 
 /** The flags that every restore has. */
 export interface RestoreFlags extends CutFlags {

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { Repository } from "../../repository/repository.ts";
 import { openRepository, type RepositoryFlags } from "./repository-options.ts";
-import { collect } from "./size.ts";
+import { collect } from "./values.ts";
 
 export interface TargetFlags {
   readonly to: string;

@@ -6,7 +6,7 @@ import { summaryJson } from "../../results/summary-json.ts";
 import { countText, groupDigits } from "../../text.ts";
 import { printJson } from "../run-command.ts";
 import { printText } from "./print-text.ts";
-import { printUnreleasedLosses } from "./unreleased-losses.ts";
+import { printUnreleasedLosses } from "./stream-entries.ts";
 
 interface Named {
   readonly account: string;

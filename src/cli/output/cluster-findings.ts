@@ -2,7 +2,6 @@ import type { Examination } from "../../cluster/doctor/examine.ts";
 import type { Finding, Severity } from "../../cluster/doctor/finding.ts";
 import type { BlindSpot } from "../../cluster/state/blind-spots.ts";
 import { countText } from "../../text.ts";
-import { notSeenLines } from "./not-seen-lines.ts";
 import { readableTimes } from "./step-names.ts";
 import { paint } from "./use-color.ts";
 
@@ -44,4 +43,9 @@ function renderFinding({ id, severity, title, evidence, cure }: Finding, color: 
     ...(rest > 0 ? [`    and ${rest} more (--json has all)`] : []),
     `  Hint: ${cure}`,
   ];
+}
+
+/** A line for each thing that could not be seen, with its hint. */
+export function notSeenLines(spots: readonly BlindSpot[]): readonly string[] {
+  return spots.map(({ what, cure, detail }) => `Not seen: ${what}${detail ? ` (${detail})` : ""}. To see it, ${cure}.`);
 }

@@ -2,10 +2,9 @@ import type { ClusterPlan, Outlook, PlanStep, StepState } from "../../cluster/pl
 import type { BlindSpot } from "../../cluster/state/blind-spots.ts";
 import { formatSeconds } from "../../duration.ts";
 import { shortNameList } from "../../text.ts";
-import { decisionLines } from "./decision-flags.ts";
-import { notSeenLines } from "./not-seen-lines.ts";
+import { notSeenLines } from "./cluster-findings.ts";
 import { largeGroup, StepGroups } from "./step-groups.ts";
-import { readableTimes, stepName, targetOf, verbOf } from "./step-names.ts";
+import { decisionLines, readableTimes, stepName, targetOf, verbOf } from "./step-names.ts";
 import { paint } from "./use-color.ts";
 
 /** A step shows this many blockers and lines of evidence; --json has all. */

@@ -5,12 +5,11 @@ import { isKnown, knownOr } from "../../cluster/state/known.ts";
 import type { Light } from "../../cluster/state/light.ts";
 import { formatSeconds } from "../../duration.ts";
 import { countText, formatBytes, groupDigits, nameList } from "../../text.ts";
+import { notSeenLines } from "./cluster-findings.ts";
 import type { Column } from "./fit-columns.ts";
-import { notSeenLines } from "./not-seen-lines.ts";
-import { shortIds } from "./short-ids.ts";
 import { readableTimes } from "./step-names.ts";
 import { renderTable } from "./table.ts";
-import { terminalWidth } from "./terminal-width.ts";
+import { terminalWidth } from "./terminal-text.ts";
 import { paint } from "./use-color.ts";
 
 export interface StatusView {
@@ -199,4 +198,9 @@ function markedTable(columns: readonly Column[], rows: readonly MarkedRow[], vie
 
 function markOf(light: Light, { color }: StatusView): string {
   return paint(colors[light], lightMarks[light].padEnd(markWidth), color);
+}
+
+/** Shortens the ids of servers without a name to the 8 characters that their logs show too. */
+function shortIds(text: string): string {
+  return text.replace(/\b(N[A-Z2-7]{7})[A-Z2-7]{48}\b/g, "$1");
 }

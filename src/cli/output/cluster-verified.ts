@@ -11,7 +11,7 @@ import {
 import type { VerifiedCluster } from "../../cluster/verify/verify-cluster.ts";
 import { formatSeconds } from "../../duration.ts";
 import { countText, groupDigits } from "../../text.ts";
-import { notSeenLines } from "./not-seen-lines.ts";
+import { notSeenLines } from "./cluster-findings.ts";
 import { paint } from "./use-color.ts";
 
 export interface VerifiedView {

@@ -1,8 +1,7 @@
 import type { DrillEvent, DrillReport, DrillStep, LostReplica } from "../../drill/cluster/drill-report.ts";
 import { formatSeconds } from "../../duration.ts";
 import { countText, formatBytes, groupDigits, nameList } from "../../text.ts";
-import { Chapters } from "./chapters.ts";
-import { comparisonLines } from "./comparison-lines.ts";
+import { Chapters, comparisonLines } from "./chapters.ts";
 
 /** Prints a drill while it runs. */
 export class DrillPrinter {

@@ -1,5 +1,5 @@
-import { terminalText } from "./terminal-text.ts";
-import { terminalWidth } from "./terminal-width.ts";
+import type { Notice } from "../../cluster/status/probe-request.ts";
+import { terminalText, terminalWidth } from "./terminal-text.ts";
 
 /** Writes text to stdout, wrapped at words on a terminal. */
 export function printText(text: string): void {
@@ -9,4 +9,9 @@ export function printText(text: string): void {
 /** Writes text to stderr, wrapped at words on a terminal. */
 export function printMessage(text: string): void {
   process.stderr.write(terminalText(text, terminalWidth(process.stderr)));
+}
+
+export function printNotice({ text, hint }: Notice): void {
+  printMessage(`relight: ${text}\n`);
+  if (hint !== undefined) printMessage(`   hint: ${hint}\n`);
 }

@@ -3,8 +3,7 @@ import { isLasting } from "../../cluster/watch/proposal-signature.ts";
 import type { Proposal } from "../../cluster/watch/watch-request.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { shortTextList } from "../../text.ts";
-import { decisionFlags } from "./decision-flags.ts";
-import { readableTimes, stepName } from "./step-names.ts";
+import { decisionFlags, readableTimes, stepName } from "./step-names.ts";
 
 /** A proposal shows this many steps, blockers and reasons; `cluster plan` has all. */
 const shownLines = 5;

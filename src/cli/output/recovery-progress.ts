@@ -4,8 +4,7 @@ import { formatSeconds } from "../../duration.ts";
 import { countText, formatBytes } from "../../text.ts";
 import { visibleText } from "../../visible-text.ts";
 import { readableTimes, stepName } from "./step-names.ts";
-import { terminalText } from "./terminal-text.ts";
-import { terminalWidth } from "./terminal-width.ts";
+import { terminalText, terminalWidth } from "./terminal-text.ts";
 
 const shownSteps = 8;
 /** Elections after a step take less than this, and are not worth a line in a log. */

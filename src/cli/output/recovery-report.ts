@@ -1,9 +1,9 @@
 import { type RecoveryOutcome, warningMark } from "../../cluster/apply/recovery-request.ts";
 import { recoveryPlaces } from "../../cluster/ledger/recovery-places.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { timeText } from "../../text.ts";
-import { decisionLines } from "./decision-flags.ts";
-import { readableTimes, targetOf } from "./step-names.ts";
+import { decisionLines, readableTimes, targetOf } from "./step-names.ts";
 import { paint } from "./use-color.ts";
 
 const marks = {
@@ -66,4 +66,19 @@ function blockerCodes({ left, plan }: RecoveryOutcome): ReadonlySet<string> {
       ...blockers.map(({ code }) => code),
     ]),
   );
+}
+
+/**
+ * The command that was typed (`words`, without "relight") with credentials of further accounts added. A `--release
+ * ACCOUNT/*` of those accounts is removed, as their streams can be seen now.
+ */
+export function withAccounts(words: readonly string[], accounts: readonly string[]): string {
+  const released = new Set(accounts.map((account) => `${account}/*`));
+  const kept = words.filter((word, index) => {
+    if (released.has(word)) return false;
+    const next = words.slice(index + 1).find((one) => !released.has(one));
+    return word !== "--release" || (next !== undefined && !next.startsWith("--"));
+  });
+  const added = accounts.map((account) => `--account-context <context of account ${account}>`);
+  return [shellCommand`relight ${{ typed: kept }}`, ...added].join(" ");
 }

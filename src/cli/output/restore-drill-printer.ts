@@ -1,8 +1,7 @@
 import { formatSeconds } from "../../duration.ts";
 import type { RestoreDrillEvent, RestoreDrillReport } from "../../maintenance/overview/restore-drill-report.ts";
 import { countText, formatBytes, groupDigits } from "../../text.ts";
-import { Chapters } from "./chapters.ts";
-import { comparisonLines } from "./comparison-lines.ts";
+import { Chapters, comparisonLines } from "./chapters.ts";
 
 /** Prints a restore drill while it runs. */
 export class RestoreDrillPrinter {

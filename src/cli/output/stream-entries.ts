@@ -1,9 +1,11 @@
 import { ExitCode } from "../../errors.ts";
-import { unreleasedLosses } from "../../repository/unreleased-losses.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
+import { type UnreleasedLoss, unreleasedLosses } from "../../repository/unreleased-losses.ts";
 import { unreleasedLossJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
+import { shellCommand } from "../../shell-command.ts";
 import type { StreamState } from "../../source/choose-state.ts";
-import { groupDigits } from "../../text.ts";
+import { countText, groupDigits, timeText } from "../../text.ts";
 import { printJson } from "../run-command.ts";
 import { printMessage, printText } from "./print-text.ts";
 import { renderTable } from "./table.ts";
@@ -35,4 +37,20 @@ export function printEntries(command: "show" | "ls", states: readonly StreamStat
     printMessage("warning: these numbers are those of each stream's backup, not those of the time that you named\n");
   }
   return ExitCode.ok;
+}
+
+const mostShown = 10;
+
+/** Reminds of losses that earlier backups have found. `repository`: the value of `-r`. */
+export function printUnreleasedLosses(losses: readonly UnreleasedLoss[], repository: string | undefined): void {
+  const [first] = losses;
+  if (first === undefined) return;
+  for (const one of losses.slice(0, mostShown)) {
+    const times = one.backups.length > 1 ? ` (${one.backups.length} losses in all)` : "";
+    const what = one.isGone ? "vanished" : "lost data";
+    printText(`LOSS    ${keyOf(one)} ${what} after ${timeText(one.backups[0])}${times}\n`);
+  }
+  if (losses.length > mostShown) printText(`        and ${countText(losses.length - mostShown, "more stream")}\n`);
+  const command = shellCommand`relight release ${keyOf(first)} --dry-run -r ${repository || undefined}`;
+  printText(`A loss is reported until you release it. See what is kept, and how to restore it:\n  ${command}\n`);
 }

@@ -1,3 +1,4 @@
+import type { WriteStream } from "node:tty";
 import { visibleLines, visibleText } from "../../visible-text.ts";
 import { ownColor } from "./use-color.ts";
 import { wrapText } from "./wrap-text.ts";
@@ -21,4 +22,9 @@ export function terminalText(text: string, width = Number.POSITIVE_INFINITY): st
     betweenColors(text, visibleLines, (code) => `\x1b[${code}m`),
     width,
   );
+}
+
+/** The columns of the terminal that a stream writes to; infinite for pipes and files, as their text is not wrapped. */
+export function terminalWidth(stream: Partial<Pick<WriteStream, "isTTY" | "columns">> = process.stdout): number {
+  return stream.isTTY && stream.columns ? stream.columns : Number.POSITIVE_INFINITY;
 }

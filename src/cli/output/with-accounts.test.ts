@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { withAccounts } from "./with-accounts.ts";
+import { withAccounts } from "./recovery-report.ts";
 
 describe("the command to be run next", () => {
   it("repeats what was typed, adds the missing accounts, and hides secrets", () => {

@@ -4,7 +4,7 @@ import { withUnarchived } from "../../archive/unarchived-consumers.ts";
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { isDirectory } from "../../system/files/is-directory.ts";
+import { isDirectory } from "../../system/files/make-directory.ts";
 import { settingsOf } from "../observe/describe-stream.ts";
 import type { BackedUpConsumer, UsableBackup } from "../plan/plan-request.ts";
 import { findInRepository, type RepositoryBackup } from "./find-in-repository.ts";

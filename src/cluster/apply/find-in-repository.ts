@@ -1,5 +1,5 @@
 import { splitAccountName } from "../../backup/repository/account-name.ts";
-import { isAmong } from "../../jetstream/created-time.ts";
+import { isAmong } from "../../jetstream/server-times.ts";
 import { keyOf, latestEntries } from "../../repository/latest-entries.ts";
 import { isDamage } from "../../repository/read-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";

@@ -1,4 +1,4 @@
-import { isAmong } from "../../jetstream/created-time.ts";
+import { isAmong } from "../../jetstream/server-times.ts";
 import type { StreamCounters } from "../state/cluster-state.ts";
 import type { PendingRestore } from "../state/ledger.ts";
 import { isBackupOf, isSameHistory, reusesSequences } from "../state/stream-identity.ts";

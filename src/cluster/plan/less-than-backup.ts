@@ -1,4 +1,4 @@
-import { isAmong } from "../../jetstream/created-time.ts";
+import { isAmong } from "../../jetstream/server-times.ts";
 import { timeText } from "../../text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { ObservedStream } from "../state/cluster-state.ts";

@@ -1,4 +1,4 @@
-import { isAmong } from "../../jetstream/created-time.ts";
+import { isAmong } from "../../jetstream/server-times.ts";
 import {
   acceptStream,
   type Ledger,

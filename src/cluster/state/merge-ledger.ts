@@ -1,5 +1,5 @@
-import { isAmong } from "../../jetstream/created-time.ts";
 import { keepsUp } from "../../jetstream/keeps-up.ts";
+import { isAmong } from "../../jetstream/server-times.ts";
 import type {
   ClusterState,
   ObservedConsumer,

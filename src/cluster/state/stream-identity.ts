@@ -1,4 +1,4 @@
-import { isAmong, sameMomentMs } from "../../jetstream/created-time.ts";
+import { isAmong, sameMomentMs } from "../../jetstream/server-times.ts";
 import type { ObservedStream, StreamCounters } from "./cluster-state.ts";
 import { knownOr } from "./known.ts";
 import type { LedgerHistory, LedgerStream } from "./ledger.ts";

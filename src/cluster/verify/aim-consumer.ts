@@ -1,8 +1,7 @@
 import { nuid } from "@nats-io/nats-core";
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
-import { verifyConsumerDescription } from "../../jetstream/capture/own-consumers.ts";
-import { readerConfig } from "../../jetstream/capture/reader-config.ts";
+import { readerConfig, verifyConsumerDescription } from "../../jetstream/capture/own-consumers.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 
 /** The server removes a consumer that was unused for this long. So none is left behind if this process dies. */

@@ -1,7 +1,6 @@
 import { createHash, hash } from "node:crypto";
 import { createInbox, type Msg } from "@nats-io/nats-core";
-import { type Delivery, parseDelivery } from "../../jetstream/capture/delivery.ts";
-import { type RawMessage, rawMessage } from "../../jetstream/capture/raw-message.ts";
+import { type Delivery, parseDelivery, type RawMessage, rawMessage } from "../../jetstream/capture/raw-message.ts";
 import type { AimedConsumer } from "./aim-consumer.ts";
 import { Listening, type ListeningOptions } from "./listening.ts";
 import type { Fetched } from "./replica-access.ts";

@@ -1,7 +1,7 @@
 import type { Msg, NatsConnection } from "@nats-io/nats-core";
 import { permissionDenied } from "../../jetstream/permission-denied.ts";
 import { Silence } from "../../jetstream/silence.ts";
-import { onRefusedPublish } from "../../jetstream/wire/on-refused-publish.ts";
+import { onRefusedPublish } from "../../jetstream/wire/wire.ts";
 import type { Fetched } from "./replica-access.ts";
 
 export interface ListeningOptions {

@@ -12,9 +12,8 @@ import type { StreamComparison } from "../../maintenance/overview/restore-drill-
 import { compareContent, readContent, unreadable } from "../compare-content.ts";
 import { LocalCluster } from "../servers/local-cluster.ts";
 import type { DrillEvent, DrillReport, DrillStep, LostReplica } from "./drill-report.ts";
-import { openDrillSessions } from "./drill-sessions.ts";
 import { drillStreams, publish } from "./drill-streams.ts";
-import { prepareDrill, secondsSince } from "./prepare-drill.ts";
+import { openDrillSessions, prepareDrill, secondsSince } from "./prepare-drill.ts";
 import { recoverDrill } from "./recover-drill.ts";
 
 export interface DrillOptions {

@@ -1,12 +1,16 @@
+import type { NatsConnection } from "@nats-io/nats-core";
 import { backupAccount } from "../../backup/account/backup-account.ts";
 import { mergeLedgerFile } from "../../cluster/ledger/ledger-file.ts";
 import { readClusterState } from "../../cluster/observe/read-cluster-state.ts";
 import { RelightError } from "../../errors.ts";
+import { connect } from "../../jetstream/connection/connect.ts";
+import { resolveConnectionSettings } from "../../jetstream/connection/resolve-connection-settings.ts";
+import { openSettingsSession } from "../../jetstream/connection/settings-session.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import type { Session } from "../../jetstream/session.ts";
 import { readContent, type StreamContent } from "../compare-content.ts";
 import type { LocalCluster } from "../servers/local-cluster.ts";
 import type { DrillEvent } from "./drill-report.ts";
-import type { DrillSessions } from "./drill-sessions.ts";
 import { type DrillStream, homesOf, loadStream } from "./drill-streams.ts";
 
 /** The streams before the loss: their content and their servers. */
@@ -92,3 +96,23 @@ async function remember(
 }
 
 export const secondsSince = (start: number): number => (performance.now() - start) / 1_000;
+
+/** The connections to the drill's cluster. */
+export interface DrillSessions extends AsyncDisposable {
+  readonly session: Session;
+  readonly system: NatsConnection;
+}
+
+/** Connects to the given servers as the ordinary user and as the system user. Ignores the environment. */
+export async function openDrillSessions(urls: readonly string[], signal: AbortSignal): Promise<DrillSessions> {
+  const environment = {};
+  const server = urls.join(",");
+  await using opening = new AsyncDisposableStack();
+  const settings = resolveConnectionSettings({ server, context: false }, environment);
+  const session = opening.use(await openSettingsSession(settings, { environment, signal }));
+  const asSystem = resolveConnectionSettings({ server, context: false, user: "sys", password: "sys" }, environment);
+  const system = await connect(asSystem, { environment, signal });
+  opening.defer(() => system.close());
+  const resources = opening.move();
+  return { session, system, [Symbol.asyncDispose]: () => resources.disposeAsync() };
+}

@@ -3,7 +3,7 @@ import { recoverCluster } from "../../cluster/apply/recover-cluster.ts";
 import { noWords } from "../../cluster/plan/plan-request.ts";
 import type { Probe } from "../../cluster/state/cluster-state.ts";
 import type { DrillStep } from "./drill-report.ts";
-import type { DrillSessions } from "./drill-sessions.ts";
+import type { DrillSessions } from "./prepare-drill.ts";
 
 /** The input of the drill's recovery. */
 export interface DrillRecovery {

@@ -1,10 +1,12 @@
-import { join } from "node:path";
+import { access, constants } from "node:fs/promises";
+import { delimiter, join } from "node:path";
 import { RelightError } from "../../errors.ts";
-import { installedServers, isExecutable } from "./installed-servers.ts";
+import { goSource } from "./fetch-from-go.ts";
+import { pypiSource } from "./fetch-from-pypi.ts";
+import { releaseSource } from "./fetch-from-release.ts";
 import { serverVersionOf } from "./run-program.ts";
 import { addToCache, cachedServer, serverCache } from "./server-cache.ts";
 import { binaryName, inScratch, type ServerSource } from "./server-source.ts";
-import { serverSources } from "./server-sources.ts";
 import { exactVersion, isVersion, versionFits } from "./server-versions.ts";
 
 export interface FoundServer {
@@ -134,4 +136,45 @@ function offers(sources: readonly ServerSource[], exact: string, wanted: string 
       .map((version) => ({ source, version })),
   );
   return [...sources.map((source) => ({ source, version: exact })), ...older];
+}
+
+interface InstalledServer {
+  readonly from: "NATS_SERVER" | "PATH";
+  readonly path: string;
+}
+
+/** The path in $NATS_SERVER, whether it exists or not, and every server on PATH. */
+async function installedServers(env: NodeJS.ProcessEnv): Promise<readonly InstalledServer[]> {
+  const found: InstalledServer[] = env.NATS_SERVER ? [{ from: "NATS_SERVER", path: env.NATS_SERVER }] : [];
+  for (const directory of new Set((env.PATH ?? "").split(delimiter).filter(Boolean))) {
+    const path = join(directory, binaryName);
+    if (await isExecutable(path)) found.push({ from: "PATH", path });
+  }
+  return found;
+}
+
+export async function isExecutable(path: string): Promise<boolean> {
+  try {
+    await access(path, constants.X_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Official releases come first, then builds from source, then builds of others. */
+const allSources: readonly ServerSource[] = [releaseSource, goSource, pypiSource];
+
+/** The sources that $RELIGHT_SERVER_SOURCES names ("go,pypi"), in that order. Default: all. */
+function serverSources(env: NodeJS.ProcessEnv): readonly ServerSource[] {
+  const names = env.RELIGHT_SERVER_SOURCES?.split(",").map((name) => name.trim());
+  if (!names?.some(Boolean)) return allSources;
+  return names.map((name) => {
+    const source = allSources.find((one) => one.name === name);
+    if (source) return source;
+    const known = allSources.map((one) => one.name).join(", ");
+    throw new RelightError("USAGE", `RELIGHT_SERVER_SOURCES names "${name}", which is not a source of nats-server`, {
+      hint: `Use these names, separated by commas: ${known}.`,
+    });
+  });
 }

@@ -5,10 +5,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RelightError } from "../../errors.ts";
 import { findServer } from "./find-server.ts";
-import { pauseProcess } from "./pause-process.ts";
-import { readPortsFile } from "./ports-file.ts";
-import { serverVersionOf } from "./run-program.ts";
-import { type ServerConfig, type ServerPorts, serverConfigText } from "./server-config.ts";
+import { pauseProcess, serverVersionOf } from "./run-program.ts";
+import { readPortsFile, type ServerConfig, type ServerPorts, serverConfigText } from "./server-config.ts";
 import { guardServer } from "./server-guard.ts";
 
 export interface LocalServerOptions extends ServerConfig {

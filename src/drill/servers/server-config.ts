@@ -1,3 +1,5 @@
+import { readdir, readFile } from "node:fs/promises";
+import { join } from "node:path";
 /** The configuration of a local server. The defaults suit tests and drills. */
 export interface ServerConfig {
   /** Default: a name that the server chooses. */
@@ -167,4 +169,27 @@ function clusterText({ name, port, routes, unadvertised }: ClusterConfig): strin
   // `no_advertise` hides the address only from clients. The other nodes get one where nobody listens.
   const hidden = unadvertised ? `, no_advertise: true, cluster_advertise: "127.0.0.1:9"` : "";
   return `cluster { name: ${value(name)}, listen: ${onLoopback(port)}, routes: ${JSON.stringify(urls)}${hidden} }`;
+}
+
+/**
+ * Reads the ports of a server. nats-server writes the file when JetStream has recovered and it listens; until then the
+ * result is undefined. Source: nats-server `server/server.go` (`PortsInfo`, `logPorts`).
+ */
+export async function readPortsFile(directory: string): Promise<ServerPorts | undefined> {
+  const name = (await readdir(directory)).find((entry) => entry.endsWith(".ports"));
+  if (name === undefined) return undefined;
+  try {
+    const file = JSON.parse(await readFile(join(directory, name), "utf8")) as Readonly<Record<string, string[]>>;
+    const client = portOf(file.nats);
+    return client === 0 ? undefined : { client, webSocket: portOf(file.websocket), monitor: portOf(file.monitoring) };
+  } catch (error) {
+    if (error instanceof SyntaxError) return undefined; // not yet written completely
+    throw error;
+  }
+}
+
+/** 0 when the server does not listen for this protocol. */
+function portOf(urls: readonly string[] | undefined): number {
+  const [url] = urls ?? [];
+  return url === undefined ? 0 : Number(new URL(url).port);
 }

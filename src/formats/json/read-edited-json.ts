@@ -1,6 +1,38 @@
 import { type ErrorCode, RelightError } from "../../errors.ts";
-import { decodeText } from "./decode-text.ts";
 import { JsonFault, type ParsedJson, parseJson } from "./parse-json.ts";
+
+type DecodedText =
+  | { readonly kind: "text"; readonly text: string }
+  /** It cannot be decoded without guessing. */
+  | { readonly kind: "fault"; readonly line: number; readonly reason: string; readonly hint: string };
+
+/**
+ * Decodes a JSON document as editors save it: UTF-8 or UTF-16, with or without a byte-order mark. Its first character
+ * is ASCII, so a zero byte beside it reveals UTF-16. For any other encoding it returns the line and what to do.
+ */
+export function decodeText(bytes: Uint8Array): DecodedText {
+  const [first, second] = bytes;
+  if (first === 0xff && second === 0xfe) return decode(bytes.subarray(2), "utf-16le");
+  if (first === 0xfe && second === 0xff) return decode(bytes.subarray(2), "utf-16be");
+  if (first !== 0 && second === 0) return decode(bytes, "utf-16le");
+  if (first === 0 && second !== 0) return decode(bytes, "utf-16be");
+  return decode(bytes, "utf-8");
+}
+
+function decode(bytes: Uint8Array, encoding: string): DecodedText {
+  try {
+    return { kind: "text", text: new TextDecoder(encoding, { fatal: true }).decode(bytes) };
+  } catch {
+    const readable = new TextDecoder(encoding).decode(bytes);
+    const line = readable.slice(0, readable.indexOf("\ufffd")).split("\n").length;
+    return {
+      kind: "fault",
+      line,
+      reason: "it is not UTF-8, but probably in an older code page (Windows-1252, ISO 8859-1)",
+      hint: "Open it in an editor, check that the text is right, and save it as UTF-8.",
+    };
+  }
+}
 
 export interface EditedJsonOptions {
   /** Name of the file in messages. */

@@ -2,8 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
 import { SubjectMap, type SubjectRule } from "./subject-map.ts";
-import { subjectsOverlap } from "./subject-overlap.ts";
-import { SubjectPattern } from "./subject-pattern.ts";
+import { SubjectPattern, subjectsOverlap } from "./subject-pattern.ts";
 
 /** A map of rules written as `from -> to`. */
 function mapOf(...rules: readonly string[]): SubjectMap {

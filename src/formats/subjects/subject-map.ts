@@ -1,5 +1,4 @@
-import { subjectsOverlap } from "./subject-overlap.ts";
-import { SubjectPattern } from "./subject-pattern.ts";
+import { SubjectPattern, subjectsOverlap } from "./subject-pattern.ts";
 
 /**
  * A rule: subjects that match `from` are renamed to `to`, where `{{wildcard(2)}}` or `$2` stands for the second

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { subjectsOverlap } from "./subject-overlap.ts";
+import { subjectsOverlap } from "./subject-pattern.ts";
 
 describe("two subject patterns", () => {
   const overlapping = [

@@ -1,3 +1,4 @@
+import type { ConsumerConfig, StreamConfig } from "../api-types.ts";
 /** Marks the consumers of backups that read message by message. */
 export const captureConsumerDescription = "reads the stream for a backup by relight";
 
@@ -10,3 +11,27 @@ export const verifyConsumerDescription = "reads one replica of the stream for re
  */
 export const isOwnConsumer = ({ description }: { readonly [key: string]: unknown }): boolean =>
   description === captureConsumerDescription || description === verifyConsumerDescription;
+
+interface ReaderOptions {
+  /** The first sequence to read. */
+  readonly from: number;
+  /** The server removes the consumer when it was unused for this long, or sooner if the stream demands that. */
+  readonly inactiveNs: number;
+}
+
+/** The settings that all of Relight's short-lived consumers share. They suit every limit of a stream. Pure. */
+export function readerConfig(
+  limits: StreamConfig["consumer_limits"],
+  { from, inactiveNs }: ReaderOptions,
+): ConsumerConfig {
+  return {
+    ...(from > 1 ? { deliver_policy: "by_start_sequence", opt_start_seq: from } : { deliver_policy: "all" }),
+    ack_policy: "none",
+    // Otherwise the server fills in the limit of the stream or the account, and refuses that without acknowledgements.
+    max_ack_pending: -1,
+    replay_policy: "instant",
+    inactive_threshold: Math.min(inactiveNs, limits?.inactive_threshold || inactiveNs),
+    mem_storage: true,
+    num_replicas: 1,
+  };
+}

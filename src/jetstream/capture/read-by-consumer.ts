@@ -4,14 +4,11 @@ import type { Deliveries } from "../../formats/kernels/kernels.ts";
 import type { ConsumerInfo } from "../api-types.ts";
 import { permissionDenied } from "../permission-denied.ts";
 import { Silence } from "../silence.ts";
-import { DeliveryScanner } from "../wire/delivery-scanner.ts";
-import { onRefusedPublish } from "../wire/on-refused-publish.ts";
-import type { Wire, WireMessage } from "../wire/wire.ts";
+import { DeliveryScanner } from "../wire/protocol-reader.ts";
+import { onRefusedPublish, type Wire, type WireMessage } from "../wire/wire.ts";
 import type { CaptureEnd, CaptureRange } from "./capture-sink.ts";
-import { parseDelivery } from "./delivery.ts";
-import { captureConsumerDescription } from "./own-consumers.ts";
-import { headerOf, rawMessage } from "./raw-message.ts";
-import { readerConfig } from "./reader-config.ts";
+import { captureConsumerDescription, readerConfig } from "./own-consumers.ts";
+import { headerOf, parseDelivery, rawMessage } from "./raw-message.ts";
 
 /** How often an idle server sends a heartbeat. */
 const heartbeatNs = 500_000_000;

@@ -2,7 +2,7 @@ import { createInbox, type Msg } from "@nats-io/nats-core";
 import type { RelightError } from "../../errors.ts";
 import { permissionDenied } from "../permission-denied.ts";
 import { Silence } from "../silence.ts";
-import { onRefusedPublish } from "../wire/on-refused-publish.ts";
+import { onRefusedPublish } from "../wire/wire.ts";
 import type { CaptureEnd, CaptureRange } from "./capture-sink.ts";
 import { directGetAnswer } from "./direct-get-answer.ts";
 import { rawMessage } from "./raw-message.ts";

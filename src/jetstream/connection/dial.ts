@@ -15,7 +15,6 @@ import type { Dialling } from "./dialling.ts";
 import type { LoadedTls } from "./load-tls.ts";
 import { isWebSocket, type ServerAddress } from "./server-url.ts";
 import { destroyingSockets } from "./stray-sockets.ts";
-import { takingTurns } from "./transport-turns.ts";
 
 /**
  * Connects to one server. Throws the errors of the NATS client.
@@ -136,4 +135,27 @@ function clientAddress(server: ServerAddress): string {
 function isCertificateProblem(error: unknown): boolean {
   const code = (error as { readonly code?: unknown } | undefined)?.code;
   return typeof code === "string" && /CERT|SELF_SIGNED|UNABLE_TO_VERIFY|ERR_TLS/.test(code);
+}
+
+type TransportKind = "tcp" | "websocket";
+
+let current: TransportKind = "tcp";
+const running = new Set<Promise<unknown>>();
+
+/**
+ * Runs `dial` while no connection of another kind is being made. The NATS client keeps the kind of transport for new
+ * connections in one global variable, so parallel attempts of two kinds would disturb each other.
+ *
+ * This also affects reconnects: a process that uses both kinds should not rely on them.
+ */
+async function takingTurns<T>(kind: TransportKind, dial: () => Promise<T>): Promise<T> {
+  while (kind !== current && running.size > 0) await Promise.allSettled(running);
+  current = kind;
+  const promise = dial();
+  running.add(promise);
+  try {
+    return await promise;
+  } finally {
+    running.delete(promise);
+  }
 }

@@ -1,6 +1,6 @@
 import { RelightError } from "../../errors.ts";
 import { inParallel } from "../../in-parallel.ts";
-import { markOf } from "../../repository/message-mark.ts";
+import { markOf } from "../../repository/keyed-hash.ts";
 import type { PiecePlace } from "../../repository/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Run } from "../../repository/run.ts";

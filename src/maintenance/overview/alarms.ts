@@ -1,13 +1,12 @@
 import { spanText } from "../../duration.ts";
 import { newestTime } from "../../newest-time.ts";
-import { ageOf, isInFuture } from "../../repository/clock-tolerance.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import { type Targets, targetFinder } from "../../repository/targets.ts";
+import { ageOf, isInFuture } from "../../repository/times.ts";
 import { timeText } from "../../text.ts";
 import type { Alarm, AlarmChanges, RaisedAlarm } from "./alarm.ts";
-import { contentAlarms } from "./content-alarms.ts";
 import type { RepositoryFacts } from "./facts.ts";
-import { historyAlarms } from "./history-alarms.ts";
+import { contentAlarms, historyAlarms } from "./history-alarms.ts";
 import { streamsWithoutBackup } from "./new-streams.ts";
 import type { RepositoryOverview, StreamOverview } from "./overview.ts";
 import { upkeepAlarms } from "./upkeep-alarms.ts";

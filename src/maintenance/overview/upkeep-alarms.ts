@@ -1,6 +1,6 @@
 import { spanText } from "../../duration.ts";
-import { ageOf } from "../../repository/clock-tolerance.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
+import { ageOf } from "../../repository/times.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { countText, shortNameList, timeText } from "../../text.ts";
 import type { Alarm } from "./alarm.ts";

@@ -6,8 +6,7 @@ import { fileSystemError } from "../../system/files/file-system-error.ts";
 import { makeDirectory } from "../../system/files/make-directory.ts";
 import { syncDirectory, writeDurably } from "../../system/files/staged-directory.ts";
 import { gatherPaced, type Pace, pacedParts } from "./paced-bytes.ts";
-import type { ByteRange, Store, StoredObject } from "./store.ts";
-import { objectExists, objectMissing } from "./store-errors.ts";
+import { type ByteRange, objectExists, objectMissing, type Store, type StoredObject } from "./store.ts";
 
 /** The suffix of a file that is being written. Listings skip such files. */
 const partial = ".partial";

@@ -1,5 +1,20 @@
-import { changedStore } from "./changed-store.ts";
+import { RelightError } from "../../errors.ts";
 import type { Store } from "./store.ts";
+
+/** Wraps a store and overrides the given methods. */
+export function changedStore(store: Store, methods: Partial<Store>): Store {
+  const { renewLocks } = store;
+  return {
+    address: store.address,
+    list: (prefix) => store.list(prefix),
+    get: (name, range, pace) => store.get(name, range, pace),
+    put: (name, bytes, pace) => store.put(name, bytes, pace),
+    delete: (name) => store.delete(name),
+    ...(renewLocks && { renewLocks: (isNeeded, now) => renewLocks.call(store, isNeeded, now) }),
+    now: () => store.now(),
+    ...methods,
+  };
+}
 
 /** A store that waits for `permit` before it writes or deletes an object. If that throws, nothing is changed. */
 export function guardedStore(store: Store, permit: (name: string) => Promise<void>): Store {
@@ -13,4 +28,12 @@ export function guardedStore(store: Store, permit: (name: string) => Promise<voi
       await store.delete(name);
     },
   });
+}
+
+/** Wraps a store so that it never writes. It uses the local clock, because reading a store's clock takes a write. */
+export function readOnlyStore(store: Store): Store {
+  const refuse = async (name: string): Promise<never> => {
+    throw new RelightError("STORE_DENIED", `${store.address}/${name} cannot be changed: this command only reads`);
+  };
+  return { ...guardedStore(store, refuse), now: async () => new Date() };
 }

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { changedStore } from "./changed-store.ts";
+import { changedStore } from "./guarded-store.ts";
 import type { Pace } from "./paced-bytes.ts";
 import type { Store } from "./store.ts";
 

@@ -7,8 +7,7 @@ import { inParallel } from "../../in-parallel.ts";
 import { gatherPaced, type Pace, pacedParts } from "./paced-bytes.ts";
 import { isTransient, NotS3, otherRegion, storeError, TruncatedBody } from "./s3-errors.ts";
 import { lockObject, lockOfBucket } from "./s3-locks.ts";
-import type { ByteRange, Store, StoredObject } from "./store.ts";
-import { objectExists, objectMissing } from "./store-errors.ts";
+import { type ByteRange, objectExists, objectMissing, type Store, type StoredObject } from "./store.ts";
 
 export interface S3Options {
   /** The URL of a server other than Amazon's, such as "http://127.0.0.1:9000". */

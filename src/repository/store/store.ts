@@ -1,3 +1,4 @@
+import { RelightError } from "../../errors.ts";
 import type { Pace } from "./paced-bytes.ts";
 
 export interface StoredObject {
@@ -37,3 +38,9 @@ export interface Store {
   /** Reads the store's clock, which decides the age of objects. */
   now(): Promise<Date>;
 }
+
+export const objectMissing = ({ address }: Store, name: string): RelightError =>
+  new RelightError("OBJECT_MISSING", `${address} has no object ${name}`, { context: { name } });
+
+export const objectExists = ({ address }: Store, name: string): RelightError =>
+  new RelightError("OBJECT_EXISTS", `${address} has an object ${name} already`, { context: { name } });

@@ -1,9 +1,9 @@
 import { isRelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
-import { isAmong } from "../../jetstream/created-time.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
+import { isAmong } from "../../jetstream/server-times.ts";
 import type { Debt, LastMessage, StoodBefore } from "./debt.ts";
 
 export type DebtState = "stands" | "missing" | "half-made";

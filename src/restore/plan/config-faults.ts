@@ -1,6 +1,5 @@
 import { configWords } from "../../formats/directory/config-values.ts";
-import { subjectsOverlap } from "../../formats/subjects/subject-overlap.ts";
-import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
+import { SubjectPattern, subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { appliesTo, type ConfigFault, type ConfigRule, type FindConfig } from "./config-rule.ts";

@@ -1,4 +1,4 @@
-import { subjectsOverlap } from "../../formats/subjects/subject-overlap.ts";
+import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { filterStreamConfig } from "../../jetstream/config-fields.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";

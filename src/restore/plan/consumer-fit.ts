@@ -1,7 +1,6 @@
 // Servers check a consumer against its stream only when they create it. A stream that was changed since then can have
 // consumers that make its whole restore fail. Source: nats-server server/consumer.go (`addConsumerWithAssignment`).
-import { subjectsOverlap } from "../../formats/subjects/subject-overlap.ts";
-import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
+import { SubjectPattern, subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { isAtLeast } from "../../jetstream/server-version.ts";
 import { limitsFor } from "./account-limits.ts";

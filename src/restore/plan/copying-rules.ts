@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { subjectsOverlap } from "../../formats/subjects/subject-overlap.ts";
+import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import type { StreamConfig, StreamSource } from "../../jetstream/api-types.ts";
 import type { ConfigRule } from "./config-rule.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { subjectsOverlap } from "../../formats/subjects/subject-overlap.ts";
+import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { overlapCandidates } from "./overlap-candidates.ts";
 

@@ -1,5 +1,5 @@
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
-import { subjectsOverlap } from "../../formats/subjects/subject-overlap.ts";
+import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
 import { filterStreamConfig } from "../../jetstream/config-fields.ts";

@@ -1,8 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { createInbox, type MsgHdrs, type NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
-import { parseAck } from "../../jetstream/go-quoted.ts";
-import { permissionDenied, refusedSubject } from "../../jetstream/permission-denied.ts";
+import { parseAck, permissionDenied, refusedSubject } from "../../jetstream/permission-denied.ts";
 import { Silence } from "../../jetstream/silence.ts";
 import { fieldOf } from "./acted-upon-headers.ts";
 

@@ -6,8 +6,7 @@ import { isSafetyName, safetyName } from "../../archive/safety-name.ts";
 import { RelightError } from "../../errors.ts";
 import { backupJsonName } from "../../formats/directory/backup-json.ts";
 import { fileSystemError } from "../../system/files/file-system-error.ts";
-import { isDirectory } from "../../system/files/is-directory.ts";
-import { makeDirectory } from "../../system/files/make-directory.ts";
+import { isDirectory, makeDirectory } from "../../system/files/make-directory.ts";
 import { syncDirectory } from "../../system/files/staged-directory.ts";
 
 export interface SafetyPlaceOptions {

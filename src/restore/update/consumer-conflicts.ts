@@ -1,4 +1,4 @@
-import { subjectsOverlap } from "../../formats/subjects/subject-overlap.ts";
+import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import type { ConsumerConfig, StreamConfig } from "../../jetstream/api-types.ts";
 import { shellCommand } from "../../shell-command.ts";
 import type { Refusal } from "../plan/restore-plan.ts";

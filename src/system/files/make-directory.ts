@@ -1,6 +1,5 @@
-import { mkdir } from "node:fs/promises";
+import { mkdir, stat } from "node:fs/promises";
 import { dirname } from "node:path";
-import { isDirectory } from "./is-directory.ts";
 
 /**
  * Creates a directory and its missing parents, accessible to the owner only. Node's recursive `mkdir` never ends where
@@ -18,4 +17,9 @@ export async function makeDirectory(path: string): Promise<void> {
       if (again.code !== "EEXIST") throw again;
     });
   }
+}
+
+/** Also false if the path does not exist or cannot be read: opening it later gives the reason. */
+export async function isDirectory(path: string): Promise<boolean> {
+  return (await stat(path).catch(() => undefined))?.isDirectory() ?? false;
 }

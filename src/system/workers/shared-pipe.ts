@@ -1,5 +1,3 @@
-import { copyBytes } from "./copy-bytes.ts";
-
 /** Memory through which one thread passes bytes to another. */
 export interface SharedPipe {
   /** 32-bit integers, indexed by {@link Control}, then the number of bytes in each slot. */
@@ -177,4 +175,12 @@ export class PipeReader extends PipeSide {
   break(): void {
     this.set(Control.reader, State.broken, Control.emptied);
   }
+}
+
+/**
+ * Copies between shared and other memory. `TypedArray.set` copies word by word, in case another thread writes;
+ * `Buffer.copy` uses an ordinary memory copy, which is some three times as fast.
+ */
+export function copyBytes(from: Uint8Array, to: Uint8Array, at = 0): void {
+  Buffer.prototype.copy.call(from, to, at);
 }

@@ -1,10 +1,10 @@
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
-import { openAccount } from "../../agent/open-account.ts";
 import { openCluster } from "../../agent/open-cluster.ts";
+import { openAccount } from "../../agent/open-repository.ts";
 import type { RepositoryView } from "../../agent/repository-view.ts";
 import { RelightError } from "../../errors.ts";
+import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
 import type { Servers } from "./changes/servers.ts";
-import { connectionWords, optionWords } from "./option-words.ts";
 
 /** The servers of an agent's configuration. */
 export function agentServers(settings: AgentSettings, view: RepositoryView, tool: string): Servers {
@@ -33,3 +33,19 @@ export function agentServers(settings: AgentSettings, view: RepositoryView, tool
       to === "cluster" ? clusterWords() : connectionWords(find(to.account)?.connection ?? {}),
   };
 }
+
+type Values = Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>;
+
+/** Options as they are typed: { s3Endpoint: "https://..." } becomes --s3-endpoint https://... */
+export function optionWords(values: Values): readonly string[] {
+  return Object.entries(values).flatMap(([name, value]) => {
+    const option = name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+    if (value === undefined) return [];
+    if (typeof value === "boolean") return [`--${value ? "" : "no-"}${option}`];
+    return [value].flat().flatMap((one) => [`--${option}`, String(one)]);
+  });
+}
+
+/** Those of a connection. A user without a password is a token, which is as secret. */
+export const connectionWords = ({ user, ...flags }: ConnectionFlags): readonly string[] =>
+  optionWords({ ...flags, ...(flags.password === undefined ? { token: user ?? flags.token } : { user }) });

@@ -1,6 +1,6 @@
 import { RelightError } from "../../errors.ts";
 import { isStreamName } from "../../formats/directory/backup-json.ts";
-import { timeIn } from "../../repository/moment.ts";
+import { timeIn } from "../../repository/times.ts";
 import type { Change } from "./access/access-settings.ts";
 import type { ClusterDocument, JobDocument, RestorePlanDocument, RestoreRequest } from "./api.ts";
 import type { Route } from "./http/routes.ts";

@@ -3,9 +3,9 @@ import type { RelightError } from "../../errors.ts";
 import { newestTime } from "../../newest-time.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { OverviewDocument, SessionDocument } from "./api.ts";
+import { PastDrills } from "./documents/drills-document.ts";
 import { overviewDocument } from "./documents/overview-document.ts";
-import { PastAlarms } from "./documents/past-alarms.ts";
-import { PastDrills } from "./documents/past-drills.ts";
+import { PastAlarms } from "./documents/stream-document.ts";
 import { StreamHistories } from "./stream-histories.ts";
 
 /** Requests that come together read the repository once. */

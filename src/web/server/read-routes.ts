@@ -1,7 +1,7 @@
 import { signatureOf } from "../../drill/restore/sign-report.ts";
 import { RelightError } from "../../errors.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
-import { timeIn } from "../../repository/moment.ts";
+import { timeIn } from "../../repository/times.ts";
 import type {
   DrillDocument,
   DrillsDocument,

@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
-import { TroubleNote } from "./parts/trouble-note.tsx";
+import { TroubleNote } from "./parts/pending.tsx";
 import { ask } from "./server.ts";
-import { useAction } from "./use-action.ts";
+import { useAction } from "./use-document.ts";
 
 export function SignIn() {
   const [user, setUser] = useState("");

@@ -42,3 +42,27 @@ export function useDocument<Document>(path: string, turn = changes.value): Loade
   if (loaded?.path !== path) return { isLoading: true };
   return { document: loaded.document, trouble: loaded.trouble, isLoading: loaded.turn !== turn };
 }
+
+interface Action {
+  readonly isRunning: boolean;
+  /** Why the last attempt failed. */
+  readonly trouble: Trouble | undefined;
+  readonly run: (work: () => Promise<void>) => Promise<void>;
+}
+
+/** Something that a person starts, once at a time. */
+export function useAction(): Action {
+  const [state, setState] = useState<Omit<Action, "run">>({ isRunning: false, trouble: undefined });
+  return {
+    ...state,
+    async run(work) {
+      if (state.isRunning) return;
+      setState({ isRunning: true, trouble: undefined });
+      const trouble = await work().then(
+        () => undefined,
+        (error: Trouble) => error,
+      );
+      setState({ isRunning: false, trouble });
+    },
+  };
+}

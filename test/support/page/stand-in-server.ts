@@ -4,8 +4,7 @@ import type { AddressInfo } from "node:net";
 import { pageFile } from "../../../src/web/page-files.ts";
 import type { ErrorDocument } from "../../../src/web/server/api.ts";
 import { EventHub } from "../../../src/web/server/http/event-hub.ts";
-import { readJson } from "../../../src/web/server/http/read-json.ts";
-import { respond } from "../../../src/web/server/http/respond.ts";
+import { readJson, respond } from "../../../src/web/server/http/respond.ts";
 
 /** Documents by method and path below /api/: "GET overview". A Refusal is an error with its status. */
 export type Answers = Readonly<Record<string, object>>;

@@ -1,6 +1,10 @@
 import type { ArchivedMessage } from "../../../archive/read/archived-message.ts";
-import { brokenObjectWarnings } from "../../../archive/read/broken-objects.ts";
-import { type BucketKind, bucketKind, objectDescription } from "../../../archive/read/bucket-content.ts";
+import {
+  type BucketKind,
+  brokenObjectWarnings,
+  bucketKind,
+  objectDescription,
+} from "../../../archive/read/bucket-content.ts";
 import { copiedMessages } from "../../../archive/read/message-source.ts";
 import { readKeys, readObjects } from "../../../archive/read/read-bucket.ts";
 import { isoTime } from "../../../formats/directory/archive-facts.ts";

@@ -1,14 +1,14 @@
-import { dayMs } from "../../../duration.ts";
+import { dayMs, hourMs } from "../../../duration.ts";
 import type { RelightError } from "../../../errors.ts";
 import type { AlarmKind, RaisedAlarm } from "../../../maintenance/overview/alarm.ts";
 import { alarmChanges, alarmsOf } from "../../../maintenance/overview/alarms.ts";
 import type { RepositoryFacts } from "../../../maintenance/overview/facts.ts";
 import { streamsWithoutBackup } from "../../../maintenance/overview/new-streams.ts";
 import { overviewOf, type StreamOverview } from "../../../maintenance/overview/overview.ts";
+import { newestTime } from "../../../newest-time.ts";
 import { keyOf } from "../../../repository/latest-entries.ts";
 import type { AlarmRow, BackupPoint, OverviewDocument, PageState, SessionDocument, StreamRow } from "../api.ts";
 import { headline } from "./headline.ts";
-import { judgedFacts } from "./judged-facts.ts";
 
 /** Worst first: what is lost already, then what could be, then what is only due. */
 const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly note: string }>> = {
@@ -125,4 +125,21 @@ function trendOf(points: readonly BackupPoint[], times: readonly string[]): read
     while ((points[next]?.at ?? "~") <= time) next++;
     return points[next - 1]?.messages ?? [];
   });
+}
+
+/** Without an agent there are no targets. Most backups are then made every day. */
+const usualLossMs = 25 * hourMs;
+
+/** The facts, with targets for a repository that no agent works on. Pure. */
+function judgedFacts(facts: RepositoryFacts): RepositoryFacts {
+  const { streams, newest } = facts;
+  if (newest.targets || streams.length === 0) return facts;
+  const accounts = [...new Set(streams.map(({ account }) => account))];
+  const at = newestTime(streams.map(({ takenAt }) => takenAt));
+  const content = {
+    accounts: accounts.map((name) => ({ label: `account ${name}`, name })),
+    ...{ streams: null, exclude: [], loseAtMostMs: usualLossMs, backWithinMs: null, exceptions: [] },
+    ...{ verifiedWithinMs: null, provenWithinMs: null },
+  };
+  return { ...facts, newest: { ...newest, targets: { at, content } } };
 }

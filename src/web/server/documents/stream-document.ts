@@ -1,12 +1,16 @@
 import { bucketKind } from "../../../archive/read/bucket-content.ts";
 import type { PastDrillReport } from "../../../drill/restore/sign-report.ts";
 import { spanText } from "../../../duration.ts";
+import { inParallel } from "../../../in-parallel.ts";
+import type { RaisedAlarm } from "../../../maintenance/overview/alarm.ts";
+import { type AgentReports, readIntactReport } from "../../../maintenance/overview/facts.ts";
 import { keyOf } from "../../../repository/latest-entries.ts";
+import { listReports } from "../../../repository/reports.ts";
+import type { Repository } from "../../../repository/repository.ts";
 import type { Unexpected } from "../../../repository/snapshot.ts";
 import type { StreamRecord } from "../../../repository/stream-record.ts";
 import { countText } from "../../../text.ts";
 import type { BackupPoint, StreamDocument, StreamEvent, StreamRow } from "../api.ts";
-import type { PastAlarm } from "./past-alarms.ts";
 
 export interface StreamSource {
   readonly row: StreamRow;
@@ -85,4 +89,37 @@ function removalsIn(points: readonly BackupPoint[], config: StreamRecord["config
     const text = `${countText(removed, "message")} removed since the backup before`;
     return [{ at, kind: isPurge ? "purge" : "deleted", text }];
   });
+}
+
+/** Timelines do not show the alarms of older reports. */
+const mostReports = 500;
+
+interface PastAlarm extends RaisedAlarm {
+  /** RFC 3339; undefined: the alarm is still open. */
+  readonly endedAt?: string;
+}
+
+/** The alarms that have ended. Each report is read once. */
+export class PastAlarms {
+  readonly #repository: Repository;
+  #known = new Map<string, readonly PastAlarm[]>();
+
+  constructor(repository: Repository) {
+    this.#repository = repository;
+  }
+
+  /** Throws what the repository throws. */
+  async list(): Promise<readonly PastAlarm[]> {
+    const reports = (await listReports(this.#repository, "alarms")).slice(-mostReports);
+    const found = new Map<string, readonly PastAlarm[]>();
+    await inParallel(reports, 16, async (report) => {
+      const read = async (): Promise<readonly PastAlarm[]> => {
+        const content = await readIntactReport<AgentReports["alarms"]>(this.#repository, report);
+        return content?.ended.map((alarm) => ({ ...alarm, endedAt: report.time.toISOString() })) ?? [];
+      };
+      found.set(report.id, this.#known.get(report.id) ?? (await read()));
+    });
+    this.#known = found;
+    return [...found.values()].flat();
+  }
 }

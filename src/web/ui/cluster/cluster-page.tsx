@@ -1,14 +1,15 @@
 import { useEffect, useState } from "preact/hooks";
-import type { ClusterDocument } from "../../server/api.ts";
+import type { ClusterDocument, JobDocument, RecoverOrder } from "../../server/api.ts";
 import { jobs } from "../live.ts";
+import { Command } from "../parts/command.tsx";
+import { Confirmation } from "../parts/confirmation.tsx";
 import { Findings } from "../parts/findings.tsx";
-import { JobProgress } from "../parts/job-progress.tsx";
 import { Mark } from "../parts/mark.tsx";
-import { Pending } from "../parts/pending.tsx";
-import { TroubleNote } from "../parts/trouble-note.tsx";
+import { Pending, TroubleNote } from "../parts/pending.tsx";
+import { JobProgress, Steps } from "../parts/steps.tsx";
 import { choose, place } from "../place.ts";
+import { ask } from "../server.ts";
 import { useDocument } from "../use-document.ts";
-import { RecoveryPlan } from "./recovery-plan.tsx";
 import { ServerTable } from "./server-table.tsx";
 
 const duration = "This takes about 15 s …";
@@ -76,6 +77,38 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
           <p class="soft">{trouble ? summary : "Making the plan …"}</p>
         )}
       </section>
+    </>
+  );
+}
+
+interface Props {
+  readonly cluster: ClusterDocument;
+  readonly mayRecover: boolean;
+}
+
+/** What would make the cluster whole again. */
+function RecoveryPlan({ cluster: { summary, steps, command, plan, confirm }, mayRecover }: Props) {
+  const begin = async (typed: readonly string[]): Promise<void> => {
+    const order: RecoverOrder = { plan: plan ?? "", confirm: typed };
+    const { id } = await ask<JobDocument>("recover", { method: "POST", body: order });
+    choose({ job: id });
+    scrollTo(0, 0);
+  };
+  return (
+    <>
+      <p>{summary}</p>
+      <Steps steps={steps} />
+      {plan !== null && (
+        <>
+          {mayRecover && (
+            <Confirmation key={plan} words={confirm} action="Recover the cluster" onConfirm={begin}>
+              <p>Some steps cannot be undone. Servers that are given up must not come back with their old disks.</p>
+            </Confirmation>
+          )}
+          <p>On the command line:</p>
+          <Command text={command} />
+        </>
+      )}
     </>
   );
 }

@@ -2,9 +2,8 @@ import { formatSeconds } from "../../../duration.ts";
 import { groupDigits } from "../../../text.ts";
 import type { DrillsDocument } from "../../server/api.ts";
 import { Command } from "../parts/command.tsx";
-import { Mark } from "../parts/mark.tsx";
+import { Mark, Time } from "../parts/mark.tsx";
 import { Pending } from "../parts/pending.tsx";
-import { Time } from "../parts/time.tsx";
 import { linkTo } from "../place.ts";
 import { useDocument } from "../use-document.ts";
 

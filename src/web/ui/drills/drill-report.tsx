@@ -1,9 +1,8 @@
 import { formatSeconds } from "../../../duration.ts";
 import { groupDigits } from "../../../text.ts";
 import type { DrillDocument } from "../../server/api.ts";
-import { Mark } from "../parts/mark.tsx";
+import { Mark, Time } from "../parts/mark.tsx";
 import { Pending } from "../parts/pending.tsx";
-import { Time } from "../parts/time.tsx";
 import { useDocument } from "../use-document.ts";
 
 interface Props {

@@ -1,8 +1,7 @@
 import { useState } from "preact/hooks";
 import type { AlarmRow, OverviewDocument } from "../../server/api.ts";
 import { Findings } from "../parts/findings.tsx";
-import { Mark } from "../parts/mark.tsx";
-import { Time } from "../parts/time.tsx";
+import { Mark, Time } from "../parts/mark.tsx";
 import { StreamTable } from "./stream-table.tsx";
 
 export function Overview({ overview }: { readonly overview: OverviewDocument }) {

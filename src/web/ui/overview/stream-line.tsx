@@ -1,11 +1,9 @@
 import { dayWords } from "../../../duration.ts";
 import { formatBytes, groupDigits } from "../../../text.ts";
 import type { StreamRow } from "../../server/api.ts";
-import { Mark } from "../parts/mark.tsx";
+import { Mark, Time } from "../parts/mark.tsx";
 import { Loss, Target } from "../parts/target.tsx";
-import { Time } from "../parts/time.tsx";
 import { linkTo } from "../place.ts";
-import { trendLine } from "./trend-line.ts";
 
 interface Props {
   readonly row: StreamRow;
@@ -50,4 +48,15 @@ export function StreamLine({ row, hasAccounts, index }: Props) {
       <td class={`unexpected ${state}`}>{note}</td>
     </tr>
   );
+}
+
+/** The path of a small graph that begins at 0, with even steps. Pure. */
+function trendLine(values: readonly number[], width: number, height: number): string {
+  const most = Math.max(1, ...values);
+  const step = width / Math.max(1, values.length - 1);
+  // Half of a line's width is above and below it.
+  const points = values.map((value, index) => {
+    return `${(index * step).toFixed(1)} ${(height - 1 - (value / most) * (height - 2)).toFixed(1)}`;
+  });
+  return `M${points.join("L")}`;
 }

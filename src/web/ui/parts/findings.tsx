@@ -1,7 +1,6 @@
 import type { PageState } from "../../server/api.ts";
 import { linkTo } from "../place.ts";
-import { Mark } from "./mark.tsx";
-import { Time } from "./time.tsx";
+import { Mark, Time } from "./mark.tsx";
 
 export interface Finding {
   readonly state: PageState;

@@ -1,4 +1,5 @@
 import type { PageState } from "../../server/api.ts";
+import { fullTimeText, timeText } from "../texts.ts";
 
 const shapes: Readonly<Record<PageState, string>> = {
   safe: "M8 4.5a3.5 3.5 0 1 0 0 7a3.5 3.5 0 0 0 0-7z",
@@ -17,5 +18,14 @@ export function Mark({ state }: { readonly state: PageState }) {
       </svg>
       <span class="unseen">{stateNames[state]}: </span>
     </span>
+  );
+}
+
+/** A time for people. Its tooltip can be copied to the command line. */
+export function Time({ at, isFull = false }: { readonly at: string; readonly isFull?: boolean }) {
+  return (
+    <time dateTime={at} title={at}>
+      {isFull ? fullTimeText(at) : timeText(at)}
+    </time>
   );
 }

@@ -28,3 +28,17 @@ export function Pending({
 }
 
 const sentence = (text: string): string => `${text[0]?.toUpperCase() ?? ""}${text.slice(1).replace(/\.$/, "")}.`;
+
+/** Why something did not work, and what to do. */
+export function TroubleNote({ trouble }: { readonly trouble: Pick<Trouble, "message" | "hint"> | undefined }) {
+  return (
+    <div role="alert">
+      {trouble && (
+        <div class="note wrong">
+          <strong>{trouble.message}</strong>
+          <p>{trouble.hint}</p>
+        </div>
+      )}
+    </div>
+  );
+}

@@ -1,7 +1,6 @@
 import { useState } from "preact/hooks";
 import type { BackupPoint, StreamEvent } from "../../server/api.ts";
-import { Mark } from "../parts/mark.tsx";
-import { Time } from "../parts/time.tsx";
+import { Mark, Time } from "../parts/mark.tsx";
 import { backupBefore, eventKinds, losesMessages } from "./moments.ts";
 
 interface Props {

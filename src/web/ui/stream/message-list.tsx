@@ -1,10 +1,10 @@
 import { useEffect, useState } from "preact/hooks";
 import { formatBytes } from "../../../text.ts";
 import type { MessageDocument, MessagesDocument, StreamDocument } from "../../server/api.ts";
-import { Time } from "../parts/time.tsx";
-import { TroubleNote } from "../parts/trouble-note.tsx";
+import { Time } from "../parts/mark.tsx";
+import { TroubleNote } from "../parts/pending.tsx";
 import { ask } from "../server.ts";
-import { useAction } from "../use-action.ts";
+import { useAction } from "../use-document.ts";
 
 interface Props {
   /** Of the stream on the server. */

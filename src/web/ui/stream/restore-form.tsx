@@ -1,9 +1,9 @@
 import { useState } from "preact/hooks";
 import type { RestorePlanDocument, RestoreRequest, StreamRow } from "../../server/api.ts";
-import { Time } from "../parts/time.tsx";
-import { TroubleNote } from "../parts/trouble-note.tsx";
+import { Time } from "../parts/mark.tsx";
+import { TroubleNote } from "../parts/pending.tsx";
 import { ask } from "../server.ts";
-import { useAction } from "../use-action.ts";
+import { useAction } from "../use-document.ts";
 import { RestorePlan } from "./restore-plan.tsx";
 
 interface Props {

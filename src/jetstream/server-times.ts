@@ -1,5 +1,11 @@
 import { isRelightError } from "../errors.ts";
 import type { JetStreamApi } from "./jetstream-api.ts";
+/** The same creation time can differ by some ms between servers and archives. */
+export const sameMomentMs = 1_000;
+
+/** Whether a creation time is one of these. */
+export const isAmong = (time: string, times: readonly string[]): boolean =>
+  times.some((one) => one === time || Math.abs(Date.parse(one) - Date.parse(time)) <= sameMomentMs);
 
 /**
  * Reads the server's clock from its list of streams. Servers before 2.10 only tell the time of the newest message.

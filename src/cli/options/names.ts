@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from "commander";
 import { isStreamName } from "../../formats/directory/backup-json.ts";
-import { timeIn } from "../../repository/moment.ts";
+import { timeIn } from "../../repository/times.ts";
 import { shownName } from "../../visible-text.ts";
 
 /** Other tools take these words as subcommands, but `relight backup` takes stream names. */
@@ -41,3 +41,16 @@ export function parseMoment(text: string): Date {
   if (time) return time;
   throw new InvalidArgumentError(`"${text}" is not a time such as 2026-12-18T03:10:00Z.`);
 }
+
+/** Parses a stream's name. For an invalid one the server sends no answer, as if JetStream were off. */
+export function streamName(typed: string): string {
+  const text = shownName(typed);
+  if (isStreamName(text)) return text;
+  throw new InvalidArgumentError("A stream's name has no spaces, dots, wildcards or slashes.");
+}
+
+/** Parses the values of a flag that names streams and may be repeated. */
+export const streamNames = (typed: string, previous: readonly string[] = []): readonly string[] => [
+  ...previous,
+  shownName(typed),
+];
