@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { planCluster } from "../../src/cluster/plan/plan-cluster.ts";
 import type { PlanRequest } from "../../src/cluster/plan/plan-request.ts";
 import { viewOf } from "../../src/cluster/plan/view.ts";
-import type { ServerSightings, Sightings } from "../../src/cluster/watch/sightings.ts";
-import { mayActUnasked, type ReservationCode, type Unasked } from "../../src/cluster/watch/unasked.ts";
+import type { Contacts, ServerContact } from "../../src/cluster/watch/server-contacts.ts";
+import { mayActUnattended, type ReservationCode, type Unattended } from "../../src/cluster/watch/unattended.ts";
 import {
   before,
   now,
@@ -16,11 +16,11 @@ import {
 } from "./sketch-situation.ts";
 
 /** A cluster that has lost n3, and the reasons against replacing it automatically. */
-export interface UnaskedRow {
+export interface UnattendedRow {
   readonly story: string;
   readonly situation?: Partial<Situation>;
   /** What the watch saw of n3. Default: it died long enough ago. */
-  readonly sightings?: Partial<ServerSightings>;
+  readonly contacts?: Partial<ServerContact>;
   readonly signs?: Readonly<Record<string, string>>;
   readonly begun?: readonly string[];
   /** The reasons against an automatic replacement. Empty: it is allowed. */
@@ -42,25 +42,25 @@ export const withLostR1 = (changes: Parameters<typeof remembered>[2] = seenLast)
 });
 
 /** What a watch saw of these servers. Default: each died long enough ago. */
-export function sightingsOf(n3: Partial<ServerSightings>, names: readonly string[] = ["n3"]): Sightings {
+export function contactsOf(n3: Partial<ServerContact>, names: readonly string[] = ["n3"]): Contacts {
   const one = { answeredAt: died, silentSince: died, ...n3 };
   return { probedAt: now, servers: new Map(names.map((name) => [name, one])) };
 }
 
 /** Returns the watch's decision. */
-export function judgeUnasked(
+export function judgeUnattended(
   request: PlanRequest,
-  sightings: Sightings,
-  row: Pick<UnaskedRow, "signs" | "begun"> = {},
-): Unasked {
+  contacts: Contacts,
+  row: Pick<UnattendedRow, "signs" | "begun"> = {},
+): Unattended {
   const signsOfLife = new Map(Object.entries(row.signs ?? {}));
   const begun = new Set(row.begun);
-  return mayActUnasked({ plan: planCluster(request), view: viewOf(request), sightings, signsOfLife, begun });
+  return mayActUnattended({ plan: planCluster(request), view: viewOf(request), contacts, signsOfLife, begun });
 }
 
-export function checkUnasked(row: UnaskedRow): void {
+export function checkUnattended(row: UnattendedRow): void {
   const request = sketchRequest({ ...gone, streams: [shortOfN3()], ...row.situation });
-  const { may, reasons } = judgeUnasked(request, sightingsOf(row.sightings ?? {}), row);
+  const { may, reasons } = judgeUnattended(request, contactsOf(row.contacts ?? {}), row);
   assert.deepEqual(
     [...new Set(reasons.map(({ code }) => code))].sort(),
     [...row.against].sort(),

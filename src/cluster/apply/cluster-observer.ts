@@ -4,6 +4,7 @@ import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { observeCluster } from "../observe/observe-cluster.ts";
 import { ProbeHistory } from "../observe/probe-history.ts";
 import { defaultGapMs } from "../observe/read-cluster-state.ts";
+import type { PlanStep } from "../plan/cluster-plan.ts";
 import type { ClusterState, Probe } from "../state/cluster-state.ts";
 
 /**
@@ -12,6 +13,14 @@ import type { ClusterState, Probe } from "../state/cluster-state.ts";
  * committed a change was not cut off: a quorum answered it. Requests in flight settle within this shorter gap.
  */
 export const committedGapMs = 2_000;
+
+/**
+ * Steps that the meta leader does not commit: after them, the next plan needs two probes with the full gap between them.
+ */
+const uncommitted: ReadonlySet<PlanStep["kind"]> = new Set(["back-up-first", "salvage", "step-down", "meta-rescue"]);
+
+/** The gap that the two probes of the next plan need after this step. */
+export const gapAfter = ({ kind }: PlanStep): number => (uncommitted.has(kind) ? defaultGapMs : committedGapMs);
 
 export interface ClusterObserverOptions {
   readonly account: JetStreamApi | undefined;

@@ -3,6 +3,7 @@ import type { Session } from "../../jetstream/session.ts";
 import { observeTarget } from "../../restore/plan/observe-target.ts";
 import type { RestoreTarget } from "../../restore/plan/restore-plan.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
+import type { StepRecord } from "./recovery-request.ts";
 
 /** The state of a session's account before any of the steps began. */
 export type TargetOf = (session: Session) => Promise<RestoreTarget>;
@@ -34,4 +35,9 @@ export async function performTogether(
     if (end?.value) failed.push({ step, error: end.value });
   }
   return failed;
+}
+
+/** Sorts the records in the order of the plan. Steps that run at the same time end in any order. */
+export function inOrderOf(batch: readonly PlanStep[], records: readonly StepRecord[]): readonly StepRecord[] {
+  return batch.flatMap(({ id }) => records.filter((record) => record.id === id));
 }

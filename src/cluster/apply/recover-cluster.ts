@@ -4,11 +4,11 @@ import { readLedgerFile } from "../ledger/ledger-file.ts";
 import { recoveryPlaces } from "../ledger/recovery-places.ts";
 import { unsettledStreams } from "../state/pending-restores.ts";
 import { AuditLog } from "./audit-log.ts";
-import { BackupsAtHand } from "./backups-at-hand.ts";
 import { withEarlierBackups } from "./earlier-backups.ts";
 import { dropFetched } from "./fetch-backup.ts";
 import { findBackups } from "./find-backups.ts";
 import { Recovery } from "./recovery.ts";
+import { RecoveryBackups } from "./recovery-backups.ts";
 import type { RecoveryOptions, RecoveryOutcome, RecoveryRequest } from "./recovery-request.ts";
 import { openSharedRecovery } from "./share-recovery.ts";
 
@@ -33,7 +33,7 @@ export async function recoverCluster(
   const known = await readLedgerFile(request.ledger);
   const given = await findBackups(request.backups ?? [], request.repository);
   const found = await withEarlierBackups(given, known, newBackups);
-  const backups = new BackupsAtHand(found, unsettledStreams(known, request.words.restore), usual.fetched);
+  const backups = new RecoveryBackups(found, unsettledStreams(known, request.words.restore), usual.fetched);
   const outcome = await new Recovery(request, options, { places, log, backups, shared }).run();
   await dropFetched(usual.fetched, await readLedgerFile(request.ledger));
   return outcome;

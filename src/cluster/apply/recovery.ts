@@ -10,15 +10,15 @@ import { fewerReplicas } from "../plan/simple-steps.ts";
 import { viewOf } from "../plan/view.ts";
 import { streamKey } from "../state/ledger.ts";
 import type { AuditLog } from "./audit-log.ts";
-import type { BackupsAtHand } from "./backups-at-hand.ts";
-import { ClusterObserver, committedGapMs } from "./cluster-observer.ts";
+import { ClusterObserver, gapAfter } from "./cluster-observer.ts";
 import { sessionOf, sessionsByAccount } from "./cluster-session.ts";
 import { Consent } from "./consent.ts";
 import { manualChecks } from "./manual-checks.ts";
 import { type Allowances, isForServer, leftOf, nextStep } from "./next-step.ts";
 import { outcomeOf } from "./outcome-of.ts";
 import { performStep } from "./perform-step.ts";
-import { performTogether, type TargetOf } from "./perform-together.ts";
+import { inOrderOf, performTogether, type TargetOf } from "./perform-together.ts";
+import type { RecoveryBackups } from "./recovery-backups.ts";
 import type { LeftOver, RecoveryOptions, RecoveryOutcome, RecoveryRequest, StepRecord } from "./recovery-request.ts";
 import { rememberProbe } from "./remember-probe.ts";
 import { SettleTimer, settleTimeoutMs } from "./settle-timer.ts";
@@ -27,15 +27,11 @@ import { isAnswer, Tally } from "./tally.ts";
 import { isBack, whatChanged } from "./what-changed.ts";
 
 const defaultMaxWaitMs = 900_000;
-/**
- * Steps that the meta leader does not commit: after them, the next plan needs two probes with the full gap between them.
- */
-const uncommitted: ReadonlySet<PlanStep["kind"]> = new Set(["back-up-first", "salvage", "step-down", "meta-rescue"]);
 
 interface RecoveryParts {
   readonly places: { readonly audit: string; readonly newBackups: string };
   readonly log: AuditLog;
-  readonly backups: BackupsAtHand;
+  readonly backups: RecoveryBackups;
   readonly shared: SharedRecovery | undefined;
 }
 
@@ -53,7 +49,7 @@ export class Recovery {
   readonly #consent: Consent;
   /** Leftovers that a person has to check although the next plan no longer mentions them. */
   readonly #asked = new Map<string, LeftOver>();
-  readonly #backups: BackupsAtHand;
+  readonly #backups: RecoveryBackups;
   readonly #shared: SharedRecovery | undefined;
   /** By account: the names of restored streams, with the last sequence in their backup. */
   readonly #restored = new Map<string, Map<string, number>>();
@@ -198,9 +194,9 @@ export class Recovery {
 
   /** True if the backups that the plan relies on have changed. A new plan is needed then. */
   async #secureBackups(step: PlanStep, plan: ClusterPlan, planned: PlanRequest): Promise<boolean> {
-    const { spoiled, changed } = await this.#backups.secure(step, plan, planned, this.#options);
-    this.#ask(spoiled);
-    for (const { text } of spoiled) await this.#log.write({ event: "planned", outcome: text });
+    const { damaged, changed } = await this.#backups.secure(step, plan, planned, this.#options);
+    this.#ask(damaged);
+    for (const { text } of damaged) await this.#log.write({ event: "planned", outcome: text });
     return changed;
   }
 
@@ -247,12 +243,6 @@ export class Recovery {
     return { plan, planned };
   }
 
-  #restoredIn(account: string): Map<string, number> {
-    const known = this.#restored.get(account) ?? new Map<string, number>();
-    this.#restored.set(account, known);
-    return known;
-  }
-
   async #perform(
     step: PlanStep,
     plan: ClusterPlan,
@@ -260,6 +250,8 @@ export class Recovery {
     targetOf: TargetOf,
   ): Promise<RelightError | null> {
     const account = sessionOf(step, planned.clusterState.later, this.#request);
+    const restored = this.#restored.get(step.target.account ?? "") ?? new Map<string, number>();
+    this.#restored.set(step.target.account ?? "", restored);
     const { record, backups, error } = await performStep(step, {
       request: { ...this.#request, account },
       target: account && (() => targetOf(account)),
@@ -269,7 +261,7 @@ export class Recovery {
       log: this.#log,
       newBackups: this.#places.newBackups,
       shared: this.#shared,
-      restored: this.#restoredIn(step.target.account ?? ""),
+      restored,
     });
     this.#steps.push(record);
     this.#backups.add(backups);
@@ -278,7 +270,7 @@ export class Recovery {
     for (const { account: of, stream, backup } of step.givesUp)
       if (backup === null) this.#released.add(`${of}/${stream}`);
     if (step.kind === "restore") this.#ask(manualChecks(step, plan, viewOf(planned)));
-    this.#gapMs = uncommitted.has(step.kind) ? defaultGapMs : committedGapMs;
+    this.#gapMs = gapAfter(step);
     return null;
   }
 
@@ -303,11 +295,6 @@ export class Recovery {
       audit: this.#places.audit,
     });
   }
-}
-
-/** Sorts the records in the order of the plan. Steps that run at the same time end in any order. */
-function inOrderOf(batch: readonly PlanStep[], records: readonly StepRecord[]): readonly StepRecord[] {
-  return batch.flatMap(({ id }) => records.filter((record) => record.id === id));
 }
 
 const shortly = ({ id, state }: PlanStep): string => `${id} ${state}`;

@@ -78,7 +78,7 @@ export function findLosses(view: View): readonly Loss[] {
     const messages = health?.state?.messages ?? 0;
     const isAwaited = view.memory.get(key)?.owed != null;
     // A deletion by Relight counts like --restore, but not if new messages arrived under the name since.
-    const named = mayRestoreUnasked(view, key) && (messages === 0 || view.request.words.restore.includes(key));
+    const named = mayRestoreUnattended(view, key) && (messages === 0 || view.request.words.restore.includes(key));
     if (kind !== "emptied" && !named && !isAwaited) {
       block(
         "on-purpose",
@@ -187,7 +187,7 @@ function cutOffLoss(view: View, known: LedgerStream, health: StreamHealth | null
 }
 
 /** The operator asked to restore the stream, or Relight itself deleted it: nobody has to be asked. */
-export function mayRestoreUnasked(view: View, key: string): boolean {
+export function mayRestoreUnattended(view: View, key: string): boolean {
   return view.request.words.restore.includes(key) || isDeletedByRelight(view, key);
 }
 

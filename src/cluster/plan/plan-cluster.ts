@@ -4,8 +4,8 @@ import { isKnown, knownOr, type UnknownReason } from "../state/known.ts";
 import { versionHazards } from "../state/version-hazards.ts";
 import type { ClusterPlan, Outlook, PlanStep } from "./cluster-plan.ts";
 import { memoryOfServer } from "./missing-servers.ts";
-import { planLed } from "./plan-led.ts";
 import { planMetaDown } from "./plan-meta-down.ts";
+import { planWithMetaLeader } from "./plan-meta-up.ts";
 import type { PlanRequest } from "./plan-request.ts";
 import { planStandalone, standaloneServer } from "./plan-standalone.ts";
 import { isLeftToRepository } from "./saved-account.ts";
@@ -68,7 +68,7 @@ function stepsOf(view: View): readonly PlanStep[] {
     return [holdStep("look-again", [], view.meta.why)];
   }
   if (view.meta.kind === "down") return planMetaDown(view);
-  return planLed(view);
+  return planWithMetaLeader(view);
 }
 
 const sightHints: Partial<Record<UnknownReason, string>> = {

@@ -4,12 +4,12 @@ import { streamKey } from "../state/ledger.ts";
 import { restoredUpTo } from "../state/pending-restores.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { type Coverage, givenUp } from "./coverage.ts";
-import { findLosses, isDeletedByRelight, type Loss, mayRestoreUnasked } from "./find-losses.ts";
+import { findLosses, isDeletedByRelight, type Loss, mayRestoreUnattended } from "./find-losses.ts";
 import { blockersOf, coverageOfLoss, placed } from "./loss-coverage.ts";
 import { condition, makeStep, verifications } from "./make-step.ts";
 import type { MissingServers } from "./missing-servers.ts";
 import { scaleUpStep } from "./plan-scale-ups.ts";
-import { RestoreOrder, restoresUnasked } from "./restore-order.ts";
+import { RestoreOrder, restoresUnattended } from "./restore-order.ts";
 import { ask, backUpStep } from "./simple-steps.ts";
 import { originsOf, type View } from "./view.ts";
 
@@ -37,7 +37,7 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
   const copiesFirst = originsFirst([...losses].reverse(), keyOf, origins).toReversed();
   const lost = new Set(losses.map(keyOf));
   const order = new RestoreOrder(
-    losses.filter((loss) => restoresUnasked(view, missingServers, loss)),
+    losses.filter((loss) => restoresUnattended(view, missingServers, loss)),
     origins,
   );
   for (const loss of originsFirst(losses, keyOf, origins)) {
@@ -221,7 +221,7 @@ function censusStep(view: View): PlanStep | null {
     return gone && !isDeletedByRelight(view, streamKey(account, stream));
   });
   // An operator who names every one of them knows about it.
-  if (lost.every(({ account, stream }) => mayRestoreUnasked(view, streamKey(account, stream)))) return null;
+  if (lost.every(({ account, stream }) => mayRestoreUnattended(view, streamKey(account, stream)))) return null;
   const known = view.request.ledger.streams.filter(({ goneOnRequestAt }) => goneOnRequestAt == null).length;
   if (lost.length < 2 || lost.length * 2 < known) return null;
   return ask(

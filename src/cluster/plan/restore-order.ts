@@ -34,7 +34,7 @@ export class RestoreOrder {
  * Whether the stream can be restored without a person. Otherwise the streams that depend on it would wait for that
  * person.
  */
-export function restoresUnasked(view: View, missingServers: MissingServers, loss: Loss): boolean {
+export function restoresUnattended(view: View, missingServers: MissingServers, loss: Loss): boolean {
   const coverage = coverageOfLoss(view, loss);
   if (coverage.backup === null || blockersOf(view, loss, coverage).length > 0) return false;
   const health = placed(loss, coverage);

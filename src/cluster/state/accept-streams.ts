@@ -7,7 +7,7 @@ import { acceptStream, type Ledger, streamKey } from "./ledger.ts";
 /**
  * Accepts these streams ("ACCOUNT/STREAM") as they are now, because a person deleted, emptied or re-created them on
  * purpose. Streams that do not exist any more are forgotten; the others get a new baseline. `inBackups`: names of
- * streams in the backups at hand. Pure. Throws USAGE for a stream that neither the ledger, the cluster nor a backup
+ * streams in the available backups. Pure. Throws USAGE for a stream that neither the ledger, the cluster nor a backup
  * knows: the name may be mistyped.
  */
 export function acceptStreams(

@@ -9,7 +9,7 @@ import {
 } from "../../../test/support/sketch-situation.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
 import { proposalSignature } from "./proposal-signature.ts";
-import type { ReservationCode } from "./unasked.ts";
+import type { ReservationCode } from "./unattended.ts";
 
 const signature = (situation: Situation, ...codes: readonly ReservationCode[]): string => {
   const reasons = codes.map((code) => ({ code, text: code }));

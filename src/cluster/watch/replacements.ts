@@ -6,9 +6,9 @@ import type { ClusterPlan } from "../plan/cluster-plan.ts";
 import { defaultThresholds, noWords, type PlanRequest } from "../plan/plan-request.ts";
 import { viewOf } from "../plan/view.ts";
 import { ServerAddresses } from "./server-addresses.ts";
-import type { Sightings } from "./sightings.ts";
+import type { Contacts } from "./server-contacts.ts";
 import { signOfLife } from "./sign-of-life.ts";
-import { mayActUnasked, type Unasked } from "./unasked.ts";
+import { mayActUnattended, type Unattended } from "./unattended.ts";
 import type { Proposal, WatchConnections, WatchEvent, WatchOptions, WatchRequest } from "./watch-request.ts";
 
 /** The pause after an attempt that did not end well, in ms. */
@@ -45,11 +45,11 @@ export class Replacements {
     if (this.#request.auto && system) await this.#addresses.learn(system);
   }
 
-  async judge(plan: ClusterPlan, planned: PlanRequest, sightings: Sightings): Promise<Unasked> {
+  async judge(plan: ClusterPlan, planned: PlanRequest, contacts: Contacts): Promise<Unattended> {
     // The replacement has ended. A later loss is a new case.
     if (plan.outlook === "whole") this.#begun = new Set();
     const signsOfLife = this.#request.auto ? await this.#signsOfLife(plan) : new Map<string, string>();
-    return mayActUnasked({ plan, view: viewOf(planned), sightings, signsOfLife, begun: this.#begun });
+    return mayActUnattended({ plan, view: viewOf(planned), contacts, signsOfLife, begun: this.#begun });
   }
 
   async #signsOfLife(plan: ClusterPlan): Promise<ReadonlyMap<string, string>> {
@@ -67,7 +67,7 @@ export class Replacements {
     proposal: Proposal,
     { clusterState }: PlanRequest,
     { system, session, others = [] }: WatchConnections,
-    { sightings, backups }: { readonly sightings: Sightings; readonly backups: readonly string[] },
+    { contacts, backups }: { readonly contacts: Contacts; readonly backups: readonly string[] },
   ): Promise<RecoveryOutcome | null> {
     const { auto, ledger, goneAfterMs, audit, tool } = this.#request;
     if (!auto || this.#stoodDown || ledger === null || !system || clusterState.earlier === null) return null;
@@ -89,7 +89,7 @@ export class Replacements {
           ledger,
           earlier: clusterState.earlier,
           only: this.#begun,
-          forbid: (next, planned) => this.#forbid(next, planned, sightings),
+          forbid: (next, planned) => this.#forbid(next, planned, contacts),
           occasion: "automatic, by relight cluster watch --auto",
           maxWaitMs,
           tool,
@@ -113,8 +113,8 @@ export class Replacements {
   }
 
   /** Called before each step, because the rules must also hold for the present state. */
-  async #forbid(plan: ClusterPlan, planned: PlanRequest, sightings: Sightings): Promise<LeftOver | null> {
-    const { may, reasons } = await this.judge(plan, planned, sightings);
+  async #forbid(plan: ClusterPlan, planned: PlanRequest, contacts: Contacts): Promise<LeftOver | null> {
+    const { may, reasons } = await this.judge(plan, planned, contacts);
     if (may) return null;
     const text = `the automatic recovery stopped: ${reasons.map((one) => one.text).join("; ")}`;
     return { step: null, text, cure: "To see what is left, run: relight cluster plan." };

@@ -13,7 +13,7 @@ import { emptyLedger, type Ledger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
 import { proposalSignature } from "./proposal-signature.ts";
 import { Replacements } from "./replacements.ts";
-import { noSightings, noteSightings } from "./sightings.ts";
+import { noContacts, noteContacts } from "./server-contacts.ts";
 import type {
   Proposal,
   WatchConnections,
@@ -30,7 +30,7 @@ const retryMs = 2_000;
 
 /**
  * Watches a cluster until the signal ends it. Reports every change and what could be done about it. With `auto`,
- * carries out what `mayActUnasked` allows. Adds what it sees to the ledger. A lost connection is reported and does not
+ * carries out what `mayActUnattended` allows. Adds what it sees to the ledger. A lost connection is reported and does not
  * end the watch.
  *
  * Throws for errors at the start: USAGE (the ledger belongs to another cluster), FILE_SYSTEM, BACKUP_NOT_FOUND,
@@ -50,7 +50,7 @@ class Watch implements AsyncDisposable {
   readonly #began = Date.now();
   #connections: WatchConnections | null;
   readonly #history = new ProbeHistory();
-  #sightings = noSightings;
+  #contacts = noContacts;
   #things: readonly WatchedThing[] | null = null;
   #proposed = "";
   /** The client URLs that the cluster announced. The given servers may be the ones that die. */
@@ -118,7 +118,7 @@ class Watch implements AsyncDisposable {
     const last = this.#history.last;
     const probe = await observeCluster({ account, others, system, earlier: last, brief: last !== undefined, signal });
     this.#probes += 1;
-    this.#sightings = noteSightings(this.#sightings, probe);
+    this.#contacts = noteContacts(this.#contacts, probe);
     if (isSilent(probe, connections)) {
       const { system: seen } = probe.sight;
       this.#lost(isUnknown(seen) && system ? (seen.detail ?? "no server answers") : "JetStream does not answer");
@@ -143,7 +143,7 @@ class Watch implements AsyncDisposable {
     if (signature !== this.#proposed) this.#say({ kind: "proposed", at, proposal });
     this.#proposed = signature;
     const acted = await this.#replacements.actOn(proposal, planned, connections, {
-      sightings: this.#sightings,
+      contacts: this.#contacts,
       backups: this.#backups.paths,
     });
     if (acted === null) return false;
@@ -190,7 +190,7 @@ class Watch implements AsyncDisposable {
     const plan = planCluster(planned);
     // The backups are read again only while they may be needed.
     this.#backups.wanted = plan.steps.length > 0;
-    return { plan, unasked: await this.#replacements.judge(plan, planned, this.#sightings) };
+    return { plan, unasked: await this.#replacements.judge(plan, planned, this.#contacts) };
   }
 
   #lost(reason: string): void {

@@ -6,7 +6,7 @@ import type { RecoveryEvent, RecoveryOutcome } from "../apply/recovery-request.t
 import type { ClusterStatus } from "../diagnose/cluster-status.ts";
 import type { ClusterPlan } from "../plan/cluster-plan.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
-import type { Unasked } from "./unasked.ts";
+import type { Unattended } from "./unattended.ts";
 import type { WatchedChange } from "./watched-things.ts";
 
 /** The connections of a watch. Without `system`, only the accounts' own streams are visible and nothing is planned. */
@@ -34,7 +34,7 @@ export interface WatchRequest {
   readonly repository?: Repository | undefined;
   /** The ledger file. Null: none. */
   readonly ledger: string | null;
-  /** Carry out what `mayActUnasked` allows. Needs a ledger and a connection of the system account. */
+  /** Carry out what `mayActUnattended` allows. Needs a ledger and a connection of the system account. */
   readonly auto: boolean;
   readonly audit?: string | undefined;
   readonly tool: string;
@@ -49,7 +49,7 @@ export interface WatchOptions {
 /** A plan, and whether the watch may carry it out by itself. */
 export interface Proposal {
   readonly plan: ClusterPlan;
-  readonly unasked: Unasked;
+  readonly unasked: Unattended;
 }
 
 export type WatchEvent =

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { checkUnasked, silentMs, type UnaskedRow } from "../../../test/support/check-unasked.ts";
+import { checkUnattended, silentMs, type UnattendedRow } from "../../../test/support/check-unasked.ts";
 import { sketchPeer, sketchServer } from "../../../test/support/sketch-cluster.ts";
 import { rememberingServer, replicated, shortOfN3 } from "../../../test/support/sketch-situation.ts";
 
-const rows: readonly UnaskedRow[] = [
+const rows: readonly UnattendedRow[] = [
   {
     story: "UN-06: not with two dead servers, even if each could be replaced",
     situation: {
@@ -97,5 +97,5 @@ function sketchedJetStream(): { readonly enabled: boolean } & Extract<
 }
 
 describe("what may be done unasked while other servers are in trouble, or Relight sees too little", () => {
-  for (const row of rows) it(row.story, () => checkUnasked(row));
+  for (const row of rows) it(row.story, () => checkUnattended(row));
 });

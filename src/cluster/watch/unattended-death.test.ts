@@ -1,8 +1,8 @@
 import { describe, it } from "node:test";
-import { checkUnasked, seenLast, type UnaskedRow } from "../../../test/support/check-unasked.ts";
+import { checkUnattended, seenLast, type UnattendedRow } from "../../../test/support/check-unasked.ts";
 import { backup, before, remembered, unanswered } from "../../../test/support/sketch-situation.ts";
 
-const rows: readonly UnaskedRow[] = [
+const rows: readonly UnattendedRow[] = [
   {
     story: "UN-03: not without a spare server for the stream",
     situation: { servers: ["n1", "n2", "!n3"] },
@@ -25,17 +25,17 @@ const rows: readonly UnaskedRow[] = [
   },
   {
     story: "UN-04: not for a server that the watch never saw alive",
-    sightings: { answeredAt: null },
+    contacts: { answeredAt: null },
     against: ["not-seen-dying"],
   },
   {
     story: "UN-04: not for a server whose silence was broken, or not watched all the time",
-    sightings: { silentSince: before(599_000) },
+    contacts: { silentSince: before(599_000) },
     against: ["not-silent-enough"],
   },
   {
     story: "UN-04: not for a server that answered in the last probe",
-    sightings: { silentSince: null },
+    contacts: { silentSince: null },
     against: ["not-silent-enough"],
   },
   {
@@ -46,7 +46,7 @@ const rows: readonly UnaskedRow[] = [
   {
     story: "UN-04: not for a server that is not silent for long enough",
     situation: { silentMs: 200_000 },
-    sightings: { silentSince: before(200_000) },
+    contacts: { silentSince: before(200_000) },
     against: ["nothing-ready"],
   },
   {
@@ -67,5 +67,5 @@ const rows: readonly UnaskedRow[] = [
 ];
 
 describe("what may be done unasked about a dead server", () => {
-  for (const row of rows) it(row.story, () => checkUnasked(row));
+  for (const row of rows) it(row.story, () => checkUnattended(row));
 });

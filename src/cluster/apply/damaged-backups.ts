@@ -19,7 +19,7 @@ export function reliedOn({ steps }: ClusterPlan, view: View): readonly UsableBac
   return view.request.backups.filter((one) => restored.has(one.path) || standIns.includes(one));
 }
 
-export interface SpoiledBackup {
+export interface DamagedBackup {
   readonly backup: UsableBackup;
   readonly error: RelightError;
 }
@@ -28,11 +28,11 @@ export interface SpoiledBackup {
  * Reads the archives of these backups and returns the damaged or missing ones. A listed backup may have become
  * unreadable, and a removal may give up the disk with the only other copy. Throws CANCELLED.
  */
-export async function spoiledBackups(
+export async function damagedBackups(
   backups: readonly UsableBackup[],
   signal: AbortSignal | undefined,
-): Promise<readonly SpoiledBackup[]> {
-  const spoiled: SpoiledBackup[] = [];
+): Promise<readonly DamagedBackup[]> {
+  const damaged: DamagedBackup[] = [];
   for (const backup of backups) {
     try {
       const stored = (await readBackup(backup.path)).filter(({ stream }) => stream === backup.stream);
@@ -41,8 +41,8 @@ export async function spoiledBackups(
       for (const one of stored) await proveArchive(one, { signal });
     } catch (error) {
       if (signal?.aborted || !isRelightError(error)) throw error;
-      spoiled.push({ backup, error });
+      damaged.push({ backup, error });
     }
   }
-  return spoiled;
+  return damaged;
 }

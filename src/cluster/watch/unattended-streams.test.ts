@@ -1,5 +1,5 @@
 import { describe, it } from "node:test";
-import { checkUnasked, seenLast, type UnaskedRow } from "../../../test/support/check-unasked.ts";
+import { checkUnattended, seenLast, type UnattendedRow } from "../../../test/support/check-unasked.ts";
 import { before, remembered, replicated, shortOfN3 } from "../../../test/support/sketch-situation.ts";
 import type { ObservedConsumer } from "../state/cluster-state.ts";
 
@@ -17,7 +17,7 @@ const consumer = (changes: Partial<ObservedConsumer>): ObservedConsumer => ({
   ...changes,
 });
 
-const rows: readonly UnaskedRow[] = [
+const rows: readonly UnattendedRow[] = [
   {
     story: "UN-07: not if a stream on the server is below its quorum",
     situation: { streams: [replicated("ORDERS", ["+n1", "xn3"], null)] },
@@ -84,5 +84,5 @@ const rows: readonly UnaskedRow[] = [
 ];
 
 describe("what may be done unasked while streams have other troubles", () => {
-  for (const row of rows) it(row.story, () => checkUnasked(row));
+  for (const row of rows) it(row.story, () => checkUnattended(row));
 });

@@ -6,20 +6,20 @@ import type { MissingStream } from "../plan/missing-streams.ts";
 import type { PlanRequest, UsableBackup } from "../plan/plan-request.ts";
 import { type View, viewOf } from "../plan/view.ts";
 import type { Probe } from "../state/cluster-state.ts";
+import { type DamagedBackup, damagedBackups, reliedOn } from "./damaged-backups.ts";
 import { fetchBackup } from "./fetch-backup.ts";
 import { type FoundBackups, savedStreams } from "./find-backups.ts";
 import type { RepositoryBackup } from "./find-in-repository.ts";
 import { needsConfirmation } from "./next-step.ts";
 import { type ProveBackupsOptions, proveBackups } from "./prove-backups.ts";
 import type { LeftOver, RecoveryOptions } from "./recovery-request.ts";
-import { reliedOn, type SpoiledBackup, spoiledBackups } from "./spoiled-backups.ts";
 import { selectForCluster } from "./usable-backups.ts";
 
 /**
  * The backups that a run may restore from: those given for this cluster and those made by the run, without the damaged
  * ones.
  */
-export class BackupsAtHand {
+export class RecoveryBackups {
   readonly #found: FoundBackups;
   #proven = -1;
   #backups: readonly UsableBackup[] = [];
@@ -62,11 +62,11 @@ export class BackupsAtHand {
     plan: ClusterPlan,
     planned: PlanRequest,
     options: RecoveryOptions,
-  ): Promise<{ readonly spoiled: readonly LeftOver[]; readonly changed: boolean }> {
-    if (!needsConfirmation(step) && step.kind !== "restore") return { spoiled: [], changed: false };
+  ): Promise<{ readonly damaged: readonly LeftOver[]; readonly changed: boolean }> {
+    if (!needsConfirmation(step) && step.kind !== "restore") return { damaged: [], changed: false };
     const unread = new Set(reliedOn(plan, viewOf(planned)).filter((backup) => !this.#read.has(backup)));
     const remote = (this.#found.inRepository ?? []).filter(({ backup }) => unread.has(backup));
-    const spoiled: SpoiledBackup[] = [];
+    const damaged: DamagedBackup[] = [];
     for (const one of remote) {
       const { backup } = one;
       unread.delete(backup);
@@ -76,17 +76,17 @@ export class BackupsAtHand {
         await this.#fetch(one, planned.clusterState.later, options.signal);
       } catch (error) {
         options.signal?.throwIfAborted();
-        spoiled.push({ backup, error: asRelightError(error) });
+        damaged.push({ backup, error: asRelightError(error) });
       }
     }
     // A restore proves its own archive.
     const local = needsConfirmation(step) ? [...unread] : [];
-    spoiled.push(...(await spoiledBackups(local, options.signal)));
+    damaged.push(...(await damagedBackups(local, options.signal)));
     for (const backup of local) this.#read.add(backup);
-    for (const { backup } of spoiled) this.#dropped.add(backup);
+    for (const { backup } of damaged) this.#dropped.add(backup);
     return {
-      changed: remote.length + spoiled.length > 0,
-      spoiled: spoiled.map(({ backup, error }) => ({
+      changed: remote.length + damaged.length > 0,
+      damaged: damaged.map(({ backup, error }) => ({
         step: `backup:${backup.path}`,
         text: `not counted as a backup: ${error.message}`,
         cure: error.hint,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { sketchProbe } from "../../../test/support/sketch-cluster.ts";
 import type { Probe } from "../state/cluster-state.ts";
-import { noSightings, noteSightings, type ServerSightings, type Sightings } from "./sightings.ts";
+import { type Contacts, noContacts, noteContacts, type ServerContact } from "./server-contacts.ts";
 
 const at = (seconds: number): string => new Date(Date.UTC(2026, 0, 1) + seconds * 1000).toISOString();
 const probeOf = (seconds: number, ...servers: readonly string[]): Probe =>
@@ -11,8 +11,8 @@ const blind = (seconds: number): Probe => {
   const probe = probeOf(seconds);
   return { ...probe, sight: { ...probe.sight, system: { unseen: "no-answer" } } };
 };
-const after = (...probes: readonly Probe[]): Sightings => probes.reduce(noteSightings, noSightings);
-const n3 = (...probes: readonly Probe[]): ServerSightings | undefined => after(...probes).servers.get("n3");
+const after = (...probes: readonly Probe[]): Contacts => probes.reduce(noteContacts, noContacts);
+const n3 = (...probes: readonly Probe[]): ServerContact | undefined => after(...probes).servers.get("n3");
 
 describe("what a watch saw of a server", () => {
   it("WA-01: has its last answer, and since when it is silent", () => {

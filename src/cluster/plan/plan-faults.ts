@@ -15,7 +15,7 @@ import { isEvicting } from "./survivors.ts";
 import { serversOfKind, type View } from "./view.ts";
 
 /** Plans for streams that are in trouble without a dead peer, and for servers that answer but do not serve. */
-export function planTroubles(view: View): readonly PlanStep[] {
+export function planFaults(view: View): readonly PlanStep[] {
   const steps: PlanStep[] = [];
   for (const { name, peer, seen } of serversOfKind(view, "starting")) {
     const well = seen !== null && isKnown(seen.health) && seen.health.ok;

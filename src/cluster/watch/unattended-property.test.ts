@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { judgeUnasked, sightingsOf, silentMs } from "../../../test/support/check-unasked.ts";
+import { contactsOf, judgeUnattended, silentMs } from "../../../test/support/check-unasked.ts";
 import { randomRequest } from "../../../test/support/random-situation.ts";
 import {
   backup,
@@ -23,7 +23,7 @@ describe("what may be done unasked, whatever the cluster state", () => {
       fc.property(nearlySafe, (situation) => {
         const request = sketchRequest(situation);
         const names = request.clusterState.later.servers.map(({ name }) => name);
-        if (!judgeUnasked(request, sightingsOf({}, names)).may) return;
+        if (!judgeUnattended(request, contactsOf({}, names)).may) return;
         done += 1;
         const { steps } = planCluster(request);
         const view = viewOf(request);
@@ -60,7 +60,7 @@ describe("what may be done unasked, whatever the cluster state", () => {
     fc.assert(
       fc.property(randomRequest, (random) => {
         // A word is none that was given to a watch, and without one little is gone in them.
-        const { may } = judgeUnasked(random, sightingsOf({}, all));
+        const { may } = judgeUnattended(random, contactsOf({}, all));
         const unsafe = planCluster(random).steps.some(({ safe, blockers }) => !safe || blockers.length > 0);
         assert.ok(!may || !unsafe);
       }),

@@ -21,11 +21,11 @@ import { noteBegun } from "../plan/note-done.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
 import { viewOf } from "../plan/view.ts";
 import { emptyLedger } from "../state/ledger.ts";
-import { BackupsAtHand } from "./backups-at-hand.ts";
 import { withEarlierBackups } from "./earlier-backups.ts";
 import { dropFetched } from "./fetch-backup.ts";
 import { findBackups } from "./find-backups.ts";
 import { planWithDoubts } from "./plan-recovery.ts";
+import { RecoveryBackups } from "./recovery-backups.ts";
 import { selectForCluster } from "./usable-backups.ts";
 
 // 2.9 does not name the account, so its backups fit the sketched cluster.
@@ -43,15 +43,15 @@ await story.backUp();
 /** The removal of the server of ONE, as it is planned once the backups were read. */
 async function removal() {
   const gone = { servers: withSpare, ...n3Gone, streams: [unanswered("ONE")] };
-  const atHand = new BackupsAtHand(await findBackups([], repository), new Set(), fetched);
+  const available = new RecoveryBackups(await findBackups([], repository), new Set(), fetched);
   const situation = async () => ({
     ...gone,
-    backups: await atHand.backups(sketchRequest(gone).clusterState.later, {}),
+    backups: await available.backups(sketchRequest(gone).clusterState.later, {}),
   });
   const first = await situation();
   const request = sketchRequest(first);
-  const { spoiled } = await atHand.secure(stepOf(first, "peer-remove:n3"), planCluster(request), request, {});
-  return { spoiled, step: stepOf(await situation(), "peer-remove:n3") };
+  const { damaged } = await available.secure(stepOf(first, "peer-remove:n3"), planCluster(request), request, {});
+  return { damaged, step: stepOf(await situation(), "peer-remove:n3") };
 }
 
 describe("the backups of a recovery", () => {
@@ -74,7 +74,7 @@ describe("the backups of a recovery", () => {
       for (const { pack } of (await repository.readRecord(entry.record)).segments)
         await rm(server.path(`repository/packs/${pack}`));
     }
-    assert.equal((await removal()).spoiled.length, 1);
+    assert.equal((await removal()).damaged.length, 1);
   });
 
   it("CP-116: show that a stream was created again and backed up since, until a person accepts that", async () => {
@@ -100,8 +100,8 @@ describe("the backups of a recovery", () => {
   });
 
   it("show a loss even if they cannot be restored", async () => {
-    const atHand = new BackupsAtHand(await findBackups([server.path("one")]), new Set(), fetched);
-    assert.equal(atHand.missedWithoutBackup(viewOf(sketchRequest(emptied)))[0]?.key, "APP/ONE");
+    const available = new RecoveryBackups(await findBackups([server.path("one")]), new Set(), fetched);
+    assert.equal(available.missedWithoutBackup(viewOf(sketchRequest(emptied)))[0]?.key, "APP/ONE");
   });
 
   it("keep a plan from calling a stream whole that has less, even if it may be another stream", () => {

@@ -1,5 +1,11 @@
 import { describe, it } from "node:test";
-import { checkUnasked, seenLast, silentMs, type UnaskedRow, withLostR1 } from "../../../test/support/check-unasked.ts";
+import {
+  checkUnattended,
+  seenLast,
+  silentMs,
+  type UnattendedRow,
+  withLostR1,
+} from "../../../test/support/check-unasked.ts";
 import {
   backup,
   before,
@@ -10,7 +16,7 @@ import {
   unanswered,
 } from "../../../test/support/sketch-situation.ts";
 
-const rows: readonly UnaskedRow[] = [
+const rows: readonly UnattendedRow[] = [
   {
     story: "UN-02: not with an R1 stream without a backup",
     situation: withLostR1(),
@@ -71,5 +77,5 @@ const rows: readonly UnaskedRow[] = [
 ];
 
 describe("what may be done unasked if an R1 stream is lost with the server", () => {
-  for (const row of rows) it(row.story, () => checkUnasked(row));
+  for (const row of rows) it(row.story, () => checkUnattended(row));
 });

@@ -10,12 +10,12 @@ import { MissingServers } from "./missing-servers.ts";
 import { planBelowQuorum } from "./plan-below-quorum.ts";
 import { planConsumers, planPendingConsumers } from "./plan-consumers.ts";
 import { planDrains } from "./plan-drains.ts";
+import { planFaults } from "./plan-faults.ts";
 import { planLosses } from "./plan-losses.ts";
 import { planRemovals } from "./plan-removals.ts";
 import { planScaleUps } from "./plan-scale-ups.ts";
 import { planSilent } from "./plan-silent.ts";
 import { planStalePeers } from "./plan-stale-peers.ts";
-import { planTroubles } from "./plan-troubles.ts";
 import { ask, backUpStep, holdStep } from "./simple-steps.ts";
 import { isEvicting, isMovingNothing } from "./survivors.ts";
 import { serversOfKind, type View } from "./view.ts";
@@ -24,9 +24,9 @@ import { serversOfKind, type View } from "./view.ts";
  * The plan for a meta group with a leader. What is in the way comes first, then the removals, and then what needs the
  * removals: scaling streams up and restoring lost ones.
  */
-export function planLed(view: View): readonly PlanStep[] {
+export function planWithMetaLeader(view: View): readonly PlanStep[] {
   const missingServers = new MissingServers(view);
-  const troubles = planTroubles(view);
+  const troubles = planFaults(view);
   const preparation = new RemovalPreparation(view, missingServers, troubles);
   const idle = new Set(view.streams.filter(isMovingNothing).map(({ key }) => `wait:move:${key}`));
   const always = troubles

@@ -1,8 +1,8 @@
 import { describe, it } from "node:test";
-import { checkUnasked, type UnaskedRow, withLostR1 } from "../../../test/support/check-unasked.ts";
+import { checkUnattended, type UnattendedRow, withLostR1 } from "../../../test/support/check-unasked.ts";
 import { backup, remembered, replicated } from "../../../test/support/sketch-situation.ts";
 
-const rows: readonly UnaskedRow[] = [
+const rows: readonly UnattendedRow[] = [
   { story: "UN-01: a dead server of a replicated stream is replaced if there is a spare", against: [] },
   {
     story: "UN-01: a server whose R1 stream has a fresh, complete backup is replaced, and the stream restored",
@@ -52,5 +52,5 @@ const rows: readonly UnaskedRow[] = [
 ];
 
 describe("what may be done unasked", () => {
-  for (const row of rows) it(row.story, () => checkUnasked(row));
+  for (const row of rows) it(row.story, () => checkUnattended(row));
 });

@@ -6,14 +6,14 @@ import { consumersOn } from "../plan/plan-consumers.ts";
 import type { View } from "../plan/view.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
-import type { Sightings } from "./sightings.ts";
+import type { Contacts } from "./server-contacts.ts";
 
 /** Everything needed to decide whether a plan may be carried out without asking a person. */
-export interface UnaskedQuestion {
+export interface UnattendedQuestion {
   readonly plan: ClusterPlan;
   /** What the plan was made from. */
   readonly view: View;
-  readonly sightings: Sightings;
+  readonly contacts: Contacts;
   /** Silent servers that may still be running, with the sign that shows it. */
   readonly signsOfLife: ReadonlyMap<string, string>;
   /** Ids of the remaining steps of a replacement that the watch began itself; empty: none was. */
@@ -21,7 +21,7 @@ export interface UnaskedQuestion {
 }
 
 /** Whether it may be carried out, with every reason against it. */
-export interface Unasked {
+export interface Unattended {
   readonly may: boolean;
   readonly reasons: readonly Reservation[];
 }
@@ -59,7 +59,7 @@ export type ReservationCode =
   /** The watch did not see what an R1 stream held shortly before its server died, so its backup may lack messages. */
   | "baseline";
 
-/** The only kinds of steps that are ever done unasked, even if a plan marks others as safe. */
+/** The only kinds of steps that are ever done unattended, even if a plan marks others as safe. */
 const kinds: ReadonlySet<PlanStep["kind"]> = new Set([
   "wait",
   "back-up-first",
@@ -75,11 +75,11 @@ const leastMembers = 3;
 const baselineMs = 30_000;
 
 /**
- * Decides whether a plan may be carried out unasked. It may only replace one dead server and restore its R1 streams
+ * Decides whether a plan may be carried out unattended. It may only replace one dead server and restore its R1 streams
  * from fresh backups, while everything else in the cluster is well. The whole plan counts, not just its first step:
  * nothing is begun that a person would have to finish. Pure.
  */
-export function mayActUnasked(question: UnaskedQuestion): Unasked {
+export function mayActUnattended(question: UnattendedQuestion): Unattended {
   const { plan, view, begun } = question;
   const nothing: Reservation = { code: "nothing-ready", text: plan.summary };
   // A blocked plan has more precise reasons, which are collected below.
@@ -113,7 +113,7 @@ export function mayActUnasked(question: UnaskedQuestion): Unasked {
   ]);
 }
 
-function verdict(reasons: readonly Reservation[]): Unasked {
+function verdict(reasons: readonly Reservation[]): Unattended {
   const once = new Map(reasons.map((one) => [`${one.code} ${one.text}`, one]));
   return { may: reasons.length === 0, reasons: [...once.values()] };
 }
@@ -160,7 +160,7 @@ function otherServers(view: View, dead: ServerHealth | null): readonly Reservati
 }
 
 /** Streams and consumers with a trouble besides the dead server, or that may lose something by its removal. */
-function troubles({ view, begun }: UnaskedQuestion, dead: ServerHealth | null): readonly Reservation[] {
+function troubles({ view, begun }: UnattendedQuestion, dead: ServerHealth | null): readonly Reservation[] {
   const found: Reservation[] = [];
   const say = (text: string): void => void found.push({ code: "stream-trouble", text });
   for (const stream of view.streams) {
@@ -214,9 +214,9 @@ function consumersAtRisk(view: View, stream: StreamHealth, server: string): read
 }
 
 /** R1 streams that the watch did not see shortly before their server died. */
-function baselines({ view, sightings }: UnaskedQuestion, dead: ServerHealth): readonly Reservation[] {
+function baselines({ view, contacts }: UnattendedQuestion, dead: ServerHealth): readonly Reservation[] {
   const found: Reservation[] = [];
-  const answeredAt = sightings.servers.get(dead.name)?.answeredAt;
+  const answeredAt = contacts.servers.get(dead.name)?.answeredAt;
   for (const { key, group, kind } of view.streams) {
     if (kind !== "lost" || !group?.includes(dead.name)) continue;
     const countersAt = view.memory.get(key)?.countersAt;
@@ -229,12 +229,12 @@ function baselines({ view, sightings }: UnaskedQuestion, dead: ServerHealth): re
 }
 
 /** Reasons to doubt that the server is dead, or that replacing it helps. */
-function deathReservations(question: UnaskedQuestion, dead: ServerHealth): readonly Reservation[] {
-  const { view, sightings, signsOfLife } = question;
+function deathReservations(question: UnattendedQuestion, dead: ServerHealth): readonly Reservation[] {
+  const { view, contacts, signsOfLife } = question;
   const { name } = dead;
   const found: Reservation[] = [];
   const { goneAfterMs } = view.request.thresholds;
-  const seen = sightings.servers.get(name);
+  const seen = contacts.servers.get(name);
   if (seen?.answeredAt == null) {
     found.push({ code: "not-seen-dying", text: `${name} has not answered since this watch began` });
   }
