@@ -1,7 +1,7 @@
 import type { ClusterStatus } from "../cluster/diagnose/cluster-status.ts";
 import type { ClusterState } from "../cluster/state/cluster-state.ts";
 
-/** The state of a cluster, with the cluster state that it was judged from. */
+/** The health of a cluster, with the cluster state that it was judged from. */
 export function clusterStatusJson(status: ClusterStatus, picture: ClusterState): object {
   const { light, meta, servers, streams, returned, notSeen } = status;
   return {

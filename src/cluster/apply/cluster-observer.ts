@@ -15,7 +15,8 @@ import type { ClusterState, Probe } from "../state/cluster-state.ts";
 export const committedGapMs = 2_000;
 
 /**
- * Steps that the meta leader does not commit: after them, the next plan needs two probes with the full gap between them.
+ * Steps that the meta leader does not commit: after them, the next plan needs two probes with the full gap between
+ * them.
  */
 const uncommitted: ReadonlySet<PlanStep["kind"]> = new Set(["back-up-first", "salvage", "step-down", "meta-rescue"]);
 
@@ -33,7 +34,9 @@ export interface ClusterObserverOptions {
   readonly onWait: (ms: number) => void;
 }
 
-/** Takes the probes of a recovery, one after the other. A cluster state consists of the newest probe and an older one. */
+/**
+ * Takes the probes of a recovery, one after the other. A cluster state consists of the newest probe and an older one.
+ */
 export class ClusterObserver {
   readonly #options: ClusterObserverOptions;
   readonly #history = new ProbeHistory();

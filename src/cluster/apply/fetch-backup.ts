@@ -10,8 +10,8 @@ import { type DirectoryBackup, provenBy } from "./find-backups.ts";
 import type { RepositoryBackup } from "./find-in-repository.ts";
 
 /**
- * Copies a backup from its repository into `directory`, and proves the copy. A restore that is pending then depends on no
- * network, key or prune. Throws what reading the repository and proving an archive throw, and FILE_SYSTEM.
+ * Copies a backup from its repository into `directory`, and proves the copy. A restore that is pending then depends on
+ * no network, key or prune. Throws what reading the repository and proving an archive throw, and FILE_SYSTEM.
  */
 export async function fetchBackup(
   { repository, entry, backup }: RepositoryBackup,

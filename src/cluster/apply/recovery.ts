@@ -159,10 +159,7 @@ export class Recovery {
     return { accounts, only: this.#request.only, done, failed, declined, deleted: new Set(deleted) };
   }
 
-  /**
-   * Waits a moment for a step, or for changes in the cluster to pass. Reports the wait if it is a new one. Returns its
-   * id.
-   */
+  /** Waits a moment for a step, or for changes in the cluster to pass. Reports a new wait, and returns its id. */
   async #wait(what: PlanStep | readonly string[], waited: string, giveUpMs: number): Promise<string> {
     const { signal, onEvent } = this.#options;
     const step = "id" in what ? what : null;

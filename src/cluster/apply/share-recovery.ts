@@ -3,7 +3,9 @@ import { readLedgerFile } from "../ledger/ledger-file.ts";
 import { SharedRecovery } from "../ledger/shared-recovery.ts";
 import type { LeftOver, RecoveryOptions, RecoveryRequest } from "./recovery-request.ts";
 
-/** Takes over the pending work in the request's repository. Undefined: there is none. Throws the repository's errors. */
+/**
+ * Takes over the pending work in the request's repository. Undefined: there is none. Throws the repository's errors.
+ */
 export async function openSharedRecovery(
   { repository, system, ledger }: Pick<RecoveryRequest, "repository" | "system" | "ledger">,
   newBackups: string,

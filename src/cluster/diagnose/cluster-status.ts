@@ -60,7 +60,7 @@ export function clusterStatus(
   const streams = [...diagnoseStreams(clusterState), ...unlisted].map((verdict) =>
     worseFor(streamStatus(verdict, clusterState), less),
   );
-  // A stable sort: within one light they stay in the cluster state's order.
+  // A stable sort: within one light they stay in the probe's order.
   streams.sort((a, b) => byLight(a.light, b.light));
   // Without a system credential Relight knows nothing about the servers. `notSeen` says so.
   const blind = !isKnown(later.sight.system);

@@ -117,8 +117,8 @@ export function holdReasons(
 }
 
 /**
- * Streams that two servers claim to lead, or whose replicas name different leaders in both probes: there is a partition,
- * or two groups have the same name. Different names in only one probe mean an election.
+ * Streams that two servers claim to lead, or whose replicas name different leaders in both probes: there is a
+ * partition, or two groups have the same name. Different names in only one probe mean an election.
  */
 function rivalLeaders(earlier: Probe, later: Probe): readonly string[] {
   const claimed = (probe: Probe, both: boolean): ReadonlyMap<string, readonly string[]> => {

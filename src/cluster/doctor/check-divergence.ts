@@ -4,8 +4,8 @@ import type { VerifiedStream } from "../verify/verified-stream.ts";
 import { type Check, finding, inEarlier, streamLabel } from "./finding.ts";
 
 /**
- * D9: replicas whose own counters differ. Messages in flight make them differ for a moment, so both probes must show it.
- * Equal counters do not prove equal content.
+ * D9: replicas whose own counters differ. Messages in flight make them differ for a moment, so both probes must show
+ * it. Equal counters do not prove equal content.
  */
 export const checkDivergence: Check = {
   id: "D9",

@@ -4,7 +4,7 @@ import { type Check, type Finding, streamLabel } from "./finding.ts";
 
 /**
  * D1: streams that the loss of one server destroys or stops. This is only advice: the number of replicas is the user's
- * choice, and there may be backups that a cluster state does not show.
+ * choice, and there may be backups that no probe shows.
  */
 export const checkSingleCopies: Check = {
   id: "D1",

@@ -64,8 +64,8 @@ export async function changeLedgerFile(path: string, change: (ledger: Ledger) =>
 }
 
 /**
- * Adds a cluster state to a ledger file. The present state of the accepted streams becomes their new baseline. Throws USAGE
- * if the ledger belongs to another cluster, LOCKED and FILE_SYSTEM.
+ * Adds a cluster state to a ledger file. The present state of the accepted streams becomes their new baseline. Throws
+ * USAGE if the ledger belongs to another cluster, LOCKED and FILE_SYSTEM.
  */
 export function mergeLedgerFile(
   path: string,

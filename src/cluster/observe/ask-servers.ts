@@ -13,8 +13,8 @@ export interface PingOptions {
 
 /**
  * Asks every server for its identity. Servers report how many there are, but also count those that died in the last
- * minutes. So this ends when that many have answered, or when the time is up. Unknown: nobody answered, as for a user of
- * another account.
+ * minutes. So this ends when that many have answered, or when the time is up. Unknown: nobody answered, as for a user
+ * of another account.
  */
 export async function pingServers(
   system: NatsConnection,

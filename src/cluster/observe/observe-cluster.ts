@@ -24,8 +24,8 @@ export interface ObserveOptions {
   readonly earlier?: Probe | undefined;
   /**
    * Wait only for the servers that answered in `earlier`, and just a moment for other servers and for streams that did
-   * not answer then. For probes in quick succession: servers count a dead one for minutes, and each probe would wait for
-   * it.
+   * not answer then. For probes in quick succession: servers count a dead one for minutes, and each probe would wait
+   * for it.
    */
   readonly brief?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -35,7 +35,7 @@ export interface ObserveOptions {
 const briefSilentMs = 500;
 
 /**
- * Looks at a cluster once. If something does not answer, the cluster state says so, and no error is thrown except CANCELLED.
+ * Probes a cluster once. If something does not answer, the result says so, and no error is thrown except CANCELLED.
  * Takes a few seconds if something is dead.
  */
 export async function observeCluster(options: ObserveOptions): Promise<Probe> {

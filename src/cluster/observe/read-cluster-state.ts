@@ -5,8 +5,8 @@ import { type ObserveOptions, observeCluster } from "./observe-cluster.ts";
 
 export interface ReadClusterStateOptions extends Omit<ObserveOptions, "earlier"> {
   /**
-   * Time between the two probes, in ms; 0: only one probe. Default 12000: a leader notices a missing follower after 10 s,
-   * so that both probes cannot show the same outdated state.
+   * Time between the two probes, in ms; 0: only one probe. Default 12000: a leader notices a missing follower after 10
+   * s, so that both probes cannot show the same outdated state.
    */
   readonly gapMs?: number | undefined;
   /** Whether the first probe is enough. The cluster state then has only one, and must not be acted on. */
@@ -17,7 +17,7 @@ export interface ReadClusterStateOptions extends Omit<ObserveOptions, "earlier">
 
 export const defaultGapMs = 12_000;
 
-/** Looks at a cluster twice. Throws only CANCELLED. */
+/** Probes a cluster twice. Throws only CANCELLED. */
 export async function readClusterState({
   gapMs = defaultGapMs,
   enough,

@@ -21,7 +21,7 @@ function releasedFor(ledger: Ledger, { givesUp = [] }: NotedStep, at: string): L
 }
 
 /**
- * Notes facts about a finished step that no cluster state shows: that a leader stepped down, how many replicas a stream had,
+ * Notes facts about a finished step that no probe shows: that a leader stepped down, how many replicas a stream had,
  * that Relight itself deleted a stream to restore it, and which server was removed.
  */
 export function noteDone(ledger: Ledger, step: NotedStep, at: string): Ledger {

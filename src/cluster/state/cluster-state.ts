@@ -9,8 +9,8 @@ export type * from "./observed-stream.ts";
 /**
  * What Relight saw of a cluster: plain JSON data. Diagnosis and plan are pure functions of it.
  *
- * A cluster state has two probes, because one can mislead: a leader that was cut off claims to lead for up to 24 s, replicas
- * lag for a moment, and moving streams pass through odd states. Act only on what both probes show.
+ * A cluster state has two probes, because one can mislead: a leader that was cut off claims to lead for up to 24 s,
+ * replicas lag for a moment, and moving streams pass through odd states. Act only on what both probes show.
  *
  * `null` means that there is none. An `Unknown` means that it could not be seen, and says why. No key is ever left out.
  * Times are RFC 3339 by Relight's clock, spans are in ms, sizes in bytes.

@@ -1,5 +1,6 @@
 /**
- * Why something is not in a cluster state. It is a value of its own, so that "not known" is never taken for "there is none".
+ * Why something is not in a cluster state. It is a value of its own, so that "not known" is never taken for "there is
+ * none".
  */
 export type UnknownReason =
   /** No system-account credential was given, and only that account may ask for it. */

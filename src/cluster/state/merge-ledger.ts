@@ -27,7 +27,8 @@ const forgottenMs = 604_800_000;
 
 /**
  * Adds one more probe to the ledger. Nothing is forgotten just because it was not seen, and a baseline never goes back:
- * if the cluster state shows less than before, the ledger keeps the proof of the loss. The exception is `deletedStreams`.
+ * if the cluster state shows less than before, the ledger keeps the proof of the loss. The exception is
+ * `deletedStreams`.
  */
 export function mergeLedger(ledger: Ledger, clusterState: ClusterState): Ledger {
   const probe = clusterState.later;

@@ -12,7 +12,9 @@ export interface ObservedServer {
    * is not.
    */
   readonly peer: string;
-  /** Whether it answered the PING of this probe. Unknown: Relight could not ask, which says nothing about the server. */
+  /**
+   * Whether it answered the PING of this probe. Unknown: Relight could not ask, which says nothing about the server.
+   */
   readonly answers: Known<boolean>;
   /** When it last answered in either probe; null: in neither. RFC 3339, by Relight's clock. */
   readonly lastSeen: string | null;

@@ -2,7 +2,7 @@ import { type Ledger, type LedgerStream, streamKey } from "./ledger.ts";
 
 const keyOf = ({ account, name }: LedgerStream): string => streamKey(account, name);
 
-/** What Relight has begun for a stream and must finish. No cluster state shows it. */
+/** What Relight has begun for a stream and must finish. No probe shows it. */
 function workOn({ owed, deletedAt, restoringAt, scaledFrom, owedConsumers }: LedgerStream): readonly unknown[] {
   return [owed, deletedAt, restoringAt, scaledFrom, owedConsumers?.length ? owedConsumers : null];
 }

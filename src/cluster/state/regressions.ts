@@ -24,13 +24,16 @@ export interface Regression {
   /** For a person. */
   readonly text: string;
   /**
-   * Both probes show it, and no living replica holds more. Otherwise it may pass: a stream with 500 messages was seen to
-   * report none for a moment.
+   * Both probes show it, and no living replica holds more. Otherwise it may pass: a stream with 500 messages was seen
+   * to report none for a moment.
    */
   readonly certain: boolean;
 }
 
-/** Compares a cluster state with the ledger. `named`: keys of streams that count as missing even if a person deleted them. */
+/**
+ * Compares a cluster state with the ledger. `named`: keys of streams that count as missing even if a person deleted
+ * them.
+ */
 export function regressions(
   everything: Ledger,
   clusterState: ClusterState,

@@ -10,7 +10,7 @@ import type { Notify } from "./probe-request.ts";
 export interface ClusterMemory {
   /** What was known before this run; undefined when there is no ledger that can be read. */
   readonly before: Ledger | undefined;
-  /** Adds what was seen. Without the system account nothing is added, as half a cluster state is no baseline. */
+  /** Adds what was seen. Without the system account nothing is added, as an incomplete probe is no baseline. */
   remember(clusterState: ClusterState): Promise<void>;
 }
 

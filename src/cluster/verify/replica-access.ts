@@ -19,7 +19,7 @@ export interface ReplicaAccess extends AsyncDisposable {
    * API throws. Everything else that the server does is in the result.
    */
   fetch(from: number, batch: number): Promise<Fetched>;
-  /** Discards the server's state, so that the next request starts afresh. */
+  /** Discards what the server keeps for this reader. The next `fetch` must not depend on any earlier one. */
   renew(): Promise<void>;
 }
 

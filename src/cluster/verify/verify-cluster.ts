@@ -16,9 +16,9 @@ export interface VerifyClusterOptions {
   readonly streams: readonly string[];
   /** Read every replica. Otherwise only the counters are compared. */
   readonly deep: boolean;
-  /** The account of the cluster state. Its streams can be read. */
+  /** The account that was probed. Its streams can be read. */
   readonly account?: JetStreamApi | undefined;
-  /** Further accounts of the cluster state. */
+  /** Further accounts that were probed. */
   readonly others?: readonly JetStreamApi[] | undefined;
   /** The most messages to read of a stream, in several places. Undefined: all. */
   readonly sample?: number | undefined;

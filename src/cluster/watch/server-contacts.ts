@@ -2,8 +2,8 @@ import type { Probe } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
 
 /**
- * What this watch itself saw of the servers. To act unattended, it needs more than the ledger, which knows when a server
- * was last asked but not when it died.
+ * What this watch itself saw of the servers. To act unattended, it needs more than the ledger, which knows when a
+ * server was last asked but not when it died.
  */
 export interface Contacts {
   /** When the last probe was taken; null: none was. RFC 3339. */

@@ -30,8 +30,8 @@ const retryMs = 2_000;
 
 /**
  * Watches a cluster until the signal ends it. Reports every change and what could be done about it. With `auto`,
- * carries out what `mayActUnattended` allows. Adds what it sees to the ledger. A lost connection is reported and does not
- * end the watch.
+ * carries out what `mayActUnattended` allows. Adds what it sees to the ledger. A lost connection is reported and does
+ * not end the watch.
  *
  * Throws for errors at the start: USAGE (the ledger belongs to another cluster), FILE_SYSTEM, BACKUP_NOT_FOUND,
  * BACKUP_INVALID, ARCHIVE_DAMAGED. Later errors are events.

@@ -53,7 +53,9 @@ export interface Proposal {
 }
 
 export type WatchEvent =
-  /** Sent after every probe. `proposal` is null without the system account, and until two probes are far enough apart. */
+  /**
+   * Sent after every probe. `proposal` is null without the system account, and until two probes are far enough apart.
+   */
   | {
       readonly kind: "probed";
       readonly status: ClusterStatus;

@@ -43,8 +43,8 @@ export interface CarriedOut {
 const answerMs = 4_000;
 
 /**
- * Sends one JetStream API request. A missing answer is not an error, since the next probe shows whether the request took
- * effect. Throws API errors such as API_ERROR. Nothing was changed then.
+ * Sends one JetStream API request. A missing answer is not an error, since the next probe shows whether the request
+ * took effect. Throws API errors such as API_ERROR. Nothing was changed then.
  */
 export async function ask(api: JetStreamApi, subject: string, body?: unknown): Promise<string> {
   try {
