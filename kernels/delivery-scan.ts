@@ -19,17 +19,30 @@ const tokens: usize = memory.data(64);
 
 let cursor: usize = 0;
 
+/** The address of the first line feed, or `end`. */
+function lineFeed(from: usize, end: usize): usize {
+  let at = from;
+  for (; at + 16 <= end; at += 16) {
+    const found = i8x16.bitmask(i8x16.eq(v128.load(at), i8x16.splat(10)));
+    if (found != 0) return at + (ctz(found) as usize);
+  }
+  while (at < end && load<u8>(at) != 10) at++;
+  return at;
+}
+
 /** The number at the cursor, which stops behind it. Negative: there is none, or it is too long. */
 function digits(): i64 {
   let value: i64 = 0;
-  const start = cursor;
+  // A local stays in a register, while the cursor would be stored for each byte.
+  let at = cursor;
   for (;;) {
-    const digit = (load<u8>(cursor) as i32) - 48;
-    if (digit < 0 || digit > 9) break;
-    value = value * 10 + digit;
-    cursor++;
+    const digit = (load<u8>(at) as u32) - 48;
+    if (digit > 9) break;
+    value = value * 10 + (digit as i64);
+    at++;
   }
-  const length = cursor - start;
+  const length = at - cursor;
+  cursor = at;
   return length == 0 || length > 19 ? -1 : value;
 }
 
@@ -53,8 +66,7 @@ export function scanDeliveries(
     const verb = load<u32>(i);
     const hasHeaders = verb == 0x47534d48; // "HMSG"
     if (!hasHeaders && verb != 0x2047534d) break; // "MSG "
-    let lineEnd = i;
-    while (lineEnd < end && load<u8>(lineEnd) != 10) lineEnd++;
+    const lineEnd = lineFeed(i, end);
     if (lineEnd == end) break;
 
     const subject = i + (hasHeaders ? 5 : 4);
@@ -67,10 +79,10 @@ export function scanDeliveries(
     if (load<u64>(cursor) != 0x2e4b43412e534a24) break; // "$JS.ACK."
     let count: i32 = 0;
     store<u32>(tokens, cursor as u32);
-    for (; load<u8>(cursor) > 32; cursor++) {
-      if (load<u8>(cursor) == 46 && count < MAX_TOKENS - 1) store<u32>(tokens + (++count << 2), (cursor + 1) as u32);
+    let sizes = cursor;
+    for (let byte = load<u8>(sizes++); byte > 32; byte = load<u8>(sizes++)) {
+      if (byte == 46 && count < MAX_TOKENS - 1) store<u32>(tokens + (++count << 2), sizes as u32);
     }
-    const sizes = cursor + 1;
     if (count < 8) break;
     cursor = load<u32>(tokens + ((count == 8 ? 5 : 7) << 2));
     const sequence = digits();
