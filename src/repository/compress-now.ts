@@ -1,6 +1,6 @@
 import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { RelightError } from "../errors.ts";
-import { freeMemory } from "./free-memory.ts";
+import { freeMemory } from "../system/free-memory.ts";
 
 /** Compresses a piece, and decodes it again: a fault in memory or in the library must not reach the repository. */
 export function compressNow(content: Uint8Array): Buffer {

@@ -1,8 +1,9 @@
 /** The worker that compresses segments. */
+
+import { freeMemory } from "../system/free-memory.ts";
 import { copyBytes } from "../system/workers/shared-pipe.ts";
 import { serveOrders } from "../system/workers/worker-task.ts";
 import { compressNow } from "./compress-now.ts";
-import { freeMemory } from "./free-memory.ts";
 
 export interface CompressAnswer {
   readonly kind: "compressed";

@@ -1,8 +1,8 @@
 import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { RelightError } from "../errors.ts";
+import { freeMemory } from "../system/free-memory.ts";
 import { decompress } from "./compress.ts";
-import { freeMemory } from "./free-memory.ts";
 import { type KeyPair, unwrapDataKey, wrapDataKey } from "./keys.ts";
 
 const magic = Buffer.from("RELIGHT2");

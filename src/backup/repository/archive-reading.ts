@@ -1,13 +1,31 @@
 import { open } from "node:fs/promises";
 import type { CheckedArchive, RunningCheck } from "../../archive/check/archive-check.ts";
+import { readFrom } from "../../archive/format-of.ts";
 import { RelightError } from "../../errors.ts";
 import { ArchiveInspector } from "../../formats/archive/archive-inspector.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import type { ReadArchive } from "../../formats/archive/read-archive.ts";
 import { Kernels } from "../../formats/kernels/kernels.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { SpoolFile } from "../../system/files/spool-file.ts";
+import { freeMemory } from "../../system/free-memory.ts";
 import type { MessageSink } from "./read-messages.ts";
 
 const pieceBytes = 512 * 1024;
+
+export type ArchiveFile = Pick<SpoolFile, "path" | "cipher">;
+
+/** Reads a complete file in one go. */
+export function readerOf({ path, cipher }: ArchiveFile): ReadArchive {
+  return (take) => {
+    let position = 0;
+    readFrom(path, (bytes) => {
+      const decrypted = cipher?.apply(bytes, position);
+      position += bytes.length;
+      return take(decrypted ?? bytes);
+    });
+  };
+}
 
 /** Verifies an archive while its file is being written, and passes its messages on at the same time. */
 export class ArchiveReading implements RunningCheck {
@@ -19,10 +37,10 @@ export class ArchiveReading implements RunningCheck {
   failed = false;
 
   /** `live` selects the messages of a v1 archive that go to the sink. */
-  constructor(path: string, live: SequenceRanges, sink: MessageSink) {
+  constructor(file: ArchiveFile, live: SequenceRanges, sink: MessageSink) {
     const meanwhile = { live, messages: (batch: EntryBatch) => sink.messages(batch) };
     this.#inspector = new ArchiveInspector({}, Kernels.create(), meanwhile);
-    this.#done = this.#read(path, sink);
+    this.#done = this.#read(file, sink);
     this.#done.catch(() => {
       this.failed = true;
     });
@@ -57,7 +75,7 @@ export class ArchiveReading implements RunningCheck {
     return this.#done;
   }
 
-  async #read(path: string, sink: MessageSink): Promise<CheckedArchive> {
+  async #read({ path, cipher }: ArchiveFile, sink: MessageSink): Promise<CheckedArchive> {
     await using file = await open(path);
     const piece = new Uint8Array(pieceBytes);
     for (let position = 0; ; ) {
@@ -65,8 +83,10 @@ export class ArchiveReading implements RunningCheck {
       if (position < this.#written) {
         const { bytesRead } = await file.read(piece, 0, Math.min(pieceBytes, this.#written - position), position);
         if (bytesRead === 0) throw new RelightError("FILE_SYSTEM", `${path} became shorter`);
+        const decrypted = cipher?.apply(piece.subarray(0, bytesRead), position);
         position += bytesRead;
-        this.#inspector.push(piece.subarray(0, bytesRead));
+        this.#inspector.push(decrypted ?? piece.subarray(0, bytesRead));
+        if (decrypted) freeMemory(decrypted);
         await sink.room();
       } else if (this.#state === "complete") {
         return { report: this.#inspector.end(), sha256: "", bytes: position };

@@ -1,7 +1,8 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { limitedReport } from "../../archive/limited-report.ts";
 import { archiveName } from "../../formats/directory/backup-json.ts";
+import { withLimits } from "../../formats/edit/with-limits.ts";
+import { Kernels } from "../../formats/kernels/kernels.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -9,7 +10,7 @@ import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { scratchDirectory } from "../../system/files/scratch-directory.ts";
 import { takeProvenArchive } from "../stream/take-proven-archive.ts";
-import { ArchiveReading } from "./archive-reading.ts";
+import { type ArchiveFile, ArchiveReading, readerOf } from "./archive-reading.ts";
 import { hasGaps, messagesThere } from "./live-messages.ts";
 import type { MessageSink } from "./read-messages.ts";
 
@@ -30,7 +31,7 @@ export interface ReadSnapshot<Sink> {
 
 /**
  * Reads a whole stream from a server snapshot while verifying it. The sink gets messages before the snapshot is known
- * to be complete. The data goes through a file, because a server gives up on a slow reader.
+ * to be complete. The data goes through an encrypted file, because a server gives up on a slow reader.
  */
 export async function readBySnapshot<Sink extends MessageSink & { readonly taken: SequenceRanges }>(
   session: Session,
@@ -42,17 +43,22 @@ export async function readBySnapshot<Sink extends MessageSink & { readonly taken
     const stream = info.config.name;
     const estimated = await estimateLive(session, info);
     let sink = openSink();
-    const read = (file: string, live: SequenceRanges): ArchiveReading => {
+    let cipher: ArchiveFile["cipher"];
+    const read = (file: ArchiveFile, live: SequenceRanges): ArchiveReading => {
+      ({ cipher } = file);
       if (sink.taken.count > 0) sink = openSink();
       return new ArchiveReading(file, live, sink);
     };
-    const readMeanwhile = (file: string): ArchiveReading => read(file, estimated);
+    const readMeanwhile = (file: ArchiveFile): ArchiveReading => read(file, estimated);
     const options = { stream, path, fileName: archiveName, consumers: false, signal, readMeanwhile };
     const { received } = await takeProvenArchive(session, options, info);
-    const archive = join(path, received.fileName);
+    const archive = { path: join(path, received.fileName), cipher };
     const { bytes, report } = received.checked;
-    const stored = { stream, path, archive, archiveBytes: bytes, container: "s2", config: received.config } as const;
-    const { live, lastSequence } = limitedReport({ ...stored, manifest: undefined, state: received.state }, report);
+    const { live, lastSequence } = withLimits(report, {
+      read: readerOf(archive),
+      kernels: () => Kernels.create(),
+      known: { messages: received.state.messages, first: received.state.first_seq },
+    });
     if (live.ranges.difference(sink.taken).count > 0) {
       const again = read(archive, live.ranges);
       again.available(bytes);

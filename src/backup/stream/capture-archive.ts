@@ -84,7 +84,7 @@ export async function captureArchive(session: Session, options: CaptureArchiveOp
     await writer.finish([capturedState(state, writer, consumers.length), ...consumers]);
     report();
     await file.finish();
-    check = options.readMeanwhile?.(partial) ?? ArchiveCheck.start(partial, { streamName: stream });
+    check = options.readMeanwhile?.(file) ?? ArchiveCheck.start(partial, { streamName: stream });
     check.available(file.bytes);
     const checked = await check.finish();
     if (checked.bytes !== file.bytes) {

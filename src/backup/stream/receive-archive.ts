@@ -31,9 +31,9 @@ export interface ReceiveOptions {
   readonly idleTimeoutMs?: number | undefined;
   /**
    * Replaces {@link ArchiveCheck} for a caller that reads the messages while it verifies the file. The file is
-   * temporary in that case.
+   * temporary and encrypted in that case.
    */
-  readonly readMeanwhile?: ((path: string) => RunningCheck) | undefined;
+  readonly readMeanwhile?: ((file: SpoolFile) => RunningCheck) | undefined;
   readonly signal?: AbortSignal | undefined;
   readonly onEvent?: ((event: StreamBackupEvent) => void) | undefined;
 }
@@ -65,7 +65,7 @@ export async function receiveArchive(session: Session, options: ReceiveOptions):
   try {
     await using file = await SpoolFile.create(partial, { isTemporary: options.readMeanwhile !== undefined });
     // Start the check now: it takes a moment, and so does the server's answer.
-    check = options.readMeanwhile?.(partial) ?? ArchiveCheck.start(partial, { streamName: stream });
+    check = options.readMeanwhile?.(file) ?? ArchiveCheck.start(partial, { streamName: stream });
     const snapshot = await snapshotStream(connection, stream, {
       ...session.apiOptions,
       reuseMemory: true,

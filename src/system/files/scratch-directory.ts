@@ -7,8 +7,8 @@ import { fileSystemError } from "./file-system-error.ts";
 const base = "scratch";
 
 /**
- * Makes a private directory for temporary copies of messages. The caller removes it. Such copies are large and not
- * encrypted, so this also removes those that killed processes left. Throws FILE_SYSTEM.
+ * Makes a private directory for temporary copies of messages. The caller removes it. Such copies are large and may be
+ * in clear, so this also removes those that killed processes left. Throws FILE_SYSTEM.
  */
 export async function scratchDirectory(parent = tmpdir()): Promise<string> {
   await removeDeadLeftovers(parent, base);

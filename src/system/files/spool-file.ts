@@ -1,4 +1,6 @@
 import { type FileHandle, open } from "node:fs/promises";
+import { freeMemory } from "../free-memory.ts";
+import { ScratchCipher } from "./scratch-cipher.ts";
 import { fileSystemError } from "./staged-directory.ts";
 
 /** Bytes after which a background flush starts, so that the last one is short. */
@@ -7,21 +9,22 @@ const flushEvery = 32 * 1024 * 1024;
 /** A file that grows while it is received, and is durable when it is finished. Throws FILE_SYSTEM. */
 export class SpoolFile implements AsyncDisposable {
   readonly path: string;
+  /** Decrypts a temporary file. Undefined for any other. */
+  readonly cipher: ScratchCipher | undefined;
   readonly #file: FileHandle;
   #bytes = 0;
   #flushed = 0;
   #flushing: Promise<void> | undefined;
   #flushError: unknown;
   #closed = false;
-  readonly #isTemporary: boolean;
 
   private constructor(path: string, file: FileHandle, isTemporary: boolean) {
     this.path = path;
     this.#file = file;
-    this.#isTemporary = isTemporary;
+    this.cipher = isTemporary ? new ScratchCipher() : undefined;
   }
 
-  /** `isTemporary`: nobody needs the file after a crash, so it is not flushed to disk. */
+  /** `isTemporary`: only this process reads the file, so it is encrypted and not flushed to disk. */
   static async create(path: string, { isTemporary = false } = {}): Promise<SpoolFile> {
     try {
       return new SpoolFile(path, await open(path, "wx", 0o600), isTemporary);
@@ -38,16 +41,9 @@ export class SpoolFile implements AsyncDisposable {
   /** Writes a block. Afterwards the caller may reuse its memory. */
   async write(block: Uint8Array): Promise<void> {
     if (this.#flushError !== undefined) throw fileSystemError(`cannot write ${this.path}`, this.#flushError);
-    try {
-      for (let at = 0; at < block.length; ) {
-        const { bytesWritten } = await this.#file.write(block, at, block.length - at, this.#bytes);
-        at += bytesWritten;
-        this.#bytes += bytesWritten;
-      }
-    } catch (error) {
-      throw fileSystemError(`cannot write ${this.path}`, error);
-    }
-    if (!this.#isTemporary && this.#bytes - this.#flushed >= flushEvery && this.#flushing === undefined) {
+    await this.#writeAt(block, this.#bytes);
+    this.#bytes += block.length;
+    if (!this.cipher && this.#bytes - this.#flushed >= flushEvery && this.#flushing === undefined) {
       this.#flushed = this.#bytes;
       this.#flushing = this.#file.datasync().then(
         () => {
@@ -62,14 +58,20 @@ export class SpoolFile implements AsyncDisposable {
   }
 
   /** Overwrites the beginning of the file. `bytes` must not be longer than what was written there. */
-  async rewriteStart(bytes: Uint8Array): Promise<void> {
+  rewriteStart(bytes: Uint8Array): Promise<void> {
+    return this.#writeAt(bytes, 0);
+  }
+
+  async #writeAt(block: Uint8Array, position: number): Promise<void> {
+    const bytes = this.cipher?.apply(block, position) ?? block;
     try {
       for (let at = 0; at < bytes.length; ) {
-        at += (await this.#file.write(bytes, at, bytes.length - at, at)).bytesWritten;
+        at += (await this.#file.write(bytes, at, bytes.length - at, position + at)).bytesWritten;
       }
     } catch (error) {
       throw fileSystemError(`cannot write ${this.path}`, error);
     }
+    if (bytes !== block) freeMemory(bytes);
   }
 
   /** Makes everything durable and closes. */
@@ -77,7 +79,7 @@ export class SpoolFile implements AsyncDisposable {
     try {
       await this.#flushing;
       if (this.#flushError !== undefined) throw this.#flushError;
-      if (!this.#isTemporary) await this.#file.sync();
+      if (!this.cipher) await this.#file.sync();
     } catch (error) {
       throw fileSystemError(`cannot write ${this.path}`, error);
     } finally {
