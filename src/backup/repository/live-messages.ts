@@ -116,12 +116,19 @@ export async function undelivered(
 export const hasGaps = ({ messages, first_seq: first, last_seq: last }: StreamState): boolean =>
   messages > 0 && last - first + 1 !== messages;
 
-/** `state` must include the deleted sequences. */
+/** A backup asks several times about one state, whose list can have a million sequences. */
+const converted = new WeakMap<StreamState, SequenceRanges>();
+
+/** `state` must include the deleted sequences. Callers share the result, so they must not append to it. */
 export function messagesThere(state: StreamState): SequenceRanges {
+  const known = converted.get(state);
+  if (known) return known;
   const all = SequenceRanges.from(state.messages === 0 ? [] : [[state.first_seq, state.last_seq]]);
-  const deleted = [...((state.deleted ?? []) as readonly number[])].sort((a, b) => a - b);
+  const deleted = new Float64Array((state.deleted ?? []) as readonly number[]).sort();
   const gone = new SequenceRanges();
   // nats-server 2.10 can list a sequence twice.
   for (const sequence of deleted) if (sequence > gone.last) gone.append(sequence);
-  return all.difference(gone);
+  const there = all.difference(gone);
+  converted.set(state, there);
+  return there;
 }
