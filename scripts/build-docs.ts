@@ -2,10 +2,10 @@
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { renderAgentSchema } from "./render-agent-schema.ts";
 import { renderErrors } from "./render-errors.ts";
+import { renderSchemas } from "./render-schemas.ts";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 writeFileSync(join(root, "docs", "errors.md"), renderErrors());
-writeFileSync(join(root, "schemas", "agent.json"), renderAgentSchema());
-console.log("docs/errors.md, schemas/agent.json");
+for (const [name, text] of renderSchemas()) writeFileSync(join(root, "schemas", name), text);
+console.log("docs/errors.md, schemas/");

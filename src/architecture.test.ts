@@ -11,7 +11,7 @@ const src = fileURLToPath(new URL(".", import.meta.url));
  * a folder have no place in its list. What they import counts for the folders that use them.
  */
 const order: Readonly<Record<string, string>> = {
-  "": "cli web agent results library drill cluster maintenance restore backup source archive repository jetstream formats system",
+  "": "cli results web agent library drill cluster maintenance restore backup source archive repository jetstream formats system",
   agent: "notifications http configuration",
   archive: "edit read convert salvage check",
   backup: "import repository account stream",

@@ -22,7 +22,7 @@ export interface AgentEvent {
   readonly at: string;
   /** A sentence for a person. */
   readonly text: string;
-  readonly hint?: string;
+  readonly hint?: string | undefined;
 }
 
 export type Report = (kind: AgentEvent["kind"], text: string, hint?: string) => void;

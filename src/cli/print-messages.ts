@@ -3,7 +3,7 @@ import type { BucketObject } from "../archive/read/bucket-content.ts";
 import type { BucketKey } from "../archive/read/key-list.ts";
 import type { MessageSource, ReadOptions } from "../archive/read/message-source.ts";
 import type { WantedValue } from "../archive/read/stored-value.ts";
-import { bucketEntryJson, messageJson } from "../results/message-json.ts";
+import { bucketEntryJson, type ContextJson, messageJson } from "../results/message-json.ts";
 import { visibleJson } from "../visible-text.ts";
 import { type SelectFlags, selectionOf } from "./options/edit-options.ts";
 import { keyTable, objectTable } from "./output/message-lines.ts";
@@ -26,7 +26,7 @@ export interface PrintOptions {
   /** Goes above the first message. */
   readonly heading?: string | undefined;
   /** Goes first in each JSON document. */
-  readonly fields?: object;
+  readonly fields?: ContextJson;
   readonly signal: AbortSignal;
 }
 
@@ -111,7 +111,7 @@ async function printBucket(
   return count;
 }
 
-function* entryLines(entries: Iterable<BucketKey | BucketObject>, fields: object): Generator<string> {
+function* entryLines(entries: Iterable<BucketKey | BucketObject>, fields: ContextJson): Generator<string> {
   for (const entry of entries) yield `${visibleJson({ ...fields, ...bucketEntryJson(entry) })}\n`;
 }
 

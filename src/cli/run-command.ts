@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { asRelightError, ExitCode, RelightError } from "../errors.ts";
 import { unpaid } from "../restore/pending/unpaid.ts";
+import type { JsonDocument } from "../results/documents.ts";
 import { failureJson } from "../results/summary-json.ts";
 import { visibleJson } from "../visible-text.ts";
 import { commandPath } from "./command-path.ts";
@@ -30,7 +31,7 @@ export const lastCommand: { exitCode: ExitCode; endsWithReader: boolean } = {
 };
 
 /** Writes a JSON document to stdout, on a line of its own. */
-export function printJson(document: unknown): void {
+export function printJson(document: JsonDocument): void {
   process.stdout.write(`${visibleJson(document)}\n`);
 }
 
@@ -43,7 +44,8 @@ export async function runCommand(
   settings: CommandSettings,
   work: (context: { readonly signal: AbortSignal }) => Promise<ExitCode>,
 ): Promise<void> {
-  const { json = command.opts<{ json?: boolean }>().json ?? false, stopping = "stopping and cleaning up" } = settings;
+  const { json = command.optsWithGlobals<{ json?: boolean }>().json ?? false, stopping = "stopping and cleaning up" } =
+    settings;
   const name = commandPath(command);
   lastCommand.endsWithReader = settings.endsWithReader ?? false;
   const controller = new AbortController();

@@ -7,7 +7,7 @@ describe("a message in JSON", () => {
 
   it("has its payload as text only when all of it is UTF-8", () => {
     const payload = Buffer.concat([Buffer.alloc(300, "a"), Buffer.from([0xff])]);
-    const json = messageJson({ ...message, payload }, false) as Record<string, string>;
+    const json = messageJson({ ...message, payload }, false);
     assert.deepEqual(Buffer.from(json.data_base64 ?? "", "base64"), payload);
     assert.deepEqual(messageJson({ ...message, payload: Buffer.from("é") }, false), {
       seq: 1,

@@ -2,16 +2,44 @@ import type { ArchivedMessage } from "../archive/read/archived-message.ts";
 import type { BucketObject } from "../archive/read/bucket-content.ts";
 import type { BucketKey } from "../archive/read/key-list.ts";
 import { isoTime } from "../formats/directory/archive-facts.ts";
+import type { FoundMessage } from "../maintenance/inspect/find-everywhere.ts";
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
+/** What a command on a repository adds to each message, key or object. */
+export interface ContextJson {
+  /** "APP/ORDERS". */
+  readonly stream?: string;
+  /** At a time between two backups, if the stream may have been different. Warnings on stderr say how. */
+  readonly exact?: false;
+  /** With `relight diff`. */
+  readonly change?: "added" | "removed" | "changed";
+  /** With `relight cat`: how the stream may have been different at that time. */
+  readonly warnings?: readonly string[];
+  /** With `relight find`: the snapshots that have the message. */
+  readonly snapshots?: FoundMessage["snapshots"];
+}
+
+export interface MessageJson extends ContextJson {
+  readonly seq: number;
+  readonly time: string;
+  readonly subject: string;
+  readonly headers?: Readonly<Record<string, readonly string[]>>;
+  /** The payload, if it is text in UTF-8. */
+  readonly data?: string;
+  readonly data_base64?: string;
+}
+
 /** A message. Its payload is `data` when it is valid UTF-8, else `data_base64`, which `base64` always asks for. */
-export function messageJson({ sequence, time, subject, headers, payload }: ArchivedMessage, base64: boolean): object {
+export function messageJson(
+  { sequence, time, subject, headers, payload }: ArchivedMessage,
+  base64: boolean,
+): MessageJson {
   const text = base64 ? undefined : decodeText(payload);
   const fields = [...Map.groupBy(headers, ({ name }) => name)].map(([name, group]) => [name, group.map(fieldValue)]);
   return {
     seq: sequence,
-    time: isoTime(time),
+    time: isoTime(time)!,
     subject,
     ...(headers.length > 0 ? { headers: Object.fromEntries(fields) } : {}),
     ...(text === undefined ? { data_base64: Buffer.from(payload).toString("base64") } : { data: text }),
@@ -20,8 +48,14 @@ export function messageJson({ sequence, time, subject, headers, payload }: Archi
 
 const fieldValue = ({ value }: ArchivedMessage["headers"][number]): string => value;
 
+export type BucketEntryJson = ContextJson &
+  (Omit<BucketKey, "time"> | Omit<BucketObject, "time">) & {
+    /** RFC 3339; null for an object of which only chunks are there. */
+    readonly time: string | null;
+  };
+
 /** A key of a KV bucket, or an object of an object store. */
-export function bucketEntryJson(entry: BucketKey | BucketObject): object {
+export function bucketEntryJson(entry: BucketKey | BucketObject): BucketEntryJson {
   return { ...entry, time: isoTime(entry.time || undefined) };
 }
 

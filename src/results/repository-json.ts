@@ -2,13 +2,22 @@ import type { ImportedSet } from "../backup/import/import-backups.ts";
 import type { StreamInRun } from "../backup/repository/backup-to-repository.ts";
 import type { PlannedStream } from "../backup/repository/plan-backup.ts";
 import type { CopiedSnapshot } from "../maintenance/copy/copy-snapshots.ts";
+import type { RepositoryStats } from "../maintenance/inspect/repository-stats.ts";
 import type { ReleasePlan } from "../maintenance/release/release-stream.ts";
 import type { LiveStream } from "../maintenance/verify/compare-live.ts";
+import type { StreamEntry } from "../repository/snapshot.ts";
 import type { UnreleasedLoss } from "../repository/unreleased-losses.ts";
-import { errorJson } from "./error-json.ts";
+import { type ErrorJson, errorJson, type FailedJson } from "./error-json.ts";
+
+export type RunResultJson = Pick<PlannedStream, "account" | "stream"> &
+  (
+    | ({ readonly status: "stored"; readonly messages: number; readonly last_seq: number } & Pick<PlannedStream, "how">)
+    | ({ readonly status: "planned"; readonly new_messages: number } & Pick<PlannedStream, "how">)
+    | FailedJson
+  );
 
 /** What became of one stream in a backup run, or would. */
-export function runResultJson(result: StreamInRun | PlannedStream): object {
+export function runResultJson(result: StreamInRun | PlannedStream): RunResultJson {
   const { account, stream, status } = result;
   if (status === "failed") return { account, stream, status, error: errorJson(result.error) };
   if (status === "planned") return { account, stream, status, how: result.how, new_messages: result.newMessages };
@@ -16,20 +25,37 @@ export function runResultJson(result: StreamInRun | PlannedStream): object {
   return { account, stream, status, how: result.how, messages, last_seq: lastSequence };
 }
 
+export type CopiedSnapshotJson = { readonly snapshot: string } & (
+  | Omit<Exclude<CopiedSnapshot, { readonly status: "failed" }>, "id">
+  | FailedJson
+);
+
 /** What became of one snapshot in a copy. */
-export function copiedSnapshotJson(result: CopiedSnapshot): object {
+export function copiedSnapshotJson(result: CopiedSnapshot): CopiedSnapshotJson {
   const { id, status } = result;
   if (status === "failed") return { snapshot: id, status, error: errorJson(result.error) };
   return { snapshot: id, status, streams: result.streams, bytes: result.bytes };
 }
 
+/** A stream that vanished or lost data, until `relight release`. */
+export interface UnreleasedLossJson extends Pick<UnreleasedLoss, "account" | "stream"> {
+  readonly vanished: boolean;
+  /** The time of the last backup before each loss, newest first. */
+  readonly backups_before: readonly string[];
+}
+
 /** A stream whose loss nobody has released. */
-export function unreleasedLossJson({ account, stream, isGone, backups }: UnreleasedLoss): object {
+export function unreleasedLossJson({ account, stream, isGone, backups }: UnreleasedLoss): UnreleasedLossJson {
   return { account, stream, vanished: isGone, backups_before: backups };
 }
 
+export interface ReleaseJson extends Pick<UnreleasedLoss, "account" | "stream"> {
+  /** The backups that are given up, each with the reason why the stream no longer has its messages. */
+  readonly kept: readonly { readonly taken_at: string; readonly messages: number; readonly reason: string }[];
+}
+
 /** What `release` gives up of a stream. */
-export function releaseJson({ entry: { account, stream }, kept }: ReleasePlan): object {
+export function releaseJson({ entry: { account, stream }, kept }: ReleasePlan): ReleaseJson {
   return {
     account,
     stream,
@@ -37,13 +63,61 @@ export function releaseJson({ entry: { account, stream }, kept }: ReleasePlan): 
   };
 }
 
+export interface ImportedSetJson extends Omit<ImportedSet, "addedBytes" | "failures"> {
+  readonly added_bytes: number;
+  /** Backups that were not imported. */
+  readonly failures: readonly { readonly path: string; readonly error: ErrorJson }[];
+}
+
 /** What became of one directory in an import. */
-export function importedSetJson({ addedBytes, failures, ...set }: ImportedSet): object {
+export function importedSetJson({ addedBytes, failures, ...set }: ImportedSet): ImportedSetJson {
   const errors = failures.map(({ path, error }) => ({ path, error: errorJson(error) }));
   return { ...set, added_bytes: addedBytes, failures: errors };
 }
 
+export interface LiveStreamJson extends Omit<LiveStream, "removed"> {
+  /** How many messages only the backup has. */
+  readonly removed: number;
+}
+
 /** How a running stream differs from its last backup. */
-export function liveStreamJson({ stream, verdict, problems, newer, removed, config, consumers }: LiveStream): object {
+export function liveStreamJson(live: LiveStream): LiveStreamJson {
+  const { stream, verdict, problems, newer, removed, config, consumers } = live;
   return { stream, verdict, problems, newer, removed: removed.count, config, consumers };
+}
+
+export interface StreamEntryJson extends Pick<StreamEntry, "account" | "stream" | "messages"> {
+  readonly last_seq: number;
+  readonly taken_at: string;
+  /** Since when the account has no such stream. */
+  readonly vanished_at: string | null;
+  /** When all stored messages were last compared with the server. */
+  readonly compared_at: string | null;
+  /** How this backup differs from what the server had, as a later backup found. */
+  readonly differences: readonly string[];
+}
+
+export interface StatsJson extends Pick<RepositoryStats, "packs" | "bytes"> {
+  readonly snapshots: number;
+  /** The size that all snapshots would have as full backups. */
+  readonly full_bytes: number;
+  /** The size of all packs. */
+  readonly stored_bytes: number;
+  /** What was added in the day, the week and the 30 days before the last snapshot. */
+  readonly added_bytes: RepositoryStats["added"];
+  /** The size of the packs that no snapshot needs. */
+  readonly spare_bytes: number;
+  /** The largest first. */
+  readonly streams: readonly (Omit<RepositoryStats["streams"][number], "storedBytes"> & {
+    readonly stored_bytes: number;
+  })[];
+}
+
+export function statsJson({ snapshots, streams, added, ...stats }: RepositoryStats): StatsJson {
+  return {
+    ...{ snapshots: snapshots.length, packs: stats.packs },
+    ...{ full_bytes: stats.fullBytes, bytes: stats.bytes, stored_bytes: stats.storedBytes },
+    ...{ added_bytes: added, spare_bytes: stats.spareBytes },
+    streams: streams.map(({ storedBytes, ...stream }) => ({ ...stream, stored_bytes: storedBytes })),
+  };
 }

@@ -1,26 +1,63 @@
 import type { RelightError } from "../errors.ts";
+import type { StreamInfo } from "../jetstream/api-types.ts";
+import type { RestorePlan } from "../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../restore/restore-streams.ts";
 import type { ConfigurationRestoreResult } from "../restore/update/restore-configuration.ts";
 import type { UpdateResult } from "../restore/update/update-streams.ts";
-import { errorJson } from "./error-json.ts";
+import type { ConsumerOutcome } from "../source/consumers-of-moment.ts";
+import { type ErrorJson, errorJson, type FailedJson, type Result } from "./error-json.ts";
+
+export type RestoreResultJson = Result<
+  { readonly stream: string } & (
+    | RestoredJson
+    | { readonly status: "skipped" | "planned"; readonly plan: RestorePlan }
+    | { readonly status: "failed" | "refused"; readonly plan?: RestorePlan | undefined; readonly error: ErrorJson }
+  )
+>;
+
+interface RestoredJson {
+  readonly status: "restored";
+  readonly plan: RestorePlan;
+  readonly seconds: number;
+  readonly info: StreamInfo;
+  readonly notes: readonly string[];
+  readonly consumers: readonly ConsumerOutcome[];
+  /** The directory of the safety backup of the stream that was replaced. */
+  readonly safety?: string | undefined;
+}
 
 /** A stream that was restored, or why it was not. */
-export function restoreResultJson(result: StreamRestoreResult): object {
-  const base = { stream: result.stream, status: result.status, plan: result.plan };
+export function restoreResultJson(result: StreamRestoreResult): RestoreResultJson {
+  const { stream } = result;
   if (result.status === "restored") {
     const { info, outcome, seconds, safety } = result.done;
     const { notes, consumers } = outcome;
-    return { ...base, seconds, info, notes, consumers, safety };
+    return { stream, status: "restored", plan: result.plan, seconds, info, notes, consumers, safety };
   }
-  return "error" in result ? { ...base, error: errorJson(result.error) } : base;
+  if ("error" in result) return { stream, status: result.status, plan: result.plan, error: errorJson(result.error) };
+  return { stream, status: result.status, plan: result.plan };
 }
+
+export type ConfigurationResultJson = Result<
+  | Omit<ConfigurationRestoreResult, "error">
+  | Omit<UpdateResult, "error">
+  | (Omit<UpdateResult, "status" | "error"> & FailedJson)
+>;
 
 /** A stream whose configuration was restored or updated. */
-export function configurationResultJson(result: ConfigurationRestoreResult | UpdateResult): object {
-  return { ...result, error: result.error && errorJson(result.error) };
+export function configurationResultJson(result: ConfigurationRestoreResult | UpdateResult): ConfigurationResultJson {
+  const { error, ...rest } = result;
+  return error ? { ...rest, status: "failed", error: errorJson(error) } : rest;
 }
 
+export type AccountRestoreJson = RestoreResultJson | ConfigurationResultJson | UnreadableBackupJson;
+
+export type UnreadableBackupJson = Result<{ readonly path: string } & FailedJson>;
+
 /** A backup in an account's directory that cannot be read. */
-export function unreadableBackupJson(failure: { readonly path: string; readonly error: RelightError }): object {
+export function unreadableBackupJson(failure: {
+  readonly path: string;
+  readonly error: RelightError;
+}): UnreadableBackupJson {
   return { path: failure.path, status: "failed", error: errorJson(failure.error) };
 }

@@ -4,7 +4,26 @@ import type { SalvageReport } from "../formats/salvage/salvage-report.ts";
 const listedDamages = 1000;
 
 /** What was lost of a damaged archive, and where. */
-export function salvageJson({ lost, lostIsExact, openEnd, damages, notes }: SalvageReport): object {
+export interface SalvageJson {
+  readonly lost_messages: number;
+  /** Runs of lost sequences: the first and the last of each. */
+  readonly lost: readonly (readonly [number, number])[];
+  /** False: sequences that were deleted before the backup may be among them. */
+  readonly lost_is_exact: boolean;
+  /** An unknown number of messages after the last readable one may be lost as well. */
+  readonly open_end: boolean;
+  /** The first thousand. `offset` counts in the decoded archive, `encoded_offset` in the file. */
+  readonly damages: readonly {
+    readonly what: string;
+    readonly entry: string | null;
+    readonly offset: number | null;
+    readonly encoded_offset: number | null;
+    readonly bytes: number | null;
+  }[];
+  readonly notes: readonly string[];
+}
+
+export function salvageJson({ lost, lostIsExact, openEnd, damages, notes }: SalvageReport): SalvageJson {
   return {
     lost_messages: lost.count,
     lost: [...lost],

@@ -1,12 +1,196 @@
+import type { Tried } from "../agent/try-settings.ts";
+import type { DrillReport } from "../drill/cluster/drill-report.ts";
 import { ExitCode, type RelightError } from "../errors.ts";
-import { errorJson } from "./error-json.ts";
+import type { Manifest } from "../formats/directory/manifest.ts";
+import type { SetupCheck } from "../maintenance/check/check-setup.ts";
+import type { StreamDifference } from "../maintenance/inspect/diff-streams.ts";
+import type { DrilledStream, RestoreDrillReport } from "../maintenance/overview/restore-drill-report.ts";
+import type { PruneResult } from "../repository/prune.ts";
+import type { Snapshot, Unexpected } from "../repository/snapshot.ts";
+import type { VerifiedRepository } from "../repository/verify-repository.ts";
+import type { ExtractReport } from "../restore/extract/extract-archive.ts";
+import type { LostMessages } from "../source/stream-reader.ts";
+import type { Change } from "../web/server/changes/change-log.ts";
+import type { BackupResultJson } from "./backup-result-json.ts";
+import type { ConvertedStreamJson, EditResultJson, ExtractedStreamJson } from "./edit-result-json.ts";
+import { type ErrorJson, errorJson } from "./error-json.ts";
+import type {
+  CopiedSnapshotJson,
+  ImportedSetJson,
+  LiveStreamJson,
+  ReleaseJson,
+  RunResultJson,
+  StatsJson,
+  StreamEntryJson,
+  UnreleasedLossJson,
+} from "./repository-json.ts";
+import type { AccountRestoreJson, RestoreResultJson } from "./restore-result-json.ts";
+import type { SalvageJson } from "./salvage-json.ts";
 
-/** The last line of a command's JSON output. `ok` means exit code 0, unless `content` says otherwise. */
-export function summaryJson(command: string, exitCode: ExitCode, content: object): object {
+/** What the summary of each command says, beside the fields that all summaries have. */
+interface Summaries {
+  "stream backup": {
+    readonly ok: true;
+    readonly stream: string;
+    readonly directory: string;
+    readonly manifest: Manifest;
+  };
+  "stream restore": { readonly streams: readonly RestoreResultJson[] };
+  restore: { readonly streams: readonly RestoreResultJson[]; readonly lost?: LostJson };
+  "account backup": {
+    readonly directory: string;
+    readonly streams: readonly BackupResultJson[];
+    /** Streams that the account no longer has, of which the directory holds an older backup. */
+    readonly vanished: readonly string[];
+  };
+  "account restore": { readonly streams: readonly AccountRestoreJson[] };
+  "archive edit": { readonly ok: true } & EditResultJson;
+  "archive convert":
+    | ({ readonly ok: true } & EditResultJson)
+    | { readonly ok: boolean; readonly streams: readonly ConvertedStreamJson[]; readonly notes: readonly string[] };
+  "archive extract":
+    | ({ readonly ok: true; readonly salvage?: SalvageJson | undefined } & ExtractReport)
+    | { readonly streams: readonly ExtractedStreamJson[] };
+  "archive verify": { readonly backups: number; readonly damaged: number };
+  /** `id` is null in a dry run. */
+  init: DryRun & { readonly repository: string; readonly id: string | null };
+  backup: { readonly streams: readonly RunResultJson[]; readonly unexpected: readonly Unexpected[] } & (
+    | ({ readonly snapshot: string; readonly added_bytes: number } & Losses)
+    | { readonly dry_run: true }
+  );
+  snapshots: Losses & {
+    /** Oldest first. `differing` names the streams whose backup differs from what the server had. */
+    readonly snapshots: readonly (Pick<Snapshot, "id" | "finished" | "unexpected"> & {
+      readonly streams: number;
+      readonly added_bytes: number;
+      readonly differing: readonly string[];
+    })[];
+    /** Ids of the snapshots that cannot be read. */
+    readonly damaged: readonly string[];
+  };
+  show: Losses & { readonly streams: readonly StreamEntryJson[] };
+  ls: Losses & { readonly streams: readonly StreamEntryJson[] };
+  verify: Omit<VerifiedRepository, "read"> & {
+    readonly packs_read: number;
+    /** With --against-live. */
+    readonly live?: readonly LiveStreamJson[] | undefined;
+  };
+  forget: DryRun & {
+    readonly snapshots: readonly { readonly id: string; readonly kept: boolean; readonly reasons: readonly string[] }[];
+  };
+  prune: DryRun &
+    Pick<PruneResult, "kept" | "deleted" | "locked"> & {
+      readonly deleted_later: PruneResult["noted"];
+      /** How many needed objects had their lock renewed. */
+      readonly locks_renewed: number;
+    };
+  "export-dir": DryRun & {
+    readonly directory: string;
+    readonly streams: readonly string[];
+    readonly lost: LostJson;
+    readonly warnings: WarningsJson;
+  };
+  "key add": DryRun & { readonly id: string | null };
+  "key remove": DryRun & { readonly id: string };
+  "key rotate": DryRun & { readonly id: string | null; readonly removed: readonly string[] };
+  "key list": { readonly keys: readonly { readonly id: string; readonly opens: string; readonly added: string }[] };
+  copy: DryRun & {
+    readonly snapshots: readonly CopiedSnapshotJson[];
+    /** How many snapshots the other repository had already. */
+    readonly there: number;
+  };
+  hold: DryRun & { readonly snapshot: string };
+  release: DryRun & ({ readonly snapshot: string } | ReleaseJson);
+  diff: {
+    /** Those that differ. `added` and `removed` count the messages that only the second, or the first moment has. */
+    readonly streams: readonly (Pick<StreamDifference, "stream" | "change" | "config" | "consumers"> & {
+      readonly added: number;
+      readonly removed: number;
+    })[];
+    readonly warnings: WarningsJson;
+  };
+  stats: StatsJson;
+  import: DryRun & { readonly directories: readonly ImportedSetJson[] };
+  check: {
+    /** In the order in which they were made. What depends on a failed check is left out. */
+    readonly checks: readonly (Omit<SetupCheck, "error"> & {
+      readonly ok: boolean;
+      readonly error?: ErrorJson | undefined;
+    })[];
+  };
+  agent: { readonly tried: readonly (Omit<Tried, "error"> & { readonly error?: ErrorJson | undefined })[] };
+  web: { readonly address: string };
+  "web user": { readonly user: string; readonly line: string };
+  "web changes": { readonly changes: readonly (Change & { readonly time: string })[] };
+  "cluster watch": {
+    readonly exit_code?: 0 | 130;
+    readonly looks: number;
+    readonly seconds: number;
+    readonly recoveries: number;
+  };
+  "drill cluster": Drill & Omit<DrillReport, "passed" | "version">;
+  "drill restore": Drill &
+    Pick<RestoreDrillReport, "snapshot" | "seconds"> & {
+      readonly streams: readonly (Omit<DrilledStream, "takenAt" | "restoreSeconds"> & Restored)[];
+    };
+  "drill list": {
+    /** `proven` is the last drill in which the stream came back as it was. `failed` is the last one, if it did not. */
+    readonly streams: readonly {
+      readonly account: string;
+      readonly stream: string;
+      readonly proven: PastDrillJson | null;
+      readonly failed: PastDrillJson | null;
+    }[];
+  };
+}
+
+type DryRun = { readonly dry_run: boolean };
+type Losses = { readonly unreleased_losses: readonly UnreleasedLossJson[] };
+type Drill = { readonly exit_code?: 0 | 15; readonly server_version: string };
+type Restored = { readonly taken_at: string; readonly restore_seconds: number };
+export type PastDrillJson = Restored & {
+  readonly at: string;
+  readonly server_version: string;
+  readonly messages: number;
+};
+
+/** Messages that --salvage left out, because they are damaged in the repository. */
+export type LostJson = readonly (Pick<LostMessages, "stream" | "first" | "last" | "messages"> & {
+  readonly text: string;
+})[];
+
+/** How what was read may differ from the stream at that time. */
+export type WarningsJson = readonly { readonly stream: string; readonly text: string }[];
+
+interface SummaryHead<Command> {
+  readonly type: "summary";
+  readonly command: Command;
+  readonly ok: boolean;
+  readonly exit_code: ExitCode;
+}
+
+export type SummaryCommand = keyof Summaries;
+
+/** The last line of a command's JSON output. */
+export type Summary<Command extends keyof Summaries> = {
+  [Each in Command]: SummaryHead<Each> & Summaries[Each];
+}[Command];
+
+/** The last line of a command that failed as a whole. `command` is empty if the arguments name none. */
+export interface FailureJson extends SummaryHead<string> {
+  readonly ok: false;
+  readonly error: ErrorJson;
+}
+
+/** `ok` means exit code 0, unless `content` says otherwise. */
+export function summaryJson<Command extends keyof Summaries>(
+  command: Command,
+  exitCode: Summary<Command>["exit_code"],
+  content: Summaries[Command],
+): Summary<Command> {
   return { type: "summary", command, ok: exitCode === ExitCode.ok, exit_code: exitCode, ...content };
 }
 
-/** The last line when the command as a whole has failed. */
-export function failureJson(command: string, error: RelightError): object {
-  return summaryJson(command, error.exitCode, { error: errorJson(error) });
+export function failureJson(command: string, error: RelightError): FailureJson {
+  return { type: "summary", command, ok: false, exit_code: error.exitCode, error: errorJson(error) };
 }

@@ -1,7 +1,28 @@
-import type { WatchEvent } from "../cluster/watch/watch-request.ts";
+import type { RecoveryOutcome, StepRecord } from "../cluster/apply/recovery-request.ts";
+import type { Proposal, WatchEvent } from "../cluster/watch/watch-request.ts";
+import type { WatchedChange } from "../cluster/watch/watched-things.ts";
+
+/** The lines of a watch, by their `type`. */
+interface WatchLines {
+  readonly change: WatchedChange;
+  readonly proposal: Proposal;
+  readonly lost: { readonly reason: string };
+  readonly back: { readonly seconds: number };
+  readonly acting: { readonly steps: readonly string[] };
+  readonly step: { readonly id: string; readonly state: "begun" | StepRecord["state"] } & Partial<
+    Pick<StepRecord, "seconds" | "error">
+  >;
+  readonly acted: { readonly recovery: RecoveryOutcome };
+  "stood-down": { readonly reason: string };
+  readonly trouble: { readonly message: string; readonly hint: string };
+}
+
+export type WatchEventJson<Type extends keyof WatchLines = keyof WatchLines> = {
+  [Each in Type]: { readonly type: Each; readonly time: string } & WatchLines[Each];
+}[Type];
 
 /** An event of a watch as documents; none when the event is not worth a line. */
-export function watchEventJson(event: WatchEvent): readonly object[] {
+export function watchEventJson(event: WatchEvent): readonly WatchEventJson[] {
   switch (event.kind) {
     case "probed":
       return [];

@@ -12,7 +12,13 @@ export type StreamBackupEvent =
       readonly messages: number;
     }
   | { readonly kind: "started"; readonly stream: string; readonly messages: number; readonly bytes: number }
-  | { readonly kind: "retry"; readonly stream: string; readonly attempt: number; readonly reason: string };
+  | {
+      readonly kind: "retry";
+      readonly stream: string;
+      /** The attempt that begins. @minimum 2 */
+      readonly attempt: number;
+      readonly reason: string;
+    };
 
 /** Does work while a connection is being opened. Closes the connection if the work fails. */
 export async function whileConnecting<T>(connection: Promise<Wire>, run: () => Promise<T>): Promise<T> {

@@ -3,7 +3,7 @@ import type { StreamBackupEvent } from "../../backup/stream/backup-events.ts";
 import { formatSeconds } from "../../duration.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { backupResultJson, configurationBackupJson } from "../../results/backup-result-json.ts";
+import { type BackupResultJson, backupResultJson, configurationBackupJson } from "../../results/backup-result-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { countText, formatBytes } from "../../text.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
@@ -94,7 +94,7 @@ function validate(flags: Flags): void {
 
 interface AccountResult {
   /** With --json: a document for each stream. */
-  readonly streams: readonly object[];
+  readonly streams: readonly BackupResultJson[];
   readonly total: number;
   readonly failed: number;
   /** Whether a killed restore has left one of the streams incomplete. */
@@ -113,7 +113,7 @@ async function backupDirectories(
   const { json = false, consumers, check, chunkSize, windowSize, parallel, force, allowEmpty } = flags;
   using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json, concurrent: true });
   const report = backupReporter(progress, json);
-  const streams: object[] = [];
+  const streams: BackupResultJson[] = [];
   const count = { total: 0, failed: 0, halfMade: false };
   const options = {
     directory,

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { ExitCode } from "../../errors.ts";
-import { drillReportJson } from "../../results/drill-report-json.ts";
+import { drillReportJson } from "../../results/drill-json.ts";
 import { printText } from "../output/print-text.ts";
 import { useColor } from "../output/use-color.ts";
 import { printJson, runCommand } from "../run-command.ts";

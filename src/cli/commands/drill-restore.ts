@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { formatSeconds } from "../../duration.ts";
 import { ExitCode } from "../../errors.ts";
-import { drillHistoryJson, restoreDrillJson } from "../../results/restore-drill-json.ts";
+import { drillHistoryJson, restoreDrillJson } from "../../results/drill-json.ts";
 import { groupDigits } from "../../text.ts";
 import { snapshotName, streamInRepository } from "../options/names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { formatSeconds } from "../../duration.ts";
 import { ExitCode } from "../../errors.ts";
-import { restoreDrillJson } from "../../results/restore-drill-json.ts";
+import { restoreDrillJson } from "../../results/drill-json.ts";
 import { countText, groupDigits } from "../../text.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { printText } from "../output/print-text.ts";

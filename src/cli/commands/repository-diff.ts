@@ -3,8 +3,8 @@ import type { ArchivedMessage } from "../../archive/read/archived-message.ts";
 import { ExitCode } from "../../errors.ts";
 import type { EntryDifference } from "../../maintenance/inspect/compare-buckets.ts";
 import type { StreamDifference } from "../../maintenance/inspect/diff-streams.ts";
-import { bucketEntryJson } from "../../results/message-json.ts";
-import { summaryJson } from "../../results/summary-json.ts";
+import { type BucketEntryJson, bucketEntryJson } from "../../results/message-json.ts";
+import { type Summary, summaryJson } from "../../results/summary-json.ts";
 import { countText } from "../../text.ts";
 import { visibleJson } from "../../visible-text.ts";
 import { snapshotName, streamInRepository } from "../options/names.ts";
@@ -49,7 +49,7 @@ export function registerRepositoryDiff(parent: Command): void {
     await runCommand(command, { endsWithReader: true }, async ({ signal }) => {
       const { diffStreams } = await import("../../maintenance/inspect/diff-streams.ts");
       const repository = await openRepository(flags);
-      const streams: object[] = [];
+      const streams: Summary<"diff">["streams"][number][] = [];
       const warnings: StreamWarning[] = [];
       const warn = (stream: string, text: string): void => void warnings.push({ stream, text });
       for await (const difference of diffStreams(repository, [a, b], names, warn)) {
@@ -108,7 +108,7 @@ async function printContent(difference: StreamDifference, flags: Flags, signal: 
 
 function* entryLines(stream: string, entries: Iterable<EntryDifference>, json: boolean): Generator<string> {
   for (const { change, entry } of entries) {
-    if (json) yield `${visibleJson({ stream, change, ...bucketEntryJson(entry) })}\n`;
+    if (json) yield `${visibleJson({ stream, change, ...bucketEntryJson(entry) } satisfies BucketEntryJson)}\n`;
     else yield `   ${signs[change]} ${entryLine(entry)}`;
   }
 }

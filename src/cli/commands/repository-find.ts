@@ -2,7 +2,7 @@ import { type Command, InvalidArgumentError } from "commander";
 import { ExitCode } from "../../errors.ts";
 import type { FoundMessage } from "../../maintenance/inspect/find-everywhere.ts";
 import { timeIn } from "../../repository/times.ts";
-import { messageJson } from "../../results/message-json.ts";
+import { type MessageJson, messageJson } from "../../results/message-json.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { countText } from "../../text.ts";
 import { visibleJson } from "../../visible-text.ts";
@@ -71,7 +71,7 @@ export function registerRepositoryFind(parent: Command): void {
         progress.clear();
         const { stream, snapshots, message } = found;
         const heading = stream === last ? "" : `${last && "\n"}${stream}\n`;
-        const document = { stream, snapshots, ...messageJson(message, false) };
+        const document: MessageJson = { stream, snapshots, ...messageJson(message, false) };
         if (json) await writeStdout(`${visibleJson(document)}\n`);
         else await writeStdout(heading + details(found), terminalWidth());
         last = stream;

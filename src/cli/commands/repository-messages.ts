@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
 import type { Repository } from "../../repository/repository.ts";
+import type { ContextJson } from "../../results/message-json.ts";
 import type { StreamSource } from "../../source/stream-source.ts";
 import { addSelectOptions, refuseEmptyRange, selectionOf } from "../options/edit-options.ts";
 import { parseMoment, snapshotName, streamInRepository } from "../options/names.ts";
@@ -143,7 +144,7 @@ export async function printStreams(
 }
 
 /** What each JSON document says of its stream. */
-const fieldsOf = ({ name, warnings }: StreamSource): object =>
+const fieldsOf = ({ name, warnings }: StreamSource): ContextJson =>
   warnings.length > 0 ? { stream: name, exact: false } : { stream: name };
 
 async function* sourcesOf(

@@ -5,7 +5,7 @@ import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { ExportStreamsOptions } from "../../restore/export-streams.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { restoreResultJson } from "../../results/restore-result-json.ts";
-import { summaryJson } from "../../results/summary-json.ts";
+import { type LostJson, summaryJson } from "../../results/summary-json.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import { fileNameOf } from "../../system/files/file-name-of.ts";
 import { countText, nameList } from "../../text.ts";
@@ -168,7 +168,7 @@ export function registerExportDirectory(parent: Command): void {
 const exitCodeOfSalvage = (lost: readonly LostMessages[]): ExitCode =>
   lost.length > 0 ? ExitCode.incomplete : ExitCode.ok;
 
-const lostJson = ({ error, ...range }: LostMessages): object => ({ ...range, text: error.message });
+const lostJson = ({ error, ...range }: LostMessages): LostJson[number] => ({ ...range, text: error.message });
 
 function printGone(entries: readonly StreamEntry[]): void {
   const names = nameList(entries.map(({ stream }) => stream));

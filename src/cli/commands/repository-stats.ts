@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
 import type { RepositoryStats } from "../../maintenance/inspect/repository-stats.ts";
+import { statsJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { countText, formatBytes, groupDigits } from "../../text.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
@@ -38,15 +39,6 @@ export function registerRepositoryStats(parent: Command): void {
       return ExitCode.ok;
     });
   });
-}
-
-function statsJson({ snapshots, streams, added, ...stats }: RepositoryStats): object {
-  return {
-    ...{ snapshots: snapshots.length, packs: stats.packs },
-    ...{ full_bytes: stats.fullBytes, bytes: stats.bytes, stored_bytes: stats.storedBytes },
-    ...{ added_bytes: added, spare_bytes: stats.spareBytes },
-    streams: streams.map(({ storedBytes, ...stream }) => ({ ...stream, stored_bytes: storedBytes })),
-  };
 }
 
 function renderStats(address: string, stats: RepositoryStats, limit: number): string {

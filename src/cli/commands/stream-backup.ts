@@ -70,7 +70,7 @@ export function registerStreamBackup(parent: Command): void {
       const halfMade = backup.halfMade || debts.found.some(({ debt }) => debt.stream === stream);
       const exitCode = backupExitCode({ ...backup, halfMade });
       const { manifest } = backup;
-      const result = { ok: true, stream: manifest.stream, directory: backup.directory, manifest };
+      const result = { ok: true as const, stream: manifest.stream, directory: backup.directory, manifest };
       if (json) printJson(summaryJson("stream backup", exitCode, result));
       else printText(renderBackup(backup));
       return exitCode;

@@ -15,6 +15,7 @@ export function registerUser(parent: Command): void {
     .description(
       "Asks for a password, and prints a line for a file of users, in which there is only a hash of it. Pass the file to `relight web --sign-in`.",
     )
+    .option("--json", "one JSON document on stdout")
     .addHelpText("after", examples("web user alice >> users"));
   command.action(async (name: string) => {
     await runCommand(command, {}, async () => {
@@ -28,7 +29,9 @@ export function registerUser(parent: Command): void {
       const again = given ?? (await askSecret("Repeat the password: ", variable));
       if (password !== again) throw new RelightError("USAGE", "the two passwords differ");
       if (password.length < 8) throw new RelightError("USAGE", "a password needs 8 characters");
-      process.stdout.write(`${await userLine(name, password)}\n`);
+      const line = await userLine(name, password);
+      if (command.optsWithGlobals().json) printJson(summaryJson("web user", ExitCode.ok, { user: name, line }));
+      else process.stdout.write(`${line}\n`);
       return ExitCode.ok;
     });
   });
@@ -48,8 +51,10 @@ export function registerChanges(parent: Command): void {
     await runCommand(command, { endsWithReader: true }, async () => {
       const { listChanges } = await import("../../web/server/changes/change-log.ts");
       const changes = await listChanges(await openRepository(flags));
-      if (flags.json) printJson(summaryJson("web changes", ExitCode.ok, { changes }));
-      else {
+      if (flags.json) {
+        const documents = changes.map((change) => ({ ...change, time: change.time.toISOString() }));
+        printJson(summaryJson("web changes", ExitCode.ok, { changes: documents }));
+      } else {
         const rows = changes.map(({ time, user, what, state, text }) => [
           time.toISOString().slice(0, 19).replace("T", " "),
           ...[user, `${what}: ${state}${text === "" ? "" : `: ${text}`}`],

@@ -2,18 +2,20 @@ import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { readOnlyStore } from "../../repository/store/guarded-store.ts";
+import { summaryJson } from "../../results/summary-json.ts";
 import type { AccessFiles } from "../../web/server/access/access-settings.ts";
 import type { Servers } from "../../web/server/changes/servers.ts";
 import { accountFlags, addAccountOptions, addSystemOptions, systemFlags } from "../options/account-options.ts";
 import { addConnectionOptions, connectionFlags } from "../options/connection-options.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { printText } from "../output/print-text.ts";
-import { runCommand } from "../run-command.ts";
+import { printJson, runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
 import { registerChanges, registerUser } from "./web-people.ts";
 
 interface Flags extends RepositoryFlags, AccessFiles {
   readonly listen: string;
+  readonly json?: boolean;
 }
 
 export function registerWeb(parent: Command): void {
@@ -32,6 +34,7 @@ export function registerWeb(parent: Command): void {
     .option("--certificate <file>", "speak TLS, with this certificate")
     .option("--certificate-key <file>", "its key")
     .option("--behind-proxy <address>", "the address that people use, if a proxy speaks TLS for the page")
+    .option("--json", "JSON lines: the address of the page, and a summary at the end")
     .addHelpText("after", examples("web -r /backups/nats", "web -r s3://backups/nats --listen 8080"));
   addSystemOptions(command);
   addAccountOptions(command);
@@ -62,8 +65,10 @@ export function registerWeb(parent: Command): void {
       };
       await using page = new WebPage({ repository, view: new RepositoryView(repository), access, servers });
       await using served = await servePage(page, listen, access);
-      printText(`${served.address}\n`);
+      if (flags.json) printJson({ type: "page", address: served.address });
+      else printText(`${served.address}\n`);
       if (!signal.aborted) await new Promise((resolve) => signal.addEventListener("abort", resolve, { once: true }));
+      if (flags.json) printJson(summaryJson("web", ExitCode.ok, { address: served.address }));
       return ExitCode.ok;
     });
   });

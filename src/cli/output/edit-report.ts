@@ -32,7 +32,7 @@ export function readingProgress(
 
 export interface PrintEditOptions {
   /** The command's name in the JSON summary. */
-  readonly command: string;
+  readonly command: "archive edit" | "archive convert";
   /** The stream that the backup was made of. */
   readonly source: string;
   /** How a damaged source was read. */

@@ -1,8 +1,8 @@
 import { type ExitCode, RelightError } from "../../errors.ts";
 import type { ExtractReport } from "../../restore/extract/extract-archive.ts";
 import type { ExtractedStream } from "../../restore/extract/extract-streams.ts";
+import { extractedStreamJson } from "../../results/edit-result-json.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
-import { extractedStreamJson } from "../../results/extracted-stream-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { countText, formatBytes } from "../../text.ts";
 import { reportError } from "../report-error.ts";

@@ -1,16 +1,21 @@
+import type { StreamBackupEvent } from "../../backup/stream/backup-events.ts";
+import type { StreamRestoreEvent } from "../../restore/plan/restore-events.ts";
+import type { EventJson } from "../../results/documents.ts";
 import { printJson } from "../run-command.ts";
 
 const progressEveryMs = 1_000;
 
+type Event = StreamBackupEvent | StreamRestoreEvent;
+
 /** Prints events as JSON lines. Those of the kinds in `frequent` are printed once a second. */
-export function jsonEvents(frequent: readonly string[]): (event: { readonly kind: string }) => void {
+export function jsonEvents(frequent: readonly string[]): (event: Event) => void {
   let last = { kind: "", at: 0 };
   return (event) => {
-    const { kind } = event;
+    const { kind, ...content } = event;
     if (frequent.includes(kind)) {
       if (kind === last.kind && Date.now() - last.at < progressEveryMs) return;
       last = { kind, at: Date.now() };
     }
-    printJson({ type: kind, ...event, kind: undefined });
+    printJson({ type: kind, ...content } as EventJson<Event>);
   };
 }

@@ -19,12 +19,12 @@ export interface Background {
 
 /** A fault, or a risk that becomes one when something else fails. */
 export interface Finding {
-  /** The number of the check: "D6". It never changes, so it can be filtered and searched for. */
+  /** The number of the check: "D6". It never changes, so it can be filtered and searched for. @pattern ^D[0-9]+$ */
   readonly id: string;
   readonly severity: Severity;
   /** One sentence for a person. */
   readonly title: string;
-  /** What was seen, one fact a line. Never empty. */
+  /** What was seen, one fact a line. Never empty. @minItems 1 */
   readonly evidence: readonly string[];
   /** What to do about it. */
   readonly cure: string;

@@ -148,8 +148,9 @@ export interface Verification {
     | "stream-gone"
     | "content-equal"
     | "person";
+  /** @minimum 1 */
   readonly pollMs: number;
-  /** The step has failed after this long without progress. */
+  /** The step has failed after this long without progress. @minimum 1 */
   readonly giveUpMs: number;
 }
 

@@ -10,7 +10,7 @@ export const manifestVersion = 1;
 export interface ManifestFile {
   readonly name: string;
   readonly bytes: number;
-  /** Lower-case hexadecimal. */
+  /** Lower-case hexadecimal. @pattern ^[0-9a-f]{64}$ */
   readonly sha256: string;
 }
 
@@ -50,14 +50,17 @@ export interface Manifest {
   readonly created?: string | undefined;
   readonly server?: ManifestServer | undefined;
   readonly archive: ManifestFile & { readonly format: "v1" | "v2" };
+  /** Every file of the directory but the manifest. @minItems 2 */
   readonly files: readonly ManifestFile[];
-  /** The server's answer at the start of the snapshot. */
+  /** The server's answer at the start of the snapshot. @ref common.json#/$defs/streamConfig */
   readonly config: { readonly [key: string]: unknown };
+  /** @ref common.json#/$defs/streamState */
   readonly state: { readonly [key: string]: unknown };
   /** The content found in the archive. */
   readonly content: ArchiveFacts;
   readonly consumers: readonly ManifestConsumer[];
   readonly times: { readonly started: string; readonly finished: string; readonly seconds: number };
+  /** How many snapshots were asked for. @minimum 1 */
   readonly attempts: number;
   readonly verified: {
     readonly at: string;
@@ -69,6 +72,8 @@ export interface Manifest {
   readonly notes: readonly string[];
   /** Set if the backup was made from another one. */
   readonly edit?: ManifestEdit;
+  /** Only in the file: the SHA-256 of the other fields, in their order, as compact JSON. @pattern ^[0-9a-f]{64}$ */
+  readonly checksum?: string;
 }
 
 /** What an edit did with the messages and consumers of the source. */

@@ -1,33 +1,52 @@
+import type { DrillReport } from "../drill/cluster/drill-report.ts";
 import { ExitCode } from "../errors.ts";
 import type { DrillHistory, PastDrill } from "../maintenance/overview/last-drills.ts";
 import type { DrilledStream, RestoreDrillReport } from "../maintenance/overview/restore-drill-report.ts";
-import { summaryJson } from "./summary-json.ts";
+import { type PastDrillJson, type Summary, summaryJson } from "./summary-json.ts";
 
 /** What a drill restored, and what differed. */
-export function restoreDrillJson({ passed, snapshot, serverVersion, streams, seconds }: RestoreDrillReport): object {
+export function restoreDrillJson({
+  passed,
+  snapshot,
+  serverVersion,
+  streams,
+  seconds,
+}: RestoreDrillReport): Summary<"drill restore"> {
   const exitCode = passed ? ExitCode.ok : ExitCode.drillFailed;
   const content = { snapshot, server_version: serverVersion, streams: streams.map(streamJson), seconds };
   return summaryJson("drill restore", exitCode, content);
 }
 
-function streamJson({ account, stream, takenAt, restoreSeconds, ...compared }: DrilledStream): object {
+function streamJson({
+  account,
+  stream,
+  takenAt,
+  restoreSeconds,
+  ...compared
+}: DrilledStream): Summary<"drill restore">["streams"][number] {
   const { messages, consumers, differences, notes } = compared;
   const about = { account, stream, taken_at: takenAt, restore_seconds: restoreSeconds };
   return { ...about, messages, consumers, differences, notes };
 }
 
-export function drillHistoryJson(histories: readonly DrillHistory[]): object {
+export function drillHistoryJson(histories: readonly DrillHistory[]): Summary<"drill list"> {
   const streams = histories.map(({ account, stream, proven, failed }) => {
     return { account, stream, proven: pastJson(proven), failed: pastJson(failed) };
   });
   return summaryJson("drill list", ExitCode.ok, { streams });
 }
 
-function pastJson(past: PastDrill | undefined): object | null {
+function pastJson(past: PastDrill | undefined): PastDrillJson | null {
   if (past === undefined) return null;
   const { time, serverVersion, stream } = past;
   return {
     ...{ at: time.toISOString(), server_version: serverVersion, taken_at: stream.takenAt },
     ...{ messages: stream.messages, restore_seconds: stream.restoreSeconds },
   };
+}
+
+/** What a drill lost and got back. */
+export function drillReportJson({ passed, version, steps, streams, ...rest }: DrillReport): Summary<"drill cluster"> {
+  const exitCode = passed ? ExitCode.ok : ExitCode.drillFailed;
+  return summaryJson("drill cluster", exitCode, { server_version: version, ...rest, steps, streams });
 }
