@@ -1,6 +1,6 @@
 import { RelightError } from "./errors.ts";
 
-export const minuteMs = 60_000;
+const minuteMs = 60_000;
 export const hourMs = 60 * minuteMs;
 export const dayMs = 24 * hourMs;
 

@@ -10,7 +10,6 @@ import { keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
 import { coverage, type Targets } from "../repository/targets.ts";
 import type { AccountLine, AccountLook } from "./account-line.ts";
-import { chooseStreams } from "./choose-streams.ts";
 
 export interface BackupRound {
   readonly repository: Repository;
@@ -118,4 +117,47 @@ function sameAccount(line: AccountLine, account: string): RelightError {
 function failureOfAccount(thrown: unknown): RelightError | undefined {
   const error = asRelightError(thrown);
   return ofServers.includes(error.code) ? error : undefined;
+}
+
+/** The first backup of larger streams has a run of its own, as all streams of a run are safe only when it ends. */
+const largeBytes = 64 * 1024 * 1024;
+
+interface ChosenStreams {
+  /** What one run backs up; undefined: everything but `exclude`. */
+  readonly streams: readonly string[] | undefined;
+  readonly exclude: readonly string[] | undefined;
+  /** The number of streams in that run. */
+  readonly count: number;
+  /** Large streams that the repository does not have yet. */
+  readonly large: readonly string[];
+}
+
+/** Names are "ACCOUNT/STREAM". Pure. */
+export function chooseStreams(
+  looks: readonly Pick<AccountLook, "account" | "list">[],
+  targets: Pick<Targets, "streams" | "exclude">,
+  stored: ReadonlySet<string>,
+): ChosenStreams {
+  const isCovered = coverage(targets);
+  const large: string[] = [];
+  const others: string[] = [];
+  const excluded: string[] = [];
+  for (const { account, list } of looks) {
+    for (const { config, state } of list.streams) {
+      const key = keyOf({ account, stream: config.name });
+      if (!isCovered({ account, stream: config.name })) excluded.push(key);
+      else if (state.bytes > largeBytes && !stored.has(key)) large.push(key);
+      else others.push(key);
+    }
+    for (const stream of list.missing)
+      (isCovered({ account, stream }) ? others : excluded).push(keyOf({ account, stream }));
+  }
+  const left = [...excluded, ...large];
+  // Use the shorter list, because every stream is compared with each name in it.
+  const isShort = others.length < left.length;
+  return {
+    streams: isShort ? others : undefined,
+    exclude: isShort || left.length === 0 ? undefined : left,
+    ...{ count: others.length, large },
+  };
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { StreamInfo } from "../jetstream/api-types.ts";
-import { chooseStreams } from "./choose-streams.ts";
+import { chooseStreams } from "./backup-round.ts";
 
 const look = (sizes: Readonly<Record<string, number>>, missing: readonly string[] = []) => ({
   account: "APP",

@@ -109,10 +109,7 @@ async function readWhole(path: string): Promise<Uint8Array> {
  * The facts from the manifest, which are valid if the hash of the archive is unchanged. Undefined if there is no
  * manifest, or if messages may be older than `expiredBefore`.
  */
-export function factsOfManifest(
-  { manifest }: StoredStream,
-  expiredBefore: bigint | undefined,
-): ArchiveFacts | undefined {
+function factsOfManifest({ manifest }: StoredStream, expiredBefore: bigint | undefined): ArchiveFacts | undefined {
   const facts = manifest?.content;
   // The manifest has no ages of single messages, but if the oldest one is new enough, none has expired.
   if (!facts || expiredBefore === undefined) return facts;

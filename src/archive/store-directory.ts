@@ -9,8 +9,7 @@ import type { StoredStream } from "./stored-stream.ts";
 const wanted = /^(?:meta\.(?:inf|sum)|msgs\/(?:\d+\.(?:blk|idx)|index\.db)|obs\/[^/]+\/(?:meta\.(?:inf|sum)|o\.dat))$/;
 
 /** Whether a directory with these files is the store of a stream. */
-export const isStreamStore = (names: readonly string[]): boolean =>
-  names.includes("meta.inf") && names.includes("msgs");
+const isStreamStore = (names: readonly string[]): boolean => names.includes("meta.inf") && names.includes("msgs");
 
 /**
  * Reads the streams in a copy of a server's store. `path` may be the directory of a stream, of an account, or the whole

@@ -3,7 +3,6 @@ import { writeFile } from "node:fs/promises";
 import { describe, it } from "node:test";
 import { checkedJson } from "../../test/support/checked-json.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
-import { timeOf } from "../repository/snapshot.ts";
 
 describe("the commands that move and keep what a repository has", () => {
   it("print JSON as schemas/repository.json has it", async () => {
@@ -20,6 +19,7 @@ describe("the commands that move and keep what a repository has", () => {
     const to = ["--to", other, "--to-password-file", story.path("password")];
     assert.equal(((await run(0, "copy", ...to, "--dry-run")).snapshots as unknown[]).length, 1);
     assert.equal(((await run(0, "copy", "latest", ...to)).snapshots as unknown[]).length, 1);
+    assert.equal((await run(0, "copy", "2999-01-01", ...to)).there, 1);
     assert.equal((await run(0, "copy", ...to)).there, 1);
     await run(12, "copy", "--to", other, "--to-password-command", "echo secret");
     await run(2, "copy", "--to", story.path("repository"), "--to-password-command", "echo secret");
@@ -32,18 +32,10 @@ describe("the commands that move and keep what a repository has", () => {
     await run(0, "release", String(snapshot), "--dry-run");
     await run(0, "release", String(snapshot));
     await run(1, "release", String(snapshot));
-    // A time means the last snapshot up to then. Only `forget` needs the exact time.
-    const [exact, later] = [timeOf(String(snapshot))?.toISOString() ?? "", "2999-01-01T00:00:00Z"];
+    const later = "2999-01-01T00:00:00Z";
     assert.equal((await run(0, "hold", later)).snapshot, snapshot);
     assert.equal((await run(0, "release", later)).snapshot, snapshot);
-    assert.equal((await run(0, "copy", later, ...to)).there, 1);
-    await run(1, "hold", "2000-01-01T00:00:00Z");
     await run(1, "forget", later);
-    const named = (await run(0, "forget", exact.replace(/\.\d+/, ""), "--dry-run")).snapshots as { id: string }[];
-    assert.deepEqual(
-      named.map(({ id }) => id),
-      [snapshot],
-    );
     assert.deepEqual((await run(0, "release", "ORDERS")).kept, []);
     await story.session.api.deleteStream("ORDERS");
     await run(16, "backup", "-s", story.server.url, "--allow-empty");

@@ -1,5 +1,5 @@
 /** Clocks of different hosts may differ by this much before one of them counts as wrong. */
-export const clockToleranceMs = 60_000;
+const clockToleranceMs = 60_000;
 
 /** Whether a time is so far after `now` that a wrong clock must have given one of them. */
 export const isInFuture = (time: Date | string, now: Date | number): boolean =>

@@ -1,20 +1,21 @@
 import type { Command } from "commander";
 import type { StreamInRun } from "../../backup/repository/backup-to-repository.ts";
+import type { BackupPlan } from "../../backup/repository/plan-backup.ts";
 import { formatSeconds } from "../../duration.ts";
+import type { ExitCode } from "../../errors.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import { isLoss, type Snapshot } from "../../repository/snapshot.ts";
 import { exitCodeOfRun } from "../../results/exit-code-of.ts";
 import { runResultJson, unreleasedLossJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { shellCommand } from "../../shell-command.ts";
-import { countText, formatBytes } from "../../text.ts";
+import { countText, formatBytes, groupDigits } from "../../text.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { addAccountOptions } from "../options/account-options.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { streamNames, streamToBackUp } from "../options/names.ts";
 import { addRepositoryOptions, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { durationOption } from "../options/values.ts";
-import { printBackupPlan } from "../output/backup-plan.ts";
 import { printMessage, printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { printUnreleasedLosses } from "../output/stream-entries.ts";
@@ -147,4 +148,47 @@ export function registerRepositoryBackup(parent: Command): void {
 function restoreOf(streams: readonly string[], { started }: Snapshot, { repository }: Flags): string {
   const before = new Date(Date.parse(started) - 1).toISOString();
   return shellCommand`relight restore ${before} ${streams} -r ${repository || undefined}`;
+}
+
+interface Named {
+  readonly account: string;
+  readonly stream: string;
+}
+
+interface PlanFlags {
+  readonly json?: boolean;
+  readonly failUntilReleased?: boolean;
+  readonly repository?: string | undefined;
+}
+
+/** Prints what a backup would do; returns the exit code that it would have. */
+function printBackupPlan(
+  plan: BackupPlan,
+  nameOf: (stream: Named) => string,
+  { json, failUntilReleased, repository }: PlanFlags,
+): ExitCode {
+  const { results, unexpected, failedAccounts, losses } = plan;
+  const exitCode = exitCodeOfRun({ ...plan, hasLoss: Boolean(failUntilReleased) && losses.length > 0 });
+  if (json) {
+    for (const one of results) printJson({ type: "result", ...runResultJson(one) });
+    printJson(summaryJson("backup", exitCode, { dry_run: true, streams: results.map(runResultJson), unexpected }));
+    return exitCode;
+  }
+  for (const one of results) {
+    if (one.status === "failed") printText(`FAILED  ${nameOf(one)}: ${one.error.message}\n`);
+    else if (one.how === "whole") printText(`all     ${nameOf(one)}: ${countText(one.newMessages, "message")}\n`);
+    else if (one.how === "continued") {
+      const messages = one.newMessages === 0 ? "no messages" : `about ${countText(one.newMessages, "message")}`;
+      printText(`new     ${nameOf(one)}: ${messages}\n`);
+    }
+  }
+  for (const { account, error } of failedAccounts) printText(`FAILED  ${account}: ${error.message}\n`);
+  for (const one of unexpected) printText(`NOTE    ${nameOf(one)}: ${one.text}\n`);
+  printUnreleasedLosses(losses, repository);
+  const planned = results.filter(({ status }) => status === "planned");
+  const unchanged = planned.filter((one) => one.status === "planned" && one.how === "unchanged").length;
+  printText(
+    `Would back up ${countText(planned.length, "stream")}, ${groupDigits(unchanged)} unchanged. Nothing was stored.\n`,
+  );
+  return exitCode;
 }

@@ -1,11 +1,12 @@
 import type { Command } from "commander";
+import type { Repository } from "../../repository/repository.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { copiedSnapshotJson } from "../../results/repository-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { countText, formatBytes } from "../../text.ts";
 import { snapshotName } from "../options/names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { addTargetOptions, openTarget, type TargetFlags } from "../options/target-options.ts";
+import { collect } from "../options/values.ts";
 import { printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { printJson, runCommand } from "../run-command.ts";
@@ -72,4 +73,40 @@ export function registerCopy(parent: Command): void {
       return exitCode;
     });
   });
+}
+
+interface TargetFlags {
+  readonly to: string;
+  readonly toS3Endpoint?: string;
+  readonly toS3Profile?: string;
+  readonly toPasswordFile?: string;
+  readonly toPasswordCommand?: string;
+  readonly toIdentity?: readonly string[];
+}
+
+/** Adds the options that name a second repository and open it. */
+function addTargetOptions(command: Command): Command {
+  return command
+    .requiredOption("--to <place>", "the other repository: a directory, or s3://bucket/prefix")
+    .option("--to-s3-endpoint <url>", "its S3 server")
+    .option("--to-s3-profile <name>", "AWS profile with its credentials (default: $AWS_PROFILE)")
+    .option("--to-password-file <file>", "file with its password (default: $RELIGHT_TO_PASSWORD)")
+    .option("--to-password-command <command>", "shell command that prints its password")
+    .option("--to-identity <file>", "file with a secret age key for it; may be repeated", collect);
+}
+
+/** Throws what opening it throws: REPOSITORY_NOT_FOUND, WRONG_KEY. */
+function openTarget(flags: TargetFlags & RepositoryFlags): Promise<Repository> {
+  const { to, toS3Endpoint, toS3Profile, toPasswordFile, toPasswordCommand, toIdentity, limitUpload, limitDownload } =
+    flags;
+  const own = {
+    s3Endpoint: toS3Endpoint,
+    s3Profile: toS3Profile,
+    passwordFile: toPasswordFile,
+    passwordCommand: toPasswordCommand,
+  };
+  return openRepository(
+    { repository: to, ...own, identity: toIdentity, limitUpload, limitDownload },
+    { source: { variable: "RELIGHT_TO_PASSWORD", question: `Password of ${to}: ` } },
+  );
 }

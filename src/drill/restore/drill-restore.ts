@@ -1,21 +1,25 @@
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { RelightError } from "../../errors.ts";
+import { isRelightError, RelightError } from "../../errors.ts";
+import { resolveConnectionSettings } from "../../jetstream/connection/resolve-connection-settings.ts";
+import { openSettingsSession } from "../../jetstream/connection/settings-session.ts";
+import { parseServerVersion } from "../../jetstream/server-version.ts";
 import type { Session } from "../../jetstream/session.ts";
-import type {
-  DrilledStream,
-  RestoreDrillEvent,
-  RestoreDrillReport,
-  StreamComparison,
+import {
+  type DrilledStream,
+  type RestoreDrillEvent,
+  type RestoreDrillReport,
+  restoreDrill,
+  type StreamComparison,
 } from "../../maintenance/overview/restore-drill-report.ts";
-import { restoreDrill } from "../../maintenance/overview/restore-drill-report.ts";
 import { writeReport } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { originNames } from "../../restore/plan/restore-order.ts";
 import { findStreams, type StreamSelection } from "../../source/select-streams.ts";
 import { secondsSince } from "../cluster/prepare-drill.ts";
+import { type FoundServer, findServer } from "../servers/find-server.ts";
+import { LocalServer } from "../servers/local-server.ts";
 import { compareRestored } from "./compare-restored.ts";
-import { findDrillServer, openDrillSession, startDrillServer } from "./drill-server.ts";
 import { checkSpace, planDrill } from "./plan-drill.ts";
 import { type RestoredStream, restoreBatch } from "./restore-batch.ts";
 
@@ -140,3 +144,47 @@ async function runDrill(repository: Repository, options: RestoreDrillOptions): P
     seconds: { start, restore, restart, compare: secondsSince(comparing), total: secondsSince(begin) },
   };
 }
+
+const password = "drill";
+
+/** Starts an empty server with these accounts. Throws SERVER_NOT_FOUND, SERVER_START_FAILED. */
+async function startDrillServer(binary: string, accounts: number): Promise<LocalServer> {
+  return await LocalServer.start({
+    binary,
+    accounts: Array.from({ length: accounts }, (_, index) => {
+      return { name: `ACCOUNT${index}`, users: [{ user: userOf(index), password }] };
+    }),
+    // Large enough for every reservation and message.
+    maxFileStore: Number.MAX_SAFE_INTEGER,
+    maxMemoryStore: Number.MAX_SAFE_INTEGER,
+    maxPayload: 64 * 1024 * 1024,
+  });
+}
+
+/** Connects to one of the accounts. Ignores the environment. */
+async function openDrillSession(server: LocalServer, account: number, signal: AbortSignal): Promise<Session> {
+  const environment = {};
+  const flags = { server: server.url, context: false as const, user: userOf(account), password };
+  return await openSettingsSession(resolveConnectionSettings(flags, environment), { environment, signal });
+}
+
+/**
+ * Finds the server that the backup came from, or another patch of it where that exact one is not to be had. `wanted`:
+ * this one instead. Throws USAGE, SERVER_NOT_FOUND.
+ */
+async function findDrillServer(
+  backedUpFrom: string | undefined,
+  wanted: string | undefined,
+  onStep: (text: string) => void,
+): Promise<FoundServer> {
+  const from = backedUpFrom === undefined ? undefined : parseServerVersion(backedUpFrom);
+  if (wanted !== undefined || from === undefined) return await findServer({ version: wanted, onStep });
+  try {
+    return await findServer({ version: `${from.major}.${from.minor}.${from.patch}`, onStep });
+  } catch (error) {
+    if (!isRelightError(error, "SERVER_NOT_FOUND")) throw error;
+    return await findServer({ version: `${from.major}.${from.minor}`, onStep });
+  }
+}
+
+const userOf = (account: number): string => `drill${account}`;

@@ -37,7 +37,7 @@ export async function planDrill(repository: Repository, states: readonly StreamS
 }
 
 /** Pure. */
-export function planBatches(streams: readonly PlannedStream[]): readonly (readonly PlannedStream[])[] {
+function planBatches(streams: readonly PlannedStream[]): readonly (readonly PlannedStream[])[] {
   const batches: PlannedStream[][] = [];
   for (const account of new Set(streams.map(({ record }) => record.account))) {
     const own = streams.filter(({ record }) => record.account === account);

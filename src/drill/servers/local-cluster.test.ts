@@ -5,7 +5,7 @@ import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { awaitInterest } from "../../../test/support/await-interest.ts";
 import { eventually } from "../../../test/support/eventually.ts";
 import { isRelightError } from "../../errors.ts";
-import { type LocalCluster, startCluster } from "./local-cluster.ts";
+import { LocalCluster } from "./local-cluster.ts";
 
 interface StreamFacts {
   readonly error?: unknown;
@@ -37,13 +37,13 @@ function allCurrent(connection: NatsConnection, replicas: number): Promise<Strea
   });
 }
 
-describe("startCluster", () => {
+describe("LocalCluster.start", () => {
   for (const [version, size] of [
     ["2.9", 3],
     ["2.15", 5],
   ] as const) {
     it(`starts ${size} nodes of ${version} that take a stream with ${size} replicas at once`, async () => {
-      await using cluster = await startCluster({ version, size });
+      await using cluster = await LocalCluster.start({ version, size });
       assert.deepEqual(
         cluster.servers.map(({ name }) => name),
         ["n1", "n2", "n3", "n4", "n5"].slice(0, size),
@@ -73,7 +73,7 @@ describe("startCluster", () => {
   }
 
   it("recovers a node that was killed or lost its disk", async () => {
-    await using cluster = await startCluster({ version: "2.15", size: 3 });
+    await using cluster = await LocalCluster.start({ version: "2.15", size: 3 });
     const survivor = await connect({ servers: cluster.node("n1").url, ignoreClusterUpdates: true });
     try {
       await fill(cluster, survivor);
@@ -102,7 +102,7 @@ describe("startCluster", () => {
   });
 
   it("leaves no files when one of its nodes cannot start", async () => {
-    await assert.rejects(startCluster({ version: "2.15", config: "no_such_field: 1" }), (error: Error) => {
+    await assert.rejects(LocalCluster.start({ version: "2.15", config: "no_such_field: 1" }), (error: Error) => {
       assert.ok(isRelightError(error, "SERVER_START_FAILED"));
       assert.match(error.message, /unknown field/);
       return true;

@@ -45,11 +45,6 @@ const nodeOutside =
 /** It usually takes less than a second. */
 const foundingMs = 20_000;
 
-/** Starts a cluster on loopback and waits until it is ready. See {@link LocalCluster.start}. */
-export function startCluster(options: LocalClusterOptions = {}): Promise<LocalCluster> {
-  return LocalCluster.start(options);
-}
-
 /**
  * A cluster of nats-servers n1, n2, ... on loopback, with JetStream and the system account SYS (user sys, password
  * sys).

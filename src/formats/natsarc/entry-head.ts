@@ -4,7 +4,7 @@ import { ByteReader, MalformedBytes } from "../byte-reader.ts";
 export const natsarcMagic = "NATSARC1";
 
 /** Maximum size of a name, as in the server. */
-export const maxNameBytes = 1024 * 1024;
+const maxNameBytes = 1024 * 1024;
 
 /** Maximum size of an entry's header: five varints of 64 bits. */
 export const maxHeadBytes = 50;

@@ -53,28 +53,3 @@ export function jetStreamApiOptions(settings: ConnectionSettings): JetStreamApiO
     timeoutMs: settings.timeoutMs,
   };
 }
-
-/** Describes the settings in one line without secrets: `nats://127.0.0.1:4222 as user "bob" (context "prod")`. */
-export function describeConnection(settings: ConnectionSettings): string {
-  const servers = settings.servers.map((server) => server.url).join(", ");
-  const as = describeCredentials(settings);
-  const context = settings.contextName === undefined ? "" : ` (context "${settings.contextName}")`;
-  return `${servers}${as === "" ? "" : ` as ${as}`}${context}`;
-}
-
-function describeCredentials(settings: ConnectionSettings): string {
-  const userInfo = settings.servers.find((server) => server.userInfo)?.userInfo;
-  if (userInfo) return userInfo.kind === "user" ? `user "${userInfo.user}" of the URL` : "the token of the URL";
-  switch (settings.credentials.kind) {
-    case "user":
-      return `user "${settings.credentials.user.value}"`;
-    case "creds":
-      return `the user of the credentials of ${settings.credentials.file.origin}`;
-    case "nkey":
-      return `the nkey of ${settings.credentials.file.origin}`;
-    case "jwt":
-      return `the JWT of ${settings.credentials.jwt.origin}`;
-    case "none":
-      return settings.token ? `the token of ${settings.token.origin}` : "";
-  }
-}

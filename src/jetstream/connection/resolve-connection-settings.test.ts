@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { type ErrorCode, isRelightError, type RelightError } from "../../errors.ts";
-import { type ConnectionSettings, describeConnection, jetStreamApiOptions } from "./connection-settings.ts";
+import { type ConnectionSettings, jetStreamApiOptions } from "./connection-settings.ts";
 import { type ConnectionFlags, resolveConnectionSettings } from "./resolve-connection-settings.ts";
 
 describe("the connection settings", () => {
@@ -229,21 +229,5 @@ describe("the connection settings", () => {
       inboxPrefix: "_I",
     });
     assert.deepEqual(jetStreamApiOptions(resolve({ jsApiPrefix: "acc.JS." })), { prefix: "acc.JS", timeoutMs: 5_000 });
-  });
-
-  it("are described in one line that holds no secret", () => {
-    assert.equal(
-      describeConnection(resolve({ context: "bob" })),
-      'nats://from.context:4222 as user "bob" (context "bob")',
-    );
-    assert.equal(describeConnection(resolve()), "nats://127.0.0.1:4222");
-    const lines = [
-      describeConnection(resolve({ server: "nats://bob:s3cret@h,nats://s3cret@i" })),
-      describeConnection(resolve({ user: "bob", password: "s3cret" })),
-      describeConnection(resolve({ user: "s3cret" })),
-      describeConnection(resolve({ jwt: "s3cret", seed: "s3cret" })),
-      describeConnection(resolve({ creds: "data:;base64,s3cret" })),
-    ];
-    assert.doesNotMatch(lines.join("\n"), /s3cret/);
   });
 });

@@ -62,7 +62,7 @@ export function resolveSystemSettings(
 /**
  * Resolves the settings of a context alone. It ignores the environment, whose credentials belong to the ordinary user.
  */
-export function settingsOfContext(
+function settingsOfContext(
   context: string,
   ordinary: ConnectionSettings,
   environment: Environment,

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { StoryServer } from "../../../test/support/story-server.ts";
 import { createConsumer } from "../../../test/support/stream-setup.ts";
 import { roomForConsumers } from "../../cluster/verify/open-replica.ts";
-import { readingRoutes } from "./reading-routes.ts";
+import { readingRoutes } from "./check-permissions.ts";
 
 describe("the way in which a backup would read a stream", () => {
   it("follows the limits of the stream and of the account, as the server applies them", async () => {

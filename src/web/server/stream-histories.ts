@@ -138,7 +138,7 @@ export class StreamHistories {
 }
 
 /** The last snapshot of each span. What is left out once is not needed later either. Pure. */
-export function spreadOut(names: readonly SnapshotName[], now: number): readonly SnapshotName[] {
+function spreadOut(names: readonly SnapshotName[], now: number): readonly SnapshotName[] {
   const spanOf = ({ id, time }: SnapshotName): string => {
     const end = (everyMs: number): number => (Math.floor(time.getTime() / everyMs) + 1) * everyMs;
     const span = spans.find(({ olderThanMs, everyMs }) => now - end(everyMs) > olderThanMs);

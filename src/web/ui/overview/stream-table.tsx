@@ -1,11 +1,11 @@
-import { useMemo, useRef } from "preact/hooks";
+import type { RefObject } from "preact";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { groupDigits } from "../../../text.ts";
 import type { PageState, StreamRow } from "../../server/api.ts";
 import { stateNames } from "../parts/mark.tsx";
 import { choose, place } from "../place.ts";
 import { choiceIn, chosenStreams, directionOf, type Order } from "./stream-choice.ts";
 import { StreamLine } from "./stream-line.tsx";
-import { useVisibleRows } from "./visible-rows.ts";
 
 const columns: readonly { readonly name: string; readonly order?: Order; readonly kind: string }[] = [
   { name: "Stream", order: "name", kind: "stream" },
@@ -100,4 +100,42 @@ function States({ streams, chosen }: { readonly streams: readonly StreamRow[]; r
       ))}
     </fieldset>
   );
+}
+
+interface VisibleRows {
+  readonly first: number;
+  /** The one behind the last. */
+  readonly end: number;
+  /** Of one row, in pixels. */
+  readonly height: number;
+}
+
+/** Rows are added and removed in such blocks, not with each pixel. */
+const block = 16;
+
+/** Which rows of a table the window shows, and some around them. All have the same height, which the style decides. */
+function useVisibleRows(body: RefObject<HTMLElement | null>, count: number): VisibleRows {
+  const [visible, setVisible] = useState<VisibleRows>({ first: 0, end: 3 * block, height: 44 });
+  useEffect(() => {
+    const look = (): void => {
+      const element = body.current;
+      if (!element) return;
+      const height = element.querySelector<HTMLElement>("[aria-rowindex]")?.offsetHeight || 44;
+      const above = Math.floor(-element.getBoundingClientRect().top / height / block);
+      const first = Math.max(0, above - 1) * block;
+      const end = (above + Math.ceil(innerHeight / height / block) + 2) * block;
+      setVisible((last) =>
+        last.first === first && last.end === end && last.height === height ? last : { first, end, height },
+      );
+    };
+    look();
+    addEventListener("scroll", look, { passive: true });
+    addEventListener("resize", look);
+    return () => {
+      removeEventListener("scroll", look);
+      removeEventListener("resize", look);
+    };
+  }, [body]);
+  const end = Math.max(0, Math.min(visible.end, count));
+  return { ...visible, end, first: Math.min(visible.first, end) };
 }
