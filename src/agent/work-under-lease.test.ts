@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { ModelTime } from "../../test/support/model-time.ts";
+import { TestClock } from "../../test/support/test-clock.ts";
 import { isLong } from "../../test/support/tested-versions.ts";
 import { isRelightError, RelightError } from "../errors.ts";
 import { Lease } from "../repository/lease.ts";
@@ -20,13 +20,13 @@ function dice(seed: number): (below: number) => number {
 
 /** The store of all agents. Its clock shows whole seconds, as those of some stores do. */
 class World {
-  readonly time = new ModelTime();
+  readonly time = new TestClock();
   readonly objects = new Map<string, StoredObject & { readonly content: Uint8Array }>();
   /** Who has worked when. */
   readonly work: { readonly agent: string; readonly at: number }[] = [];
 
   get second(): Date {
-    return new Date(Math.floor(this.time.now / 1_000) * 1_000);
+    return new Date(Math.floor(this.time.now() / 1_000) * 1_000);
   }
 
   /** Who wrote the highest number, and when. */
@@ -57,8 +57,8 @@ class Agent {
 
   async pause(ms: number): Promise<void> {
     const { time } = this.#world;
-    await time.wait(time.now + ms);
-    while (time.now < this.asleepUntil) await time.wait(this.asleepUntil);
+    await time.sleep(ms);
+    while (time.now() < this.asleepUntil) await time.sleep(this.asleepUntil - time.now());
   }
 
   /** Each request takes a while, before and after it has an effect. */
@@ -74,7 +74,7 @@ class Agent {
     const store: Pick<Store, "list" | "get" | "put" | "delete" | "now"> = {
       list: () => this.#request(() => [...objects.values()].sort((a, b) => (a.name < b.name ? -1 : 1))),
       get: (name) => this.#request(() => objects.get(name)?.content ?? assert.fail(`${name} is gone`)),
-      now: () => this.#request(() => new Date(time.now)),
+      now: () => this.#request(() => new Date(time.now())),
       delete: (name) => this.#request(() => void objects.delete(name)),
       put: (name, content) =>
         this.#request(() => {
@@ -84,13 +84,19 @@ class Agent {
           if (this.#roll(50) === 0) throw new RelightError("STORE_FAILED", name);
         }),
     };
-    const lease = new Lease(store, Buffer.from(this.name), () => [time.now * this.#rate + this.#offset]);
-    const sleep = (ms: number): Promise<void> => this.pause(ms / this.#rate);
-    await workUnderLease(lease, { signal: this.ending.signal, sleep }, async (signal) => {
+    const now = (): number => time.now() * this.#rate + this.#offset;
+    const clock = {
+      now,
+      monotonic: now,
+      sleep: (ms: number) => this.pause(ms / this.#rate),
+      every: () => assert.fail(),
+    };
+    const lease = new Lease(store, Buffer.from(this.name), clock);
+    await workUnderLease(lease, { signal: this.ending.signal, clock }, async (signal) => {
       while (!signal.aborted) {
         try {
           await lease.confirm();
-          work.push({ agent: this.name, at: time.now });
+          work.push({ agent: this.name, at: time.now() });
           assert.equal(this.#world.holder, this.name, "it works, and another one has the lease");
         } catch (error) {
           if (!isRelightError(error)) throw error;
@@ -113,17 +119,17 @@ describe("the lease of agents", () => {
       // The last one stays awake.
       const mortal = agents.slice(0, -1);
       const deaths: number[] = [];
-      while (world.time.now < lifeMs) {
-        await world.time.run(world.time.now + roll(60_000));
+      while (world.time.now() < lifeMs) {
+        await world.time.advance(roll(60_000));
         const one = mortal[roll(mortal.length)] as Agent;
         const sleepMs = roll(8) === 0 ? lifeMs : roll(90_000);
-        if (one.asleepUntil >= world.time.now) continue;
-        one.asleepUntil = world.time.now + sleepMs;
-        deaths.push(world.time.now);
+        if (one.asleepUntil >= world.time.now()) continue;
+        one.asleepUntil = world.time.now() + sleepMs;
+        deaths.push(world.time.now());
       }
       assert.deepEqual(failures, [], `seed ${seed}`);
       for (const [index, { agent, at }] of world.work.entries()) {
-        const next = world.work[index + 1] ?? { agent, at: world.time.now };
+        const next = world.work[index + 1] ?? { agent, at: world.time.now() };
         // Whoever took over may have died before it worked.
         const last = Math.max(at, ...deaths.filter((death) => death < next.at));
         assert.ok(next.at - last <= 30_000, `seed ${seed}: nobody worked from ${last} to ${next.at}`);
@@ -138,11 +144,11 @@ describe("the lease of agents", () => {
     const world = new World();
     const [first, second] = ["a", "b"].map((name) => new Agent(name, world, dice(1))) as [Agent, Agent];
     const ended = first.live();
-    await world.time.run(60_000);
+    await world.time.advance(60_000);
     void second.live();
-    await world.time.run(100_000);
+    await world.time.advance(40_000);
     first.ending.abort();
-    await world.time.run(130_000);
+    await world.time.advance(30_000);
     await ended;
     assert.deepEqual(new Set(world.work.filter(({ at }) => at > 120_000).map(({ agent }) => agent)), new Set(["b"]));
   });

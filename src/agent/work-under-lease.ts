@@ -1,6 +1,6 @@
-import { setTimeout as wait } from "node:timers/promises";
 import { asRelightError, type RelightError } from "../errors.ts";
 import { askEveryMs, type Lease, renewEveryMs } from "../repository/lease.ts";
+import { type Clock, systemClock } from "../system/clock.ts";
 
 export interface LeaseOptions {
   /** Ends the work, and gives up the lease. */
@@ -9,13 +9,8 @@ export interface LeaseOptions {
   readonly onTrouble?: ((error: RelightError) => void) | undefined;
   /** Called once for each time that another agent has the lease, with what it wrote. */
   readonly onWait?: ((holder: Uint8Array | undefined) => void) | undefined;
-  /** For tests. */
-  readonly sleep?: ((ms: number, signal: AbortSignal) => Promise<void>) | undefined;
+  readonly clock?: Clock | undefined;
 }
-
-const timer = async (ms: number, signal: AbortSignal): Promise<void> => {
-  await wait(ms, undefined, { signal }).catch(() => {});
-};
 
 /**
  * Begins the work whenever this process has the lease, and renews the lease meanwhile. When another one takes over, the
@@ -23,7 +18,7 @@ const timer = async (ms: number, signal: AbortSignal): Promise<void> => {
  */
 export async function workUnderLease(
   lease: Lease,
-  { signal, onTrouble, onWait, sleep = timer }: LeaseOptions,
+  { signal, onTrouble, onWait, clock = systemClock }: LeaseOptions,
   work: (signal: AbortSignal) => Promise<void>,
 ): Promise<void> {
   let scheduler: Scheduler | undefined;
@@ -39,7 +34,7 @@ export async function workUnderLease(
       if (!isHeld) scheduler = undefined;
       if (!isHeld && !isWaiting) onWait?.(await lease.holder().catch(() => undefined));
       isWaiting = !isHeld;
-      const pause = sleep(isHeld ? renewEveryMs : askEveryMs, signal);
+      const pause = clock.sleep(isHeld ? renewEveryMs : askEveryMs, signal);
       await (scheduler ? scheduler.unlessFailed(pause) : pause);
     }
   } finally {

@@ -1,4 +1,5 @@
 import { isRelightError, RelightError } from "../errors.ts";
+import { type Clock, systemClock } from "../system/clock.ts";
 import type { Store, StoredObject } from "./store/store.ts";
 
 export const leasePrefix = "leases/";
@@ -12,10 +13,6 @@ export const renewEveryMs = 8_000;
 export const askEveryMs = 5_000;
 
 type LeaseStore = Pick<Store, "list" | "get" | "put" | "delete" | "now">;
-type Clocks = () => readonly number[];
-
-/** Both clocks are needed: the monotonic one stops while the host sleeps, and the wall clock can be changed. */
-const ownClocks: Clocks = () => [performance.now(), Date.now()];
 
 /**
  * Lets one process at a time do the agent's work. The writer of the highest-numbered object holds the lease until that
@@ -24,7 +21,7 @@ const ownClocks: Clocks = () => [performance.now(), Date.now()];
 export class Lease {
   readonly #store: LeaseStore;
   readonly #holder: Uint8Array;
-  readonly #clocks: Clocks;
+  readonly #clock: Clock;
   /** The number of the last object that this process wrote. */
   #number = 0;
   /** The number of an object that may have been written although the store reported an error. */
@@ -34,10 +31,10 @@ export class Lease {
   #asking: Promise<boolean> | undefined;
 
   /** `holder` identifies this process to people, and must be unique. */
-  constructor(store: LeaseStore, holder: Uint8Array, clocks = ownClocks) {
+  constructor(store: LeaseStore, holder: Uint8Array, clock = systemClock) {
     this.#store = store;
     this.#holder = holder;
-    this.#clocks = clocks;
+    this.#clock = clock;
   }
 
   /** Acquires a free lease, or renews ours. Returns whether this process holds it. Throws the store's errors. */
@@ -111,6 +108,11 @@ export class Lease {
   async #isOver({ bytes, modified }: StoredObject): Promise<boolean> {
     // A lease from a clock that was ahead would otherwise last until that time.
     return bytes === 0 || Math.abs((await this.#store.now()).getTime() - modified.getTime()) >= lastsMs;
+  }
+
+  /** Both are needed: the monotonic clock stops while the host sleeps, and the wall clock can be changed. */
+  #clocks(): readonly number[] {
+    return [this.#clock.monotonic(), this.#clock.now()];
   }
 
   #age(since: readonly number[]): number {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { TestClock } from "../../../test/support/test-clock.ts";
 import { ProgressLine, type ProgressState, renderProgress } from "./progress-line.ts";
 
 const half: ProgressState = { label: "ORDERS", phase: "receiving", done: 50 * 2 ** 20, total: 100 * 2 ** 20 };
@@ -82,25 +83,25 @@ describe("the progress bar", () => {
     assert.match(terminal.text, /\rB {2}receiving/);
   });
 
-  it("has no escape codes without a terminal or with --no-progress, and writes a line every five seconds", (context) => {
-    context.mock.timers.enable({ apis: ["Date"] });
+  it("has no escape codes without a terminal or with --no-progress, and writes a line every five seconds", async () => {
+    const clock = new TestClock();
     for (const [out, progress] of [
       [target(false), true],
       [target(true), false],
     ] as const) {
-      const line = new ProgressLine(out, { progress });
+      const line = new ProgressLine(out, { progress }, clock);
       line.update({ ...half, done: 0 });
-      context.mock.timers.tick(4_000);
+      await clock.advance(4_000);
       line.update({ ...half, done: 10 * 2 ** 20 });
       assert.equal(out.text, "");
-      context.mock.timers.tick(1_000);
+      await clock.advance(1_000);
       line.update(half);
       line.clear();
       assert.equal(out.text, "ORDERS: receiving 50%, 10.0 MiB/s, 5 s left\n");
       // Also where no phase takes so long.
-      context.mock.timers.tick(3_000);
+      await clock.advance(3_000);
       line.update({ ...half, phase: "checking", done: 0 });
-      context.mock.timers.tick(2_000);
+      await clock.advance(2_000);
       line.update({ ...half, phase: "storing" });
       assert.match(out.text, /\nORDERS: storing 50%\n$/);
     }

@@ -1,4 +1,5 @@
 import { formatSeconds } from "../../duration.ts";
+import { type Clock, systemClock } from "../../system/clock.ts";
 import { formatBytes, groupDigits } from "../../text.ts";
 import { visibleText } from "../../visible-text.ts";
 
@@ -50,11 +51,14 @@ export class ProgressLine implements Disposable {
   readonly #bar: boolean;
   readonly #concurrent: boolean;
   readonly #tracks = new Map<string, Track>();
-  #lastLog = Date.now();
+  readonly #clock: Clock;
+  #lastLog: number;
   #drawn = false;
   #disposed = false;
 
-  constructor(target: ProgressTarget, options: ProgressOptions) {
+  constructor(target: ProgressTarget, options: ProgressOptions, clock = systemClock) {
+    this.#clock = clock;
+    this.#lastLog = clock.now();
     this.#target = target;
     this.#bar = options.progress && target.isTTY === true && process.env.TERM !== "dumb";
     this.#concurrent = options.concurrent ?? false;
@@ -63,7 +67,7 @@ export class ProgressLine implements Disposable {
   update(state: ProgressState): void {
     // Late updates must not draw over the final message.
     if (this.#disposed) return;
-    const now = Date.now();
+    const now = this.#clock.now();
     const track = this.#tracks.get(state.label);
     if (track?.phase === state.phase) track.state = state;
     else {

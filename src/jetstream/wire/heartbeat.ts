@@ -1,3 +1,5 @@
+import { type Clock, systemClock } from "../../system/clock.ts";
+
 /** Pings queue behind data, so a slow link needs time. A dead connection is noticed after two minutes. */
 const defaultEveryMs = 30_000;
 const maxUnanswered = 4;
@@ -9,12 +11,13 @@ export interface HeartbeatOptions {
   readonly onSilence: () => void;
   /** Default 30,000. */
   readonly everyMs?: number | undefined;
+  readonly clock?: Clock | undefined;
 }
 
 /** Detects a frozen server: its connections stay open, but it does not answer. */
 export class Heartbeat {
   readonly #options: HeartbeatOptions;
-  #timer: NodeJS.Timeout | undefined;
+  #stop: (() => void) | undefined;
   #unanswered = 0;
 
   constructor(options: HeartbeatOptions) {
@@ -22,11 +25,12 @@ export class Heartbeat {
   }
 
   start(): void {
-    this.#timer = setInterval(() => this.#beat(), this.#options.everyMs ?? defaultEveryMs).unref();
+    const { clock = systemClock, everyMs = defaultEveryMs } = this.#options;
+    this.#stop = clock.every(everyMs, () => this.#beat());
   }
 
   stop(): void {
-    clearInterval(this.#timer);
+    this.#stop?.();
   }
 
   #beat(): void {

@@ -4,35 +4,20 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { setImmediate as turn } from "node:timers/promises";
 import { itIsAStore } from "../../../test/support/store-tests.ts";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
+import { SleeplessClock } from "../../../test/support/test-clock.ts";
 import { UnrulyS3 } from "../../../test/support/unruly-s3.ts";
 import { DiskStore } from "./disk-store.ts";
-import { type Clock, limitedStore } from "./limited-store.ts";
+import { limitedStore } from "./limited-store.ts";
 import { S3Store } from "./s3-store.ts";
 import type { Store } from "./store.ts";
 
 const mebibyte = 1024 * 1024;
 
-/** A clock on which only sleeping takes time. */
-class SleepClock implements Clock {
-  #time = 0;
-  longestSleep = 0;
-
-  now = (): number => this.#time;
-
-  sleep = async (ms: number): Promise<void> => {
-    this.longestSleep = Math.max(this.longestSleep, ms);
-    const end = this.#time + ms;
-    await turn();
-    this.#time = Math.max(this.#time, end);
-  };
-}
-
 /** Puts and gets 4 MiB in several objects at once, with limits of 1 and 2 MiB a second. */
 async function takesItsTime(store: Store): Promise<void> {
-  const clock = new SleepClock();
+  const clock = new SleeplessClock();
   const limited = limitedStore(store, { upload: mebibyte, download: 2 * mebibyte }, clock);
   const names = ["packs/1", "packs/2", "packs/3", "packs/4"];
   const bytes = randomBytes(mebibyte);
@@ -66,7 +51,7 @@ describe("a store with limits", () => {
     itIsAStore(async () => {
       const directory = await mkdtemp(join(tmpdir(), "relight-store-"));
       const dispose = (): Promise<void> => rm(directory, { recursive: true, force: true });
-      const store = limitedStore(new DiskStore(directory), limits, new SleepClock());
+      const store = limitedStore(new DiskStore(directory), limits, new SleeplessClock());
       return { store, [Symbol.asyncDispose]: dispose };
     });
   });
@@ -76,7 +61,7 @@ describe("a store with limits", () => {
       const server = await UnrulyS3.start();
       const store = new S3Store(`s3://${server.bucket}/nats`, { endpoint: server.endpoint });
       return {
-        store: limitedStore(store, limits, new SleepClock()),
+        store: limitedStore(store, limits, new SleeplessClock()),
         [Symbol.asyncDispose]: () => server[Symbol.asyncDispose](),
       };
     });

@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from "node:timers/promises";
+import { type Clock, systemClock } from "../../system/clock.ts";
 import { changedStore } from "./guarded-store.ts";
 import type { Pace } from "./paced-bytes.ts";
 import type { Store } from "./store.ts";
@@ -8,14 +8,6 @@ export interface StoreLimits {
   readonly upload?: number | undefined;
   readonly download?: number | undefined;
 }
-
-/** In milliseconds. */
-export interface Clock {
-  now(): number;
-  sleep(ms: number): Promise<unknown>;
-}
-
-const systemClock: Clock = { now: () => performance.now(), sleep: (ms) => sleep(ms) };
 
 /** Timers fire late. A transfer may catch up on this much lost time. */
 const caughtUpMs = 100;
@@ -34,7 +26,7 @@ function paceOf(bytesPerSecond: number, clock: Clock): Pace {
   /** The time at which all admitted bytes have been transferred. */
   let free = Number.NEGATIVE_INFINITY;
   return async (bytes) => {
-    const now = clock.now();
+    const now = clock.monotonic();
     const begin = Math.max(free, now - caughtUpMs);
     free = begin + (1000 * bytes) / bytesPerSecond;
     if (begin > now) await clock.sleep(begin - now);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { SleeplessClock } from "../../../test/support/test-clock.ts";
 import { type S3Fault, s3Error, UnrulyS3 } from "../../../test/support/unruly-s3.ts";
 import type { ErrorCode, RelightError } from "../../errors.ts";
 import { storeError } from "./s3-errors.ts";
@@ -34,7 +35,7 @@ describe("an S3 store that cannot be used", () => {
     it(`fails within seconds, with a hint: ${what}`, async () => {
       await using server = await UnrulyS3.start();
       server.fault = () => fault;
-      const store = new S3Store(address, { endpoint: server.endpoint, retryTimeoutMs: 500 });
+      const store = new S3Store(address, { endpoint: server.endpoint, retryTimeoutMs: 500 }, new SleeplessClock());
       for (const request of [() => store.get("config"), () => store.list("")]) {
         await assert.rejects(request, (error: RelightError) => {
           assert.deepEqual(
@@ -57,7 +58,7 @@ describe("an S3 store that cannot be used", () => {
       /eu-west-1/.test(headers.authorization ?? "")
         ? undefined
         : { ...s3Error(301, "PermanentRedirect"), headers: { "x-amz-bucket-region": "eu-west-1" } };
-    const store = new S3Store(address, { endpoint: server.endpoint, retryTimeoutMs: 500 });
+    const store = new S3Store(address, { endpoint: server.endpoint, retryTimeoutMs: 500 }, new SleeplessClock());
     await store.put("config", Buffer.from("here"));
     assert.equal(Buffer.from(await store.get("config")).toString(), "here");
     assert.equal(server.requests.length, 3);

@@ -1,9 +1,9 @@
 import { createHash, randomBytes } from "node:crypto";
 import { Readable } from "node:stream";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { S3Client, S3ServiceException } from "@aws-sdk/client-s3";
 import { isRelightError, RelightError } from "../../errors.ts";
 import { inParallel } from "../../in-parallel.ts";
+import { type Clock, systemClock } from "../../system/clock.ts";
 import { gatherPaced, type Pace, pacedParts } from "./paced-bytes.ts";
 import { isTransient, NotS3, otherRegion, storeError, TruncatedBody } from "./s3-errors.ts";
 import { lockObject, lockOfBucket } from "./s3-locks.ts";
@@ -47,6 +47,7 @@ export class S3Store implements Store {
   readonly #prefix: string;
   readonly #endpoint: string | undefined;
   readonly #profile: string | undefined;
+  readonly #clock: Clock;
   readonly #retryTimeoutMs: number;
   /** Names that this store wrote or deleted a short while ago, with the time. */
   readonly #changed = new Map<string, { readonly at: number; readonly deleted: boolean }>();
@@ -56,7 +57,8 @@ export class S3Store implements Store {
   #lastNow = 0;
 
   /** `address`: "s3://bucket/prefix". Throws USAGE. */
-  constructor(address: string, { endpoint, profile, retryTimeoutMs = 120_000 }: S3Options = {}) {
+  constructor(address: string, { endpoint, profile, retryTimeoutMs = 120_000 }: S3Options = {}, clock = systemClock) {
+    this.#clock = clock;
     const [, bucket, prefix = ""] = /^s3:\/\/([^/]+)(?:\/(.*?))?\/*$/.exec(address) ?? [];
     if (!bucket) throw new RelightError("USAGE", `${address} is not an address such as s3://bucket/prefix`);
     this.address = address;
@@ -80,7 +82,7 @@ export class S3Store implements Store {
       return listed;
     });
     for (const [name, { at, deleted }] of this.#changed) {
-      if (Date.now() - at > listedAfterMs) this.#changed.delete(name);
+      if (this.#clock.now() - at > listedAfterMs) this.#changed.delete(name);
       else if (deleted) found.delete(name);
       else if (name.startsWith(prefix) && !found.has(name)) {
         const object = await this.#look(name);
@@ -159,7 +161,7 @@ export class S3Store implements Store {
   async now(): Promise<Date> {
     const name = `${clockPrefix}${randomBytes(8).toString("hex")}`;
     await this.put(name, Buffer.from("Deleted at once."));
-    const here = Date.now();
+    const here = this.#clock.now();
     const found = await this.#look(name);
     await this.delete(name);
     if (found === undefined) {
@@ -177,7 +179,7 @@ export class S3Store implements Store {
 
   #note(name: string, deleted: boolean): void {
     this.#changed.delete(name);
-    this.#changed.set(name, { at: Date.now(), deleted });
+    this.#changed.set(name, { at: this.#clock.now(), deleted });
   }
 
   /** Returns undefined if the object does not exist. */
@@ -192,7 +194,7 @@ export class S3Store implements Store {
   async #run<Result>(work: (sdk: Sdk, client: S3Client) => Promise<Result>, name?: string): Promise<Result> {
     this.#opened ??= this.#open();
     let opened = await this.#opened;
-    const began = Date.now();
+    const began = this.#clock.now();
     for (let pauseMs = 100; ; pauseMs = Math.min(2 * pauseMs, 10_000)) {
       try {
         const result = await work(opened.sdk, opened.client);
@@ -209,14 +211,14 @@ export class S3Store implements Store {
         const retryTimeoutMs = this.#hasWorked
           ? this.#retryTimeoutMs
           : Math.min(firstRetryTimeoutMs, this.#retryTimeoutMs);
-        if (!isTransient(error) || Date.now() - began + pauseMs > retryTimeoutMs) {
+        if (!isTransient(error) || this.#clock.now() - began + pauseMs > retryTimeoutMs) {
           const status = $metadata?.httpStatusCode;
           if (name !== undefined && kind === "NoSuchKey") throw objectMissing(this, name);
           if (name !== undefined && status === 412) throw objectExists(this, name);
           throw storeError(error, this.address, this.#endpoint);
         }
         // Jitter keeps clients from retrying at the same moment.
-        await sleep(pauseMs * (0.5 + Math.random() / 2));
+        await this.#clock.sleep(pauseMs * (0.5 + Math.random() / 2));
       }
     }
   }

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { itIsAStore } from "../../../test/support/store-tests.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
+import { SleeplessClock, TestClock } from "../../../test/support/test-clock.ts";
 import { type S3Fault, type S3Request, s3Error, UnrulyS3 } from "../../../test/support/unruly-s3.ts";
 import { forgetSnapshots } from "../forget.ts";
 import { pruneRepository } from "../prune.ts";
@@ -29,12 +30,12 @@ function inTurn(faults: readonly Fault[]): Fault {
 }
 
 /** After some requests, the server answers everything with 503 for a while. */
-function busyForAWhile(): Fault {
+function busyForAWhile(clock: TestClock): Fault {
   let requests = 0;
   let until = 0;
   return () => {
-    if (requests++ === 3) until = Date.now() + 2_000;
-    return Date.now() < until ? "busy" : undefined;
+    if (requests++ === 3) until = clock.now() + 2_000;
+    return clock.now() < until ? "busy" : undefined;
   };
 }
 
@@ -42,7 +43,7 @@ describe("a store in an S3 bucket whose server is busy or slow, and loses or rep
   itIsAStore(async () => {
     const server = await UnrulyS3.start();
     server.fault = inTurn(Object.values(faults));
-    const store = new S3Store(`s3://${server.bucket}/nats/east`, { endpoint: server.endpoint });
+    const store = new S3Store(`s3://${server.bucket}/nats/east`, { endpoint: server.endpoint }, new SleeplessClock());
     return { store, [Symbol.asyncDispose]: () => server[Symbol.asyncDispose]() };
   });
 
@@ -50,7 +51,7 @@ describe("a store in an S3 bucket whose server is busy or slow, and loses or rep
     await using story = await RepositoryStory.start("2.15");
     await using resources = new AsyncDisposableStack();
     await createStream(story.server.nc, { name: "S", subjects: ["S.>"] });
-    const troubles: readonly (readonly [string, () => Fault, listedLate?: number])[] = [
+    const troubles: readonly (readonly [string, (clock: TestClock) => Fault, listedLate?: number])[] = [
       ...Object.entries(faults).map(([name, fault]) => [name, () => inTurn([fault])] as const),
       ["busy for a while", busyForAWhile],
       ["lists that lag behind", () => () => undefined, 3],
@@ -59,9 +60,10 @@ describe("a store in an S3 bucket whose server is busy or slow, and loses or rep
       troubles.map(async ([trouble, faultOf, listedLate = 0]) => {
         const server = resources.use(await UnrulyS3.start());
         server.listedLate = listedLate;
-        const open = (): S3Store => new S3Store(`s3://${server.bucket}/nats`, { endpoint: server.endpoint });
+        const clock = new SleeplessClock();
+        const open = (): S3Store => new S3Store(`s3://${server.bucket}/nats`, { endpoint: server.endpoint }, clock);
         const begin = (): void => {
-          server.fault = faultOf();
+          server.fault = faultOf(clock);
         };
         return { trouble, begin, open, repository: await story.init(open()) };
       }),
@@ -88,16 +90,16 @@ describe("a store in an S3 bucket whose server is busy or slow, and loses or rep
     }
   });
 
-  it("reports the server's time with the local fraction of a second, and never goes back", async (context) => {
+  it("reports the server's time with the local fraction of a second, and never goes back", async () => {
     await using server = await UnrulyS3.start();
-    const store = new S3Store(`s3://${server.bucket}`, { endpoint: server.endpoint });
+    const clock = new TestClock();
+    const store = new S3Store(`s3://${server.bucket}`, { endpoint: server.endpoint }, clock);
     const second = Math.floor(Date.now() / 1000) * 1000;
     server.clock = () => new Date(second + 500);
     const fractions: number[] = [];
     for (const here of [-4_000, 200, 450, 300, 7_000, 450]) {
-      const clock = context.mock.method(Date, "now", () => second + here);
+      clock.time = second + here;
       fractions.push((await store.now()).getTime() - second);
-      clock.mock.restore();
     }
     assert.deepEqual(fractions, [0, 200, 450, 450, 999, 999]);
   });
