@@ -10,8 +10,8 @@ export interface TestNeeds {
 /** Tests find their servers through this file, and their commands through the other. */
 const findsServers = "src/drill/servers/find-server.ts";
 const startsCommands = "test/support/relight-process.ts";
-/** Code that names a part of the built program. */
-const namesBuild = /["/]dist["/]|bin\/relight|"bin"/;
+/** Code that names a part of the built program, or a script that starts it. */
+const namesBuild = /["/]dist["/]|bin\/relight|"bin"|demo-agent\.ts/;
 
 /** Works out the needs of a test file from what it imports. Paths are relative to the project. */
 export function needsOf(file: string): TestNeeds {

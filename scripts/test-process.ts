@@ -18,7 +18,7 @@ asyncHooks.createHook = (callbacks) => createHook(Object.assign({ trackPromises:
 const { mock, run } = await import("node:test");
 
 /** Test files are never unloaded, and the product's forced collections take longer in a large heap. */
-const largestHeap = 160 * 2 ** 20;
+let filesLeft = 80;
 
 const tell = (event: TestEvent): void => void process.send?.(event);
 const surroundings = (): string => JSON.stringify([process.cwd(), process.env]);
@@ -59,7 +59,7 @@ async function runFile(file: string): Promise<void> {
     flushCompileCache();
     process.channel?.ref();
     // Worker threads keep a copy of the environment, so it is not enough to put the old one back.
-    tell({ type: "ended", reusable: surroundings() === before && process.memoryUsage().heapUsed < largestHeap });
+    tell({ type: "ended", reusable: surroundings() === before && --filesLeft > 0 });
   });
   await import(pathToFileURL(file).href);
 }

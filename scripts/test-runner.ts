@@ -29,6 +29,15 @@ export const testLimits: TestLimits = { testMs: 540_000, silenceMs: 600_000 };
 export const longLimits: TestLimits = { testMs: 3_500_000, silenceMs: 3_600_000 };
 
 /**
+ * Each instance of the kernels has memory outside of the heap, and V8 answers a few of them with a full collection.
+ * Tests make thousands. With these flags, such tests take half the time. Node 22 lacks the first one.
+ */
+const heapFlags =
+  Number.parseInt(process.versions.node, 10) < 24
+    ? []
+    : ["--external-memory-accounted-in-global-limit", "--initial-old-space-size=256", "--min-semi-space-size=16"];
+
+/**
  * Runs test files one after another, in one process as long as they pass and leave its environment as it was. Failures
  * outside of tests count too: in hooks and suites, a crash, something that was left open, and a file without tests.
  */
@@ -91,7 +100,7 @@ export class TestRunner implements AsyncDisposable {
 
   #start(): ChildProcess {
     const child = fork(new URL("test-process.ts", import.meta.url), {
-      execArgv: ["--disable-warning=ExperimentalWarning", `--test-timeout=${this.#limits.testMs}`],
+      execArgv: ["--disable-warning=ExperimentalWarning", `--test-timeout=${this.#limits.testMs}`, ...heapFlags],
       stdio: ["ignore", "pipe", "pipe", "ipc"],
     });
     for (const stream of [child.stdout, child.stderr]) {

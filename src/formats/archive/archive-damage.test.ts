@@ -5,6 +5,7 @@ import { feedParser } from "../../../test/support/feed-parser.ts";
 import { archiveFixture } from "../../../test/support/fixtures.ts";
 import { recordOffsets, type TarLayout, tarLayout } from "../../../test/support/tar-layout.ts";
 import { join, packS2, unpackS2 } from "../../../test/support/test-archive.ts";
+import { isLong } from "../../../test/support/tested-versions.ts";
 import { isRelightError } from "../../errors.ts";
 import { ArchiveInspector, type ArchiveReport } from "./archive-inspector.ts";
 import type { EntryBatch } from "./archive-sink.ts";
@@ -46,7 +47,8 @@ const isExhaustive = process.env.RELIGHT_EXHAUSTIVE === "1";
 
 /**
  * Flips one bit in every byte, each time the next one, and calls `visit` if the content then differs without reported
- * damage. Of the zeros, mostly padding, it takes every 16th; of the others, every `stride`th.
+ * damage. Of the zeros, mostly padding, it takes every 16th; of the others, every `stride`th. Outside of the long
+ * tests it takes a third of those.
  */
 function flipEveryByte(
   decoded: Uint8Array,
@@ -58,7 +60,7 @@ function flipEveryByte(
   const copy = decoded.slice();
   for (let at = 0; at < decoded.length; at++) {
     const byte = decoded[at] as number;
-    if (!isExhaustive && at % (byte === 0 ? 16 : stride) !== 0) continue;
+    if (!isExhaustive && at % ((byte === 0 ? 16 : stride) * (isLong ? 1 : 3)) !== 0) continue;
     copy[at] = byte ^ (1 << (at % 8));
     try {
       assert.deepEqual(content(copy), whole);

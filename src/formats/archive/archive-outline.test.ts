@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { readAnywhere } from "../../../test/support/edit-archive-bytes.ts";
 import { archiveV2 } from "../../../test/support/natsarc-writer.ts";
 import { metaEntries, packS2, type TestEntry, tarOf } from "../../../test/support/test-archive.ts";
+import { isLong } from "../../../test/support/tested-versions.ts";
 import { blk, index, lastChecksum, range } from "../../../test/support/v1-entries.ts";
 import { Kernels } from "../kernels/kernels.ts";
 import { type ArchiveOutline, outlineArchive } from "./archive-outline.ts";
@@ -51,13 +52,13 @@ describe("the outline of an archive", () => {
     assert.equal(outline(packS2(tarOf([...entries, odd]))).found, undefined);
     const archive = packS2(tarOf(entries), { blockSize: 4096 });
     assert.equal(outline(Buffer.concat([archive, Buffer.from("more")])).found, undefined);
-    for (let end = 0; end < archive.length; end += 997)
+    for (let end = 0; end < archive.length; end += isLong ? 997 : 9_973)
       assert.equal(outline(archive.subarray(0, end)).found, undefined);
   });
 
   it("reads little more than the archive has, whatever a length says", () => {
     const archive = Buffer.from(packS2(tarOf(entries), { blockSize: 4096 }));
-    for (let at = 10; at < archive.length; at += 1009) {
+    for (let at = 10; at < archive.length; at += isLong ? 1_009 : 10_007) {
       const damaged = Buffer.from(archive);
       damaged[at] = 255;
       const { read } = outline(damaged);

@@ -5,6 +5,7 @@ import { RandomBytes } from "../../../test/support/random-bytes.ts";
 import { salvageBytes } from "../../../test/support/salvage-bytes.ts";
 import { recordOffsets, tarLayout } from "../../../test/support/tar-layout.ts";
 import { join, metaEntries, packS2, type TestEntry, tarOf, unpackS2 } from "../../../test/support/test-archive.ts";
+import { isLong } from "../../../test/support/tested-versions.ts";
 import { blk, erased, index, lastChecksum, live, range, tomb } from "../../../test/support/v1-entries.ts";
 
 const random = new RandomBytes("salvage");
@@ -168,7 +169,7 @@ describe("salvage of v1 archives", () => {
       const blockSize = 16 * 1024;
       const archive = packS2(tar, { compress, blockSize });
       let worst = 0;
-      for (let at = 10; at < archive.length; at += 997) {
+      for (let at = 10; at < archive.length; at += isLong ? 997 : 4_999) {
         const copy = archive.slice();
         copy[at] = (copy[at] as number) ^ 0x10;
         const { salvage, report } = salvageBytes(copy, knowledge);

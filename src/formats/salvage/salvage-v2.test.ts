@@ -5,6 +5,7 @@ import { archiveV2 } from "../../../test/support/natsarc-writer.ts";
 import { RandomBytes } from "../../../test/support/random-bytes.ts";
 import { salvageBytes } from "../../../test/support/salvage-bytes.ts";
 import { packS2, unpackS2 } from "../../../test/support/test-archive.ts";
+import { isLong } from "../../../test/support/tested-versions.ts";
 import { live } from "../../../test/support/v1-entries.ts";
 
 const random = new RandomBytes("salvage v2");
@@ -44,7 +45,7 @@ describe("salvage of v2 archives", () => {
     it(`SV-21: a bit that flipped costs the messages of its block${compress ? ", compressed" : ""}, and they are listed`, () => {
       const archive = packS2(decoded, { compress, blockSize });
       let worst = 0;
-      for (let at = 10; at < archive.length; at += 397) {
+      for (let at = 10; at < archive.length; at += isLong ? 397 : 1_987) {
         const copy = archive.slice();
         copy[at] = (copy[at] as number) ^ 0x10;
         const { salvage, report, mended } = salvageBytes(copy, {
