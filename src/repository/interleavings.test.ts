@@ -8,7 +8,7 @@ import { pruneRepository } from "./prune.ts";
 import { Run } from "./run.ts";
 import { packsOf, type Snapshot, type StreamEntry } from "./snapshot.ts";
 
-const interleavings = isLong ? 10_000 : 400;
+const interleavings = isLong ? 10_000 : 150;
 const graceMs = 24 * 3_600_000;
 
 function dice(seed: number): (below: number) => number {

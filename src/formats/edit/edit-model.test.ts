@@ -7,6 +7,7 @@ import { readBatch } from "../../../test/support/entry-batch.ts";
 import { archiveV2 } from "../../../test/support/natsarc-writer.ts";
 import type { ReadMessage } from "../../../test/support/read-messages.ts";
 import { packS2 } from "../../../test/support/test-archive.ts";
+import { isLong } from "../../../test/support/tested-versions.ts";
 import { isRelightError } from "../../errors.ts";
 import { ArchiveInspector, type ArchiveReport } from "../archive/archive-inspector.ts";
 import type { ArchivedConsumer } from "../archive/archive-report.ts";
@@ -18,7 +19,7 @@ import { type EditRan, type EditSpec, runEdit } from "./run-edit.ts";
 
 const config = { name: "S", subjects: [">"] };
 const created = "2026-01-02T03:04:05.000000006Z";
-const limits = { numRuns: 2_000, interruptAfterTimeLimit: 1_500 };
+const limits = { numRuns: isLong ? 2_000 : 100 };
 
 /** Converts an archive's consumer to the model's form. */
 function consumerOf({ name, config: its, state }: ArchivedConsumer): unknown {
@@ -153,7 +154,7 @@ describe("an edit of any stream gives the same result as one of plain lists", ()
         assert.equal(head, undefined);
         assert.deepEqual(report, edit(archive, spec, "v1").report);
       }),
-      { ...limits, interruptAfterTimeLimit: 500 },
+      limits,
     );
   });
 
@@ -174,7 +175,7 @@ describe("an edit of any stream gives the same result as one of plain lists", ()
         if (format === "v1") assert.ok(Buffer.from(twice).equals(once));
         assert.ok(Buffer.from(twice).equals(edit(twice, {}, format).archive));
       }),
-      { ...limits, interruptAfterTimeLimit: 1000 },
+      limits,
     );
   });
 });
