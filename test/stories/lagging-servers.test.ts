@@ -60,6 +60,8 @@ for (const version of testedVersions(["2.15"], "2.10", "2.14")) {
         stage = "refused";
         throw apiError(subject, { code: 400, err_code: ApiErrorCode.nameExistsCannotRestore });
       }
+      // A second mock on top of the first would put the first one back at the end.
+      test.mock.reset();
       test.mock.method(JetStreamApi.prototype, "request", deleting);
       await nc.request("s.a", "after the backup", { timeout: 60_000 });
       const replacing = {
