@@ -19,12 +19,13 @@ describe("relight web", () => {
         runRelight(directory, ["web", "--listen", "0.0.0.0:0", ...place]),
         runRelight(directory, ["web", "changes", ...place]),
         runRelight(directory, ["web", "changes", "--json", ...place]),
-        runRelight(directory, ["web", "user", "alice"]),
+        runRelight(directory, ["web", "user", "alice", "--json"]),
       ]);
       assert.deepEqual([open.code, changes.code, user.code], [2, 0, 2]);
       assert.match(open.stderr, /others can reach 0\.0\.0\.0, so people have to sign in/);
       assert.match(changes.stdout, / alice +Restore of ORDERS: begun$/m);
       new ShippedSchemas().check("web-changes", summaryOf(json));
+      new ShippedSchemas().check("web", summaryOf(user));
       assert.match(user.stderr, /there is no terminal to ask for a password on/);
     });
   });
