@@ -23,7 +23,6 @@ async function bundle(): Promise<void> {
   const workers = [
     "archive/check/check-worker.ts",
     "backup/account/place-worker.ts",
-    "archive/convert/convert-worker.ts",
     "archive/edit/edit-worker.ts",
     "archive/edit/pack-worker.ts",
     "repository/compress-worker.ts",

@@ -26,7 +26,7 @@ import type {
 import type { SalvageJson } from "../src/results/salvage-json.ts";
 import type { FailureJson, LostJson, PastDrillJson, Summary, WarningsJson } from "../src/results/summary-json.ts";
 import type { WatchEventJson } from "../src/results/watch-event-json.ts";
-import type { ConsumerOutcome } from "../src/source/consumers-of-moment.ts";
+import type { ConsumerOutcome } from "../src/source/backup-source.ts";
 
 export type SchemaDocuments = Documents;
 

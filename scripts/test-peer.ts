@@ -90,7 +90,7 @@ describe("an edited v2 archive", () => {
   const header = messages.flatMap(({ headers }) => /\r\n([^:]+):/.exec(headers)?.[1] ?? [])[0] as string;
   const keyFile = join(home, "keys.json");
   writeFileSync(keyFile, JSON.stringify({ version: 1, secret: Buffer.alloc(32, 7).toString("base64"), map: {} }));
-  const cases: readonly (readonly [flags: readonly string[], wishes: Partial<EditOptions>, stream?: string])[] = [
+  const cases: readonly (readonly [flags: readonly string[], options: Partial<EditOptions>, stream?: string])[] = [
     [["--subject", subject], { spec: { select: { subjects: [subject] } } }],
     [["--exclude-subject", "*.>"], { spec: { select: { excludeSubjects: ["*.>"] } } }],
     [["--first-seq", "15", "--last-seq", "40"], { spec: { select: { firstSequence: 15, lastSequence: 40 } } }],
@@ -106,18 +106,18 @@ describe("an edited v2 archive", () => {
     [["--obfuscate", "--obfuscation-key", keyFile], { obfuscate: { keyFile } }],
     [["--obfuscate", "--obfuscation-key", keyFile], { obfuscate: { keyFile } }, "KV_BUCKET"],
   ];
-  for (const [number, [flags, wishes, stream = "MIXED"]] of cases.entries()) {
+  for (const [number, [flags, options, stream = "MIXED"]] of cases.entries()) {
     it(`${stream}: holds the same messages and last sequence with ${flags.filter((flag) => flag !== keyFile).join(" ")}`, async () => {
       const from = directories.get(stream) as string;
       const [ours, theirs] = [join(home, `ours-${number}`), join(home, `theirs-${number}`)];
-      await editArchive(await stored(from), { spec: {}, target: ours, tool: "relight test", ...wishes });
+      await editArchive(await stored(from), { spec: {}, target: ours, tool: "relight test", ...options });
       await backup("edit", from, theirs, ...flags, "--no-progress");
       assert.deepEqual(await messagesIn(ours), await messagesIn(theirs));
       const lastOf = async (path: string): Promise<number> =>
         JSON.parse(await readFile(join(path, "backup.json"), "utf8")).state.last_seq;
       // When an archive is cut at a sequence, Relight's copy continues from there. The CLI's copy continues after the
       // removed messages.
-      const cut = wishes.spec?.select?.lastSequence;
+      const cut = options.spec?.select?.lastSequence;
       assert.equal(await lastOf(ours), cut ?? (await lastOf(theirs)));
       assert.ok(await validates(ours));
     });

@@ -13,7 +13,7 @@ const src = fileURLToPath(new URL(".", import.meta.url));
 const order: Readonly<Record<string, string>> = {
   "": "cli results web agent library drill cluster maintenance restore backup source archive repository jetstream formats system",
   agent: "notifications http configuration",
-  archive: "edit read convert salvage check",
+  archive: "edit read salvage check",
   backup: "import repository account stream",
   cli: "correction completion commands options output",
   cluster: "status watch change apply doctor verify plan diagnose observe ledger state",

@@ -11,7 +11,7 @@ import { readFrom } from "./format-of.ts";
 export interface ArchiveHead {
   readonly stream?: StreamMeta | undefined;
   readonly state?: StreamStateJson | undefined;
-  /** Their pending messages may be left out. */
+  /** With "positions", their pending messages may be left out. */
   readonly consumers: readonly ArchivedConsumer[];
 }
 
@@ -19,7 +19,7 @@ export interface ArchiveHead {
 let kernels: Kernels | undefined;
 
 /** Reads the head of an archive. For a damaged one it returns at most the configuration. Throws FILE_SYSTEM. */
-export function archiveHead(archive: string): ArchiveHead {
+export function archiveHead(archive: string, readConsumers: true | "positions" = "positions"): ArchiveHead {
   let stream: StreamMeta | undefined;
   let state: StreamStateJson | undefined;
   let done = false;
@@ -43,7 +43,7 @@ export function archiveHead(archive: string): ArchiveHead {
   };
   kernels ??= Kernels.create();
   kernels.reset();
-  const walk = new ArchiveWalk({ v1: () => v1, v2: () => v2 }, kernels, { readConsumers: "positions" });
+  const walk = new ArchiveWalk({ v1: () => v1, v2: () => v2 }, kernels, { readConsumers });
   try {
     readFrom(archive, (bytes) => {
       walk.push(bytes);

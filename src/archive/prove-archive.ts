@@ -90,11 +90,6 @@ export async function proveArchive(stored: StoredStream, options: ProveOptions):
   }
 }
 
-/** Starts the worker for a large archive in advance, because that takes a moment. */
-export function prepareProof({ archiveBytes }: StoredStream): void {
-  if (archiveBytes > smallBytes) ArchiveCheck.prepare();
-}
-
 /** Reads without the thread pool, which is slow for thousands of small files. Signals and pings come first. */
 async function readWhole(path: string): Promise<Uint8Array> {
   await setImmediate();

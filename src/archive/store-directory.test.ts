@@ -13,6 +13,7 @@ import { LocalServer } from "../drill/servers/local-server.ts";
 import { isRelightError } from "../errors.ts";
 import { tarEnd, tarFile } from "../formats/tar/tar-writer.ts";
 import { restoreStreams } from "../restore/restore-streams.ts";
+import { directorySources } from "../source/directory-source.ts";
 import { openArchive } from "./open-archive.ts";
 import { readBackup } from "./read-backup.ts";
 
@@ -50,7 +51,11 @@ describe("a copy of a server's store", { concurrency: 2 }, () => {
         mkdirSync(join(account, "streams", "TORN", "msgs"), { recursive: true });
         writeFileSync(join(account, "streams", "TORN", "meta.inf"), "");
         const stored = await readBackup(account);
-        const [torn, result] = await restoreStreams(session, { stored, wishes: { ifExists: "fail" }, tool: "test" });
+        const [torn, result] = await restoreStreams(session, {
+          sources: directorySources(stored),
+          ifExists: "fail",
+          tool: "test",
+        });
         assert.equal(result?.status, "restored", JSON.stringify(result));
         assert.equal(torn?.status === "failed" && torn.error.code, "ARCHIVE_DAMAGED");
         assertSameStream(before, await readStream(connection, "ORDERS"));

@@ -1,7 +1,7 @@
 import { createInterface } from "node:readline/promises";
 import type { PlanStep } from "../cluster/plan/cluster-plan.ts";
 import type { GivenUpStream } from "../cluster/state/pending-restores.ts";
-import type { UpdateOptions } from "../restore/update/update-streams.ts";
+import type { UpdateStreamsOptions } from "../restore/update/update-streams.ts";
 import { groupDigits, timeText } from "../text.ts";
 import { printMessage } from "./output/print-text.ts";
 import { readableTimes, targetOf } from "./output/step-names.ts";
@@ -28,7 +28,7 @@ export function confirmStep(step: PlanStep, signal: AbortSignal): Promise<boolea
 }
 
 /** Asks before an update deletes something. `--yes` agrees to all; without a terminal nothing is agreed to. */
-export function confirmUpdate(yes: boolean, signal: AbortSignal): NonNullable<UpdateOptions["agree"]> {
+export function confirmUpdate(yes: boolean, signal: AbortSignal): NonNullable<UpdateStreamsOptions["agree"]> {
   return ({ stream, changes, losses }) => {
     if (yes || !process.stdin.isTTY) return yes;
     const lines = ["", `update ${stream}`, ...changes.map((change) => `     ${change}`)];

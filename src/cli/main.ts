@@ -1,7 +1,7 @@
 import { writeSync } from "node:fs";
 import { type Command, CommanderError } from "commander";
 import { asRelightError, ExitCode, RelightError } from "../errors.ts";
-import { unpaid, unpaidText } from "../restore/pending/unpaid.ts";
+import { unfinished, unfinishedText } from "../restore/pending/pending-restore.ts";
 import { failureJson } from "../results/summary-json.ts";
 import { buildProgram, everyCommand } from "./build-program.ts";
 import { askedHelp, correctCommand } from "./correction/correct-command.ts";
@@ -12,7 +12,8 @@ import { lastCommand, printJson } from "./run-command.ts";
 /** Runs the command line; returns the exit code. */
 export async function main(typed: readonly string[]): Promise<ExitCode> {
   surviveClosedOutput();
-  process.on("exit", reportUnpaid);
+  lastCommand.exitCode = ExitCode.ok;
+  process.on("exit", reportUnfinished);
   const program = buildProgram();
   const args = askedHelp(program, typed) ?? typed;
   if (args[0] === "__complete") {
@@ -54,12 +55,12 @@ function surviveClosedOutput(): void {
 }
 
 /** Names the streams that were deleted and are not back yet, however the process ends. */
-function reportUnpaid(): void {
-  if (unpaid.size === 0) return;
+function reportUnfinished(): void {
+  if (unfinished.size === 0) return;
   try {
-    writeSync(process.stderr.fd, terminalText(unpaidText(unpaid)));
+    writeSync(process.stderr.fd, terminalText(unfinishedText(unfinished)));
   } catch {
-    // The debts are on disk as well.
+    // The notes are on disk as well.
   }
 }
 

@@ -8,7 +8,7 @@ import { nameOfAccount } from "./open-cluster-session.ts";
 import { accountFlags } from "./options/account-options.ts";
 import { connectionFlags } from "./options/connection-options.ts";
 import { printMessage } from "./output/print-text.ts";
-import { reportDebts } from "./report-debts.ts";
+import { reportPending } from "./report-pending.ts";
 
 /** Connections to the ordinary account and to further ones. */
 export interface AccountSessions extends AsyncDisposable {
@@ -31,7 +31,7 @@ export async function openAccountSessions(command: Command, signal: AbortSignal)
     for (const warning of settings.warnings) printMessage(`relight: ${warning}\n`);
     try {
       const session = opening.use(await openSettingsSession(settings, { signal }));
-      await reportDebts(session.api);
+      await reportPending(session.api);
       sessions.push(session);
     } catch (error) {
       if (!isRelightError(error) || signal.aborted || /INVALID|USAGE/.test(error.code)) throw error;

@@ -12,7 +12,7 @@ import type { Session } from "../jetstream/session.ts";
 import { accountFlags, systemFlags } from "./options/account-options.ts";
 import { connectionFlags } from "./options/connection-options.ts";
 import { printMessage } from "./output/print-text.ts";
-import { reportDebts } from "./report-debts.ts";
+import { reportPending } from "./report-pending.ts";
 
 /**
  * Connects to a cluster as the flags say: on the ordinary account, on the system account and on further accounts. When
@@ -59,7 +59,7 @@ export async function openClusterSession(
     });
     others.push(opening.use(opened));
   }
-  for (const { api } of [...(session ? [session] : []), ...others]) await reportDebts(api);
+  for (const { api } of [...(session ? [session] : []), ...others]) await reportPending(api);
   const resources = opening.move();
   return { session, account: session?.api, others, system, [Symbol.asyncDispose]: () => resources.disposeAsync() };
 }

@@ -7,8 +7,9 @@ import { runRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createConsumer, createStream } from "../../test/support/stream-setup.ts";
 import { openRepository } from "../library/index.ts";
-import type { RestoreWishes } from "../restore/plan/restore-plan.ts";
-import { restoreStates } from "../restore/restore-states.ts";
+import type { RestoreOptions } from "../restore/plan/restore-plan.ts";
+import { restoreStreams } from "../restore/restore-streams.ts";
+import { repositorySources } from "../source/repository-source.ts";
 import { selectStreams } from "../source/select-streams.ts";
 import { messagesDocument } from "../web/server/documents/messages-document.ts";
 
@@ -93,9 +94,13 @@ describe("RP-41: what is not exact at a time between two backups", () => {
   });
 
   it("includes consumers that a restore sets back", async () => {
-    const restore = async (snapshot: string, wishes: RestoreWishes): Promise<[string, string]> => {
+    const restore = async (snapshot: string, options: RestoreOptions): Promise<[string, string]> => {
       const states = await selectStreams(story.repository, { snapshot, streams: ["ORDERS"] });
-      const [result] = await restoreStates(story.repository, story.server.session, states, { wishes, tool: "test" });
+      const [result] = await restoreStreams(story.server.session, {
+        sources: repositorySources(story.repository, states),
+        ...options,
+        tool: "test",
+      });
       assert.ok(result?.status === "restored");
       const outcomes = result.done.outcome.consumers.map(({ name, outcome }) => `${name} ${outcome}`);
       return [outcomes.sort().join(), result.plan.warnings.join()];

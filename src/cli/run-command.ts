@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { asRelightError, ExitCode, RelightError } from "../errors.ts";
-import { unpaid } from "../restore/pending/unpaid.ts";
+import { unfinished } from "../restore/pending/pending-restore.ts";
 import type { JsonDocument } from "../results/documents.ts";
 import { failureJson } from "../results/summary-json.ts";
 import { visibleJson } from "../visible-text.ts";
@@ -55,8 +55,8 @@ export async function runCommand(
       if (json) printJson(failureJson(name, error));
       process.exit(ExitCode.cancelled);
     }
-    const owed = [...unpaid].map(({ stream }) => `"${stream}"`).join(", ");
-    const missing = owed && `, without ${owed}`;
+    const names = [...unfinished].map(({ stream }) => `"${stream}"`).join(", ");
+    const missing = names && `, without ${names}`;
     // Else nobody is there to press it, as when systemd stops a service.
     const again = process.stderr.isTTY ? `; press Ctrl-C again to leave at once${missing}` : "";
     process.stderr.write(terminalText(`\nrelight: ${stopping}${again}\n`));

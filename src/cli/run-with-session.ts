@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { ExitCode } from "../errors.ts";
 import type { Session } from "../jetstream/session.ts";
-import type { DebtNotes, DebtNotesOptions } from "../restore/pending/debt-notes.ts";
+import type { PendingRestores, PendingRestoresOptions } from "../restore/pending/pending-restores.ts";
 import { connectionFlags } from "./options/connection-options.ts";
 import { type CommandSettings, runCommand } from "./run-command.ts";
 
@@ -11,12 +11,12 @@ export interface SessionContext {
   /** Aborted by Ctrl-C and SIGTERM. */
   readonly signal: AbortSignal;
   /** Streams that killed restores have not brought back. They were reported already. */
-  readonly debts: DebtNotes;
+  readonly pending: PendingRestores;
 }
 
 export interface SessionSettings extends CommandSettings {
   /** Where a restore records what it still has to bring back. */
-  readonly debts?: DebtNotesOptions | undefined;
+  readonly pending?: PendingRestoresOptions | undefined;
 }
 
 /** Connects as the command's flags say, then does the work as {@link runCommand}. */
@@ -28,10 +28,10 @@ export async function runWithSession(
   await runCommand(command, settings, async ({ signal }) => {
     // Loaded here, as the NATS client is half of the program, and commands without a server do not need it.
     const { openSession } = await import("./open-session.ts");
-    const { reportDebts } = await import("./report-debts.ts");
+    const { reportPending } = await import("./report-pending.ts");
     await using session = await openSession(connectionFlags(command), signal);
-    const debts = await reportDebts(session.api, settings.debts);
+    const pending = await reportPending(session.api, settings.pending);
     // Awaited here: the session is closed when this returns.
-    return await work({ session, signal, debts });
+    return await work({ session, signal, pending });
   });
 }

@@ -48,7 +48,8 @@ describe("relight/formats in a browser", () => {
     const [file] = outputFiles;
     assert.ok(file);
     bundle = file.text;
-    for (const input of Object.keys(metafile.inputs)) assert.doesNotMatch(input, /^(?:node:|src\/(?!formats|errors))/);
+    for (const input of Object.keys(metafile.inputs))
+      assert.doesNotMatch(input, /^(?:node:|src\/(?!formats|errors|duration|text))/);
   });
 
   const open = (bytes: Uint8Array): Context => {

@@ -18,8 +18,9 @@ import type { StreamEntry, Unexpected } from "../repository/snapshot.ts";
 import { openStore } from "../repository/store/open-store.ts";
 import { verifyAndReport } from "../repository/verify-and-report.ts";
 import type { Damage } from "../repository/verify-repository.ts";
-import { restoreStates } from "../restore/restore-states.ts";
+import { restoreStreams } from "../restore/restore-streams.ts";
 import { statesOf } from "../source/choose-state.ts";
+import { repositorySources } from "../source/repository-source.ts";
 import { selectStreams } from "../source/select-streams.ts";
 import { streamSource } from "../source/stream-source.ts";
 
@@ -146,8 +147,8 @@ export class BackupRepository {
         hint: "Name one in `streams`.",
       });
     }
-    const wishes = { ifExists: "fail", as } as const;
-    const results = await restoreStates(this.#repository, session, states, { wishes, tool, signal });
+    const sources = repositorySources(this.#repository, states);
+    const results = await restoreStreams(session, { sources, ifExists: "fail", as, tool, signal });
     for (const { stream, plan } of results) for (const text of plan?.warnings ?? []) onWarning?.({ stream, text });
     for (const result of results) if ("error" in result) throw result.error;
   }

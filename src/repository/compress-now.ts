@@ -19,7 +19,7 @@ export const chunkFor = (expected: number): number =>
   Math.min(Math.max(16 * 1024, Math.ceil(expected)), 2 * 1024 * 1024);
 
 /** The chunk size for output of known length. zstd decodes 1.5 times as fast if everything fits in one chunk. */
-export const chunkForAll = ({ length }: Uint8Array): number => Math.max(64, length + 1);
+export const chunkForAll = ({ length }: Pick<Uint8Array, "length">): number => Math.max(64, length + 1);
 
 export function checkSame(decoded: Buffer, content: Uint8Array): void {
   if (decoded.equals(content)) return;

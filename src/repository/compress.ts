@@ -25,8 +25,8 @@ export async function compress(content: Uint8Array): Promise<Uint8Array> {
 }
 
 /** The inverse of {@link compress}. Throws what zstd throws. */
-export async function decompress(compressed: Uint8Array): Promise<Buffer> {
-  const options = { chunkSize: chunkFor(4 * compressed.length) };
+export async function decompress(compressed: Uint8Array, bytes?: number): Promise<Buffer> {
+  const options = { chunkSize: bytes === undefined ? chunkFor(4 * compressed.length) : chunkForAll({ length: bytes }) };
   return compressed.length <= smallBytes
     ? zstdDecompressSync(compressed, options)
     : await zstdDecompressAsync(compressed, options);

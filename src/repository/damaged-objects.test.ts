@@ -8,6 +8,7 @@ import { backupToRepository } from "../backup/repository/backup-to-repository.ts
 import { isRelightError } from "../errors.ts";
 import { entriesOf } from "../source/choose-state.ts";
 import { exportStream } from "../source/export-stream.ts";
+import { RepositorySource } from "../source/repository-source.ts";
 import { newKeyPair } from "./keys.ts";
 import { isDamage } from "./read-snapshots.ts";
 import { writeReport } from "./reports.ts";
@@ -34,7 +35,7 @@ describe("a damaged repository", () => {
     await writeReport(made, "alarm", { text: "something happened" });
     const good = new Map<string, Buffer>();
     for (const [name, entry] of await entriesOf(made, "latest")) {
-      await exportStream(made, { entry }, story.path(`good-${entry.stream}`));
+      await exportStream(new RepositorySource(made, { entry }), story.path(`good-${entry.stream}`));
       good.set(name, await readFile((await readBackup(story.path(`good-${entry.stream}`)))[0]?.archive ?? ""));
     }
     const objects = (await readdir(place, { recursive: true, withFileTypes: true }))
@@ -79,7 +80,7 @@ describe("a damaged repository", () => {
             void assert.ok(isDamage(error) && error.message.includes(object), String(error));
           for (const [name, entry] of (await entriesOf(repository, "latest").catch(namesIt)) ?? []) {
             const copy = story.path(`copy-${planted}-${entry.stream}`);
-            if (!(await exportStream(repository, { entry }, copy).catch(namesIt))) continue;
+            if (!(await exportStream(new RepositorySource(repository, { entry }), copy).catch(namesIt))) continue;
             const [stored] = await readBackup(copy);
             assert.ok((await readFile(stored?.archive ?? "")).equals(good.get(name) as Buffer), `${name} differs`);
           }

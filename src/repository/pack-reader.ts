@@ -9,13 +9,17 @@ const headBytes = 1024;
 /** How many pack headers are cached. */
 const keptHeads = 1000;
 /** How many bytes of packs are cached. */
-const keptBytes = 64 * 1024 * 1024;
+const keptBytes = 48 * 1024 * 1024;
 /** After this many requests for single pieces, the whole pack is read. */
 const manyPieces = 3;
 /** Reading through a gap of this size is faster than making another request. */
 const gapBytes = 1024 * 1024;
 /** The maximum size of one read, unless a single piece is larger. */
 const runBytes = 16 * 1024 * 1024;
+/** Smaller reads, such as the streams of a restore of thousands, share one request for their whole pack. */
+const smallBytes = 256 * 1024;
+/** Requests and decoded pieces that are under way, so that neither the store nor the second core waits. */
+const ahead = { runs: 2, pieces: 3 };
 
 interface KnownPack {
   readonly head: Promise<ObjectReader>;
@@ -52,13 +56,7 @@ export class PackReader {
 
   /** Throws OBJECT_MISSING, REPOSITORY_DAMAGED, WRONG_KEY. */
   async read({ pack, offset, length }: PiecePlace): Promise<Uint8Array> {
-    const known = this.#know(pack);
-    known.pieces++;
-    const sealed =
-      known.pieces < manyPieces
-        ? this.#part(pack, offset, length)
-        : this.#content(pack).then((content) => content.subarray(offset, offset + length));
-    const [head, bytes] = await Promise.all([known.head, sealed]);
+    const [head, bytes] = await Promise.all([this.#know(pack).head, this.#piece(pack, offset, length)]);
     try {
       return await head.read(offset, bytes);
     } catch (error) {
@@ -68,20 +66,39 @@ export class PackReader {
     }
   }
 
-  /** Reads pieces in the given order. Neighbours share a request, and the next ones are prefetched. */
-  async *readAll<Place extends PiecePlace>(places: readonly Place[]): AsyncGenerator<readonly [Place, Uint8Array]> {
-    for await (const { run, head, bytes } of readAhead(runsOf(places), 2, (run) => this.#readRun(run))) {
-      for (const place of run.places) {
+  /** Reads pieces in the given order. Neighbours share a request, and the next ones are prefetched. `isShared`: small reads may come from the cache of whole packs, which a verification must not trust. */
+  async *readAll<Place extends PiecePlace>(
+    places: readonly Place[],
+    isShared = false,
+  ): AsyncGenerator<readonly [Place, Uint8Array]> {
+    for await (const { run, head, bytes } of readAhead(runsOf(places), ahead.runs, (run) =>
+      this.#readRun(run, isShared),
+    )) {
+      const decode = async (place: Place & { readonly bytes?: number }): Promise<readonly [Place, Uint8Array]> => {
         const from = place.offset - run.start;
-        yield [place, await head.read(place.offset, bytes.subarray(from, from + place.length))];
+        return [place, await head.read(place.offset, bytes.subarray(from, from + place.length), place.bytes)];
+      };
+      try {
+        yield* readAhead(run.places, ahead.pieces, decode);
+      } catch (error) {
+        this.#contents.delete(run.pack);
+        throw error;
       }
     }
   }
 
-  async #readRun<Place>(run: PieceRun<Place>): Promise<ReadRun<Place>> {
+  async #readRun<Place>(run: PieceRun<Place>, isShared: boolean): Promise<ReadRun<Place>> {
     const { pack, start, end } = run;
-    const [head, bytes] = await Promise.all([this.#know(pack).head, this.#part(pack, start, end - start)]);
+    const length = end - start;
+    const sealed =
+      isShared && length <= smallBytes ? this.#piece(pack, start, length) : this.#part(pack, start, length);
+    const [head, bytes] = await Promise.all([this.#know(pack).head, sealed]);
     return { run, head, bytes };
+  }
+
+  async #piece(pack: string, offset: number, length: number): Promise<Uint8Array> {
+    if (++this.#know(pack).pieces < manyPieces) return await this.#part(pack, offset, length);
+    return (await this.#content(pack)).subarray(offset, offset + length);
   }
 
   #part(pack: string, offset: number, length: number): Promise<Uint8Array> {

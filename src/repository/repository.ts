@@ -164,9 +164,12 @@ export class Repository implements Catalogue {
     return this.#packs.read(place);
   }
 
-  /** Reads many pieces in the given order. It is faster than `readPiece`, and throws the same errors. */
-  readPieces<Place extends PiecePlace>(places: readonly Place[]): AsyncIterable<readonly [Place, Uint8Array]> {
-    return this.#packs.readAll(places);
+  /** Reads many pieces in the given order. It is faster than `readPiece`, and throws the same errors. `isShared`: see {@link PackReader.readAll}. */
+  readPieces<Place extends PiecePlace>(
+    places: readonly Place[],
+    { isShared = false } = {},
+  ): AsyncIterable<readonly [Place, Uint8Array]> {
+    return this.#packs.readAll(places, isShared);
   }
 
   get #catalogueKey(): KeyPair {

@@ -87,15 +87,19 @@ export class ObjectReader {
     return new ObjectReader(name, await unwrapDataKey(wrapped, keys), start);
   }
 
-  /** `sealed`: the piece at this offset of the object. Throws REPOSITORY_DAMAGED. */
-  async read(offset: number, sealed: Uint8Array): Promise<Buffer> {
+  /** `sealed`: the piece at this offset of the object. `bytes`: its size when decoded, if known. Throws REPOSITORY_DAMAGED. */
+  async read(offset: number, sealed: Uint8Array, bytes?: number): Promise<Buffer> {
     const end = sealed.length - tagBytes;
     if (end < 0) throw damaged(this.#name, offset);
     try {
       const opening = createDecipheriv(cipher, this.#key, nonceOf(offset)).setAAD(Buffer.from(this.#name));
       opening.setAuthTag(sealed.subarray(end));
-      const compressed = Buffer.concat([opening.update(sealed.subarray(0, end)), opening.final()]);
-      return await decompress(compressed);
+      const compressed = opening.update(sealed.subarray(0, end));
+      // This only checks the tag: the cipher holds nothing back.
+      opening.final();
+      const content = await decompress(compressed, bytes);
+      freeMemory(compressed);
+      return content;
     } catch (error) {
       throw damaged(this.#name, offset, error);
     }

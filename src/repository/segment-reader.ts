@@ -6,10 +6,15 @@ import type { SequenceRanges } from "../formats/sequence-ranges.ts";
 /** Decodes segments into batches of messages. A batch is valid only during the callback. */
 export class SegmentReader {
   /** The kernels whose memory holds the batches. */
-  readonly kernels = Kernels.create();
-  readonly #rows = new EntryRows(this.kernels, 2048);
+  readonly kernels: Kernels;
+  readonly #rows: EntryRows;
   #at = 0;
   #capacity = 0;
+
+  constructor(kernels = Kernels.create()) {
+    this.kernels = kernels;
+    this.#rows = new EntryRows(kernels, 2048);
+  }
 
   /** Returns the number of messages, or undefined if the content does not decode to its end. */
   read(content: Uint8Array, take: (batch: EntryBatch) => void): number | undefined {

@@ -1,3 +1,6 @@
+import { isRelightError } from "../errors.ts";
+import { listReports, readReport } from "./reports.ts";
+import type { Repository } from "./repository.ts";
 /**
  * What the agent promises. It is stored as a report, so that others who have the repository can judge it as the agent
  * does.
@@ -45,6 +48,8 @@ export interface TargetException {
   readonly match: string;
   readonly loseAtMostMs: number | null;
   readonly backWithinMs: number | null;
+  /** Restores bring streams with a higher one back first. Default 0. */
+  readonly priority?: number | undefined;
 }
 
 /** What the strictest of them allows to lose. */
@@ -88,4 +93,19 @@ export function targetFinder(targets: Targets): (stream: Named) => StreamTarget 
       backWithinMs: own?.backWithinMs ?? targets.backWithinMs,
     };
   };
+}
+
+/** The priority of each stream, as the agent last stored it. All are 0 if that cannot be read: it only decides the order. */
+export async function readPriorities(repository: Repository): Promise<(stream: Named) => number> {
+  let exceptions: readonly TargetException[] = [];
+  try {
+    const newest = (await listReports(repository, "targets")).at(-1);
+    if (newest) ({ exceptions } = (await readReport(repository, newest)) as Targets);
+  } catch (error) {
+    if (!isRelightError(error)) throw error;
+  }
+  const given = exceptions.flatMap(({ match, priority }) =>
+    priority === undefined ? [] : { priority, fits: streamMatcher([match]) },
+  );
+  return (stream) => given.findLast(({ fits }) => fits(stream))?.priority ?? 0;
 }

@@ -5,8 +5,9 @@ import { differencesOf } from "../../test/support/matrix/restored-account.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStreamKinds, kindsFor } from "../../test/support/stream-kinds.ts";
 import { testedVersions } from "../../test/support/tested-versions.ts";
+import { repositorySources } from "../source/repository-source.ts";
 import { selectStreams } from "../source/select-streams.ts";
-import { restoreStates } from "./restore-states.ts";
+import { restoreStreams } from "./restore-streams.ts";
 
 describe("streams of every kind in a repository", () => {
   for (const version of testedVersions(["2.15"], "2.9", "2.10", "2.12", "2.14")) {
@@ -19,8 +20,11 @@ describe("streams of every kind in a repository", () => {
       assert.equal((await story.backUp()).snapshot.addedBytes, 0);
       await deleteAccount(session, created);
       const states = await selectStreams(story.repository, { snapshot: "latest", streams: [] });
-      const options = { wishes: { ifExists: "fail" }, tool: "relight test" } as const;
-      for (const result of await restoreStates(story.repository, session, states, options)) {
+      const options = { ifExists: "fail", tool: "relight test" } as const;
+      for (const result of await restoreStreams(session, {
+        sources: repositorySources(story.repository, states),
+        ...options,
+      })) {
         if ("error" in result) throw result.error;
       }
       assert.equal(await differencesOf(nc, streams, { from: server.version, to: server.version }), "");

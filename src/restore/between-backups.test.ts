@@ -6,8 +6,9 @@ import { publishOne } from "../../test/support/publish.ts";
 import { readStream, type StreamContents } from "../../test/support/read-stream.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
+import { repositorySources } from "../source/repository-source.ts";
 import { selectStreams } from "../source/select-streams.ts";
-import { restoreStates } from "./restore-states.ts";
+import { restoreStreams } from "./restore-streams.ts";
 
 describe("a time between two backups", () => {
   it("RP-41: restores the messages up to then, including those that were deleted since the earlier backup", async () => {
@@ -78,8 +79,11 @@ describe("a time between two backups", () => {
     const { nc, session } = story.server;
     const warningsAt = async (snapshot: string): Promise<string> => {
       const states = await selectStreams(story.repository, { snapshot, streams: ["S"] });
-      const options = { wishes: { ifExists: "fail", as: "T" }, dryRun: true, tool: "test" } as const;
-      return String((await restoreStates(story.repository, session, states, options))[0]?.plan?.warnings);
+      const options = { ifExists: "fail", as: "T", dryRun: true, tool: "test" } as const;
+      return String(
+        (await restoreStreams(session, { sources: repositorySources(story.repository, states), ...options }))[0]?.plan
+          ?.warnings,
+      );
     };
     const beforeCreation = await story.moment();
     await createStream(nc, { name: "S", subjects: ["S.>"] });

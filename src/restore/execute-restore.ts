@@ -1,17 +1,13 @@
 import { RelightError } from "../errors.ts";
 import type { StreamInfo } from "../jetstream/api-types.ts";
-import { isNear } from "../jetstream/is-near.ts";
 import type { Session } from "../jetstream/session.ts";
-import type { DebtNotes, Owed } from "./pending/debt-notes.ts";
-import { conversionSpec } from "./plan/conversion-spec.ts";
-import { archiveToSend, lateConsumers } from "./plan/edited-copy.ts";
-import { configToSend, setInterestRetention } from "./plan/interest-last.ts";
+import type { OpenNote, PendingRestores } from "./pending/pending-restores.ts";
+import { configToSend, lateConsumers, setInterestRetention } from "./plan/interest-last.ts";
 import { deletionNotes } from "./plan/plan-lifetimes.ts";
 import type { PreparedRestore } from "./plan/prepare-restore.ts";
-import { type Patience, replicasBehind } from "./plan/replicas-behind.ts";
-import type { StreamRestoreEvent } from "./plan/restore-events.ts";
+import { replicasBehind, type WaitBudget } from "./plan/replicas-behind.ts";
+import type { RestorePlan } from "./plan/restore-plan.ts";
 import { refusal } from "./plan/restore-refusal.ts";
-import { sendArchive } from "./plan/send-archive.ts";
 import { publishRestore } from "./publish/publish-restore.ts";
 import { recreateConsumers } from "./publish/recreate-consumers.ts";
 import { replaceStream, restoredInstead } from "./replace/replace-stream.ts";
@@ -22,32 +18,31 @@ import { onceKnown } from "./send/once-known.ts";
 import { proveAfterLostAnswer, proveRestored, type ReadBack } from "./send/read-back.ts";
 import { removeHalfMade } from "./send/remove-half-made.ts";
 import { RestoredOrigins } from "./send/restored-origins.ts";
+import { PlanChanged, type SendBackupOptions, sendBackup } from "./send/send-backup.ts";
 import { sendDespiteDeletion } from "./send/send-despite-deletion.ts";
 import { settleConfig } from "./send/settle-config.ts";
 import type { RestoreOutcome } from "./send/verify-restored.ts";
 import { wakeConsumers } from "./send/wake-consumers.ts";
 
-export interface ExecuteOptions {
-  readonly chunkSize?: number | undefined;
-  readonly inFlight?: number | undefined;
+export interface ExecuteOptions extends SendBackupOptions {
   /** Where the safety backup of a replaced stream goes. Undefined: no stream is replaced. */
   readonly safety?: SafetyPlace | undefined;
   readonly tool: string;
   /** Where to note that a stream is missing until it is restored. Undefined: that was done already. */
-  readonly debts: DebtNotes | undefined;
-  /** Streams that are restored together with this one, with the last sequence that each has in its backup. */
-  readonly restored?: ReadonlyMap<string, number>;
+  readonly pending: PendingRestores | undefined;
   /** Learns the result, for streams that copy from this one. */
   readonly origins?: RestoredOrigins;
   /** The original stream, if it was deleted already. */
   readonly replaced?: ReplacedStream | undefined;
   /** How long to wait for replicas, for all streams of a run together. */
-  readonly patience: Patience;
-  readonly signal?: AbortSignal | undefined;
-  readonly onEvent?: ((event: StreamRestoreEvent) => void) | undefined;
+  readonly wait: WaitBudget;
 }
 
 export interface ExecutedRestore {
+  /** The plan, with what verifying the backup has found. */
+  readonly plan: RestorePlan;
+  /** The warnings of the plan that are about the backup, not about this server. */
+  readonly doubts: readonly string[];
   readonly info: StreamInfo;
   readonly outcome: RestoreOutcome;
   readonly seconds: number;
@@ -56,94 +51,103 @@ export interface ExecutedRestore {
 }
 
 /**
- * Carries out one plan: makes a safety backup if a stream is replaced, sends the archive, and verifies the restored
- * stream. On failure it removes what it created, and puts a replaced stream back.
+ * Carries out one plan: verifies the backup, makes a safety backup if a stream is replaced, sends the backup, and
+ * compares the restored stream with it. On failure it removes what it created, and puts a replaced stream back.
  *
- * Throws RESTORE_REFUSED, STREAM_EXISTS, RESTORE_FAILED, RESTORE_MISMATCH, CONNECTION_LOST, TIMEOUT, CANCELLED. The
- * message says if something was left on the server.
+ * Throws {@link PlanChanged} if verifying leads to a refusal or another route, what the source throws, RESTORE_REFUSED,
+ * STREAM_EXISTS, RESTORE_FAILED, RESTORE_MISMATCH, CONNECTION_LOST, TIMEOUT, CANCELLED. The message says if something
+ * was left on the server.
  */
 export async function executeRestore(
   session: Session,
-  prepared: PreparedRestore,
+  given: PreparedRestore,
   options: ExecuteOptions,
 ): Promise<ExecutedRestore> {
-  const { plan } = prepared;
-  if (plan.action === "refuse" || plan.action === "skip") throw refusal(prepared);
+  const { action, route, stream } = given.plan;
+  if (action === "refuse" || action === "skip") throw refusal(given);
   const started = Date.now();
-  const { origins = new RestoredOrigins(), debts } = options;
+  const { origins = new RestoredOrigins(), pending, safety } = options;
   let { replaced } = options;
-  if (plan.action === "replace" && !replaced && debts && options.safety) {
-    replaced = await replaceStream(session, prepared, {
-      safety: options.safety,
-      tool: options.tool,
-      debts,
-      restore: executeRestore,
-      signal: options.signal,
-      onEvent: options.onEvent,
-    });
+  if (action === "replace" && !replaced && pending && safety) {
+    replaced = await replaceStream(session, given, { ...options, safety, pending, restore: executeRestore });
   }
-  const begun = replaced ? undefined : await noteHalfMade(session, prepared, debts);
+  const begun = replaced ? undefined : await noteHalfMade(session, given, pending);
+  let prepared = given;
+  const onVerified = (verified: PreparedRestore): void => {
+    prepared = verified;
+  };
   try {
-    const oneByOne = plan.route === "by-message" || plan.route === "through-mirror";
-    const { info, outcome: proven } = await (oneByOne ? publish : transfer)(session, prepared, options);
-    const seconds = (Date.now() - (prepared.early?.started ?? started)) / 1000;
+    const oneByOne = route === "by-message" || route === "through-mirror";
+    const { info, outcome } = oneByOne
+      ? await publish(session, given, options)
+      : await transfer(session, given, { ...options, onVerified });
+    const seconds = (Date.now() - started) / 1000;
     origins.wasRestored(prepared, replaced);
-    await (replaced ?? begun)?.paid();
-    await debts?.settle(plan.stream);
-    const outcome = { ...proven, notes: [...proven.notes, ...(await replicaNotes(session, plan.stream, options))] };
+    await (replaced ?? begun)?.remove();
+    await pending?.settle(stream);
+    const notes = (info.config.num_replicas ?? 1) > 1 ? await replicaNotes(session, stream, options) : [];
     return {
+      plan: prepared.plan,
+      doubts: [...prepared.backup.warnings, ...(prepared.content.warnings ?? [])],
       info,
-      outcome,
+      outcome: withInexact(outcome, prepared, notes),
       seconds,
       safety: replaced?.directory,
     };
   } catch (error) {
     const left = await removeHalfMade(session, prepared, error, started);
-    if (left === undefined) await begun?.paid();
+    if (left === undefined) await begun?.remove();
     else begun?.told();
+    if (error instanceof PlanChanged) throw error;
     const told = withLeftover(withMixedVersionsHint(error, prepared, session), left);
-    const all = replaced ? await replaced.putBack(told, origins) : told;
-    origins.failed(prepared, replaced);
-    throw all;
+    throw replaced ? await replaced.putBack(told, origins) : told;
   }
+}
+
+/** Adds the consumers that were inexact in the backup already, which reading the stream back cannot show. */
+function withInexact(outcome: RestoreOutcome, { backup }: PreparedRestore, more: readonly string[]): RestoreOutcome {
+  const inexact = new Map(backup.inexact.map((one) => [one.name, one]));
+  const consumers = outcome.consumers.map((one) => (one.outcome === "exact" && inexact.get(one.name)) || one);
+  const untold = consumers.filter((one) => one === inexact.get(one.name) && !backup.warnings.includes(one.text));
+  return { ...outcome, consumers, notes: [...outcome.notes, ...more, ...untold.map(({ text }) => text)] };
 }
 
 /** Notes that a stream may be half-made, unless this server leaves nothing behind when a restore is killed. */
 async function noteHalfMade(
   { api }: Session,
   prepared: PreparedRestore,
-  debts: DebtNotes | undefined,
-): Promise<Owed | undefined> {
+  pending: PendingRestores | undefined,
+): Promise<OpenNote | undefined> {
   const { route, format, stream } = prepared.plan;
   const atOnce = route === "as-v1" || (route === "as-is" && format === "v1");
   if (atOnce && !api.connection.info?.cluster) return undefined;
-  return await debts?.owe(stream, null, restoredInstead(prepared));
+  return await pending?.note(stream, null, restoredInstead(prepared));
 }
 
-async function transfer(session: Session, prepared: PreparedRestore, options: ExecuteOptions): Promise<ReadBack> {
-  const { plan, early } = prepared;
-  const config = configToSend(session, prepared);
-  const local = early?.local ?? (await isNear(session));
-  const conversion = conversionSpec(session, prepared, { local, restored: options.restored });
+async function transfer(
+  session: Session,
+  given: PreparedRestore,
+  options: ExecuteOptions & { readonly onVerified: (verified: PreparedRestore) => void },
+): Promise<ReadBack> {
+  const config = configToSend(session, given);
+  let prepared = given;
+  const onVerified = (verified: PreparedRestore): void => {
+    prepared = verified;
+    options.onVerified(verified);
+  };
   let late: ReadBack | undefined;
-  await using own = await archiveToSend(prepared, options);
   try {
-    if (early?.fits({ foreseen: prepared, conversion })) await early.finish(config);
-    else {
-      await early?.close();
-      const send = (): Promise<void> =>
-        sendArchive(session, { ...own, stream: plan.stream, conversion, local, config }, options);
-      await sendDespiteDeletion(session, prepared, send);
-    }
+    await sendDespiteDeletion(session, given, () => sendBackup(session, given, config, { ...options, onVerified }));
   } catch (error) {
-    late = await proveAfterLostAnswer(session, prepared, error);
+    if (prepared.content.basis === "verified") late = await proveAfterLostAnswer(session, prepared, error);
     if (!late) throw error;
   }
+  const { plan } = prepared;
   const answered = Date.now();
   if (plan.settleConfig) await onceKnown(session, () => settleConfig(session, config));
   await recreateConsumers(session.api, config, { ...prepared.facts, consumers: lateConsumers(prepared) });
   const proven = late ?? (await proveRestored(session, prepared));
-  if (config === plan.config) return withDeletions(proven, prepared, answered);
+  if (config === given.plan.config) return withDeletions(proven, prepared, answered);
   await onceKnown(session, () => setInterestRetention(session, prepared, options));
   return withDeletions(await proveRestored(session, prepared), prepared, answered);
 }
@@ -169,10 +173,10 @@ function withDeletions(found: ReadBack, { facts }: PreparedRestore, since: numbe
 async function replicaNotes(
   { api }: Session,
   stream: string,
-  { patience, signal, onEvent }: ExecuteOptions,
+  { wait, signal, onEvent }: ExecuteOptions,
 ): Promise<string[]> {
   try {
-    const behind = await replicasBehind(api, stream, patience, {
+    const behind = await replicasBehind(api, stream, wait, {
       signal,
       onWait: () => onEvent?.({ kind: "replicating", stream }),
     });

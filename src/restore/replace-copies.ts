@@ -1,6 +1,6 @@
 import type { Session } from "../jetstream/session.ts";
 import { executeRestore } from "./execute-restore.ts";
-import type { DebtNotes } from "./pending/debt-notes.ts";
+import type { PendingRestores } from "./pending/pending-restores.ts";
 import type { PreparedRestore } from "./plan/prepare-restore.ts";
 import type { StreamRestoreEvent } from "./plan/restore-events.ts";
 import { originNames } from "./plan/restore-order.ts";
@@ -12,9 +12,10 @@ import type { SafetyPlace } from "./replace/safety-place.ts";
 export interface ReplaceCopiesOptions {
   readonly safety: SafetyPlace;
   readonly tool: string;
-  readonly debts: DebtNotes;
+  readonly pending: PendingRestores;
   readonly signal?: AbortSignal | undefined;
   readonly onEvent?: ((event: StreamRestoreEvent) => void) | undefined;
+  readonly verify: (item: PreparedRestore) => Promise<PreparedRestore>;
   /** Called if a stream could not be replaced; it is unchanged. */
   readonly onFailure: (item: PreparedRestore, error: unknown) => void;
 }
@@ -28,16 +29,27 @@ export async function replaceCopies(
   session: Session,
   ordered: readonly PreparedRestore[],
   { streams }: RestoreTarget,
-  { onFailure, ...options }: ReplaceCopiesOptions,
+  { onFailure, verify, ...options }: ReplaceCopiesOptions,
 ): Promise<Map<string, ReplacedStream>> {
-  const replacing = new Set(ordered.filter(({ plan }) => plan.action === "replace").map(({ plan }) => plan.stream));
+  const replacing = new Map(
+    ordered.filter(({ plan }) => plan.action === "replace").map((one) => [one.plan.stream, one]),
+  );
+  const lives = new Map(streams.map(({ config }) => [config.name, config]));
   const replaced = new Map<string, ReplacedStream>();
-  for (const item of [...ordered].reverse()) {
-    const { stream } = item.plan;
-    const live = streams.find(({ config }) => config.name === stream);
-    if (!live || !replacing.has(stream) || !originNames(live.config).some((name) => replacing.has(name))) continue;
+  // An origin that fails its verification is not touched. Its own turn reports that.
+  const willReplace = async (name: string): Promise<boolean> => {
+    const origin = replacing.get(name);
+    return origin !== undefined && (await verify(origin).catch(() => undefined))?.plan.action === "replace";
+  };
+  for (const [stream, item] of [...replacing].reverse()) {
+    const live = lives.get(stream);
+    let isNeeded = false;
+    for (const name of live ? originNames(live) : []) isNeeded ||= await willReplace(name);
+    if (!isNeeded) continue;
     try {
-      replaced.set(stream, await replaceStream(session, item, { ...options, restore: executeRestore }));
+      const verified = await verify(item);
+      if (verified.plan.action !== "replace") continue;
+      replaced.set(stream, await replaceStream(session, verified, { ...options, restore: executeRestore }));
     } catch (error) {
       onFailure(item, error);
       if (options.signal?.aborted) break;

@@ -12,6 +12,7 @@ import { readBackup } from "../archive/read-backup.ts";
 import { backupStream } from "../backup/stream/backup-stream.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import type { Session } from "../jetstream/session.ts";
+import { directorySources } from "../source/directory-source.ts";
 import { restoreStreams } from "./restore-streams.ts";
 
 /** The state of a stream, with the counts of its subjects and its deleted sequences. */
@@ -47,8 +48,8 @@ describe("the index.db of a restore", () => {
       {
         await using session = await openTestSession(server.url);
         const [result] = await restoreStreams(session, {
-          stored: await readBackup(source.path("backup")),
-          wishes: { ifExists: "fail" },
+          sources: directorySources(await readBackup(source.path("backup"))),
+          ifExists: "fail",
           tool: "relight test",
         });
         assert.equal(result?.status, "restored", JSON.stringify(result));

@@ -13,6 +13,7 @@ import { LocalCluster } from "../drill/servers/local-cluster.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import type { JetStreamApi } from "../jetstream/jetstream-api.ts";
 import type { Session } from "../jetstream/session.ts";
+import { directorySources } from "../source/directory-source.ts";
 import { type RestoreStreamsOptions, restoreStreams } from "./restore-streams.ts";
 
 const names = ["SOURCE_A", "SOURCE_B", "SOURCED"] as const;
@@ -67,8 +68,9 @@ describe("streams that source restored streams, on nats-server 2.15", () => {
 
   const restore = async (session: Session, directory: string, replicas?: number): Promise<void> => {
     const options: RestoreStreamsOptions = {
-      stored: await readBackup(directory),
-      wishes: { ifExists: "fail", ...(replicas === undefined ? {} : { replicas }) },
+      sources: directorySources(await readBackup(directory)),
+      ifExists: "fail",
+      ...(replicas === undefined ? {} : { replicas }),
       tool: "test",
     };
     for (const result of await restoreStreams(session, options)) {

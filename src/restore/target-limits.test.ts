@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { factsOfState } from "../formats/directory/archive-facts.ts";
 import type { StreamConfig } from "../jetstream/api-types.ts";
 import { hintFor } from "../jetstream/error-hints.ts";
 import { parseServerVersion } from "../jetstream/server-version.ts";
 import { unlimitedAccount } from "./plan/account-limits.ts";
-import { factsOfState } from "./plan/foresee-facts.ts";
 import { planRestore } from "./plan/plan-restore.ts";
 import type { RestorePlan, RestoreTarget } from "./plan/restore-plan.ts";
 

@@ -6,6 +6,7 @@ import { readBackup } from "../archive/read-backup.ts";
 import { backupStream } from "../backup/stream/backup-stream.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import type { Session } from "../jetstream/session.ts";
+import { directorySources } from "../source/directory-source.ts";
 import { restoreStreams } from "./restore-streams.ts";
 
 type Version = "2.9" | "2.14" | "2.15";
@@ -96,7 +97,11 @@ describe("a stream that the server would refuse as it was backed up", () => {
       const directory = join(servers[0]?.directory ?? assert.fail(), title);
       await backupStream(source, { stream: "S", directory, tool: "test" });
       const stored = await readBackup(directory);
-      const [result] = await restoreStreams(target, { stored, wishes: { ifExists: "fail" }, tool: "test" });
+      const [result] = await restoreStreams(target, {
+        sources: directorySources(stored),
+        ifExists: "fail",
+        tool: "test",
+      });
       assert.ok(result?.status === "restored", result && "error" in result ? result.error : undefined);
       if (says) assert.match([...result.plan.changes, ...result.plan.warnings].join("\n"), says);
       const restored = (await target.api.consumers("S")).consumers;

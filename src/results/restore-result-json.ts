@@ -4,7 +4,7 @@ import type { RestorePlan } from "../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../restore/restore-streams.ts";
 import type { ConfigurationRestoreResult } from "../restore/update/restore-configuration.ts";
 import type { UpdateResult } from "../restore/update/update-streams.ts";
-import type { ConsumerOutcome } from "../source/consumers-of-moment.ts";
+import type { ConsumerOutcome } from "../source/backup-source.ts";
 import { type ErrorJson, errorJson, type FailedJson, type Result } from "./error-json.ts";
 
 export type RestoreResultJson = Result<

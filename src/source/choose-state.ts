@@ -16,14 +16,23 @@ export interface StreamState {
   readonly differences?: readonly Difference[] | undefined;
 }
 
-/** `snapshot` is "latest", an id, a unique part of an id, or a time. `at` overrides it. Throws SNAPSHOT_NOT_FOUND. */
+export interface Moment {
+  /** "latest", the id of a snapshot or a unique part of it, or a time. */
+  readonly snapshot: string;
+  /** The state at this time, instead of that of a snapshot. */
+  readonly at?: Date | undefined;
+  /** "latest" leaves out the snapshots after this time. */
+  readonly latestAt?: Date | undefined;
+}
+
+/** Throws SNAPSHOT_NOT_FOUND. */
 export async function statesOf(
   repository: Repository,
-  { snapshot, at = timeIn(snapshot) }: { readonly snapshot: string; readonly at?: Date | undefined },
+  { snapshot, at = timeIn(snapshot), latestAt }: Moment,
 ): Promise<ReadonlyMap<string, StreamState>> {
   const states: readonly (readonly [string, StreamState])[] = at
     ? [...(await statesAt(repository, at))]
-    : [...(await entriesOf(repository, snapshot))].map(([key, entry]) => [key, { entry }]);
+    : [...(await entriesOf(repository, snapshot, latestAt))].map(([key, entry]) => [key, { entry }]);
   const differencesOf = await readDifferences(repository);
   return new Map(
     states.map(([key, state]) => {
@@ -101,9 +110,13 @@ async function earlierStreams(repository: Repository, entry: StreamEntry): Promi
 }
 
 /** `wanted`: "latest", or the id of a snapshot or a part of it. Throws SNAPSHOT_NOT_FOUND. */
-export async function entriesOf(repository: Repository, wanted: string): Promise<ReadonlyMap<string, StreamEntry>> {
+export async function entriesOf(
+  repository: Repository,
+  wanted: string,
+  latestAt?: Date,
+): Promise<ReadonlyMap<string, StreamEntry>> {
   if (wanted === "latest") {
-    const entries = await exactEntries(repository);
+    const entries = await exactEntries(repository, latestAt);
     if (entries.size > 0) return entries;
   }
   const name = await findSnapshot(repository, wanted);

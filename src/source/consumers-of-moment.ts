@@ -1,4 +1,5 @@
 import type { ConsumerInfo } from "../jetstream/api-types.ts";
+import type { ConsumerOutcome } from "./backup-source.ts";
 import type { StreamState } from "./choose-state.ts";
 import type { StreamReader } from "./stream-reader.ts";
 
@@ -43,9 +44,3 @@ function since(one: ConsumerInfo, then: ConsumerInfo | undefined, hasLater: bool
 
 const positionOf = ({ delivered, ack_floor, num_ack_pending }: ConsumerInfo): string =>
   `${delivered.stream_seq} ${ack_floor.stream_seq} ${num_ack_pending}`;
-
-export interface ConsumerOutcome {
-  readonly name: string;
-  readonly outcome: "exact" | "behind" | "ahead" | "missing" | "no-state";
-  readonly text: string;
-}

@@ -3,13 +3,10 @@ import { keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { StreamEntry } from "../repository/snapshot.ts";
 import { streamMatcher } from "../repository/targets.ts";
+import type { Moment } from "./choose-state.ts";
 import { type StreamState, statesOf } from "./choose-state.ts";
 
-export interface StreamSelection {
-  /** "latest", the id of a snapshot or a unique part of it, or a time. */
-  readonly snapshot: string;
-  /** Restore the state at this time instead of that of a snapshot. */
-  readonly at?: Date | undefined;
+export interface StreamSelection extends Moment {
   /** Names such as "ORDERS" or "APP/ORDERS". Empty: all streams. */
   readonly streams: readonly string[];
   /** Gets the streams that "all streams" leaves out, because they were gone by then. */

@@ -1,21 +1,30 @@
+import type { ReadOptions } from "../archive/read/message-source.ts";
 import { batchCutAfter } from "../archive/read/whole-batches.ts";
 import { RelightError } from "../errors.ts";
 import type { EntryBatch } from "../formats/archive/archive-sink.ts";
-import type { MessageSelection } from "../formats/edit/message-filter.ts";
+import { MessageFilter } from "../formats/edit/message-filter.ts";
 import { moveRow } from "../formats/edit/move-row.ts";
-import type { Kernels } from "../formats/kernels/kernels.ts";
 import { SequenceRanges } from "../formats/sequence-ranges.ts";
 import { limitOf } from "../jetstream/limit-of.ts";
 import { isDamage } from "../repository/read-snapshots.ts";
 import type { Repository } from "../repository/repository.ts";
 import { onlySequences, SegmentReader } from "../repository/segment-reader.ts";
 import { isOtherBranch, type Segment, type StreamRecord } from "../repository/stream-record.ts";
+import { freeMemory } from "../system/free-memory.ts";
 import { applyLimits, type BetweenBackups } from "./apply-limits.ts";
 import { type BetweenRecords, betweenRecords } from "./between-records.ts";
 import type { StreamState } from "./choose-state.ts";
-import { selectedFrom } from "./selected-from.ts";
 
-export type MessageRange = Pick<MessageSelection, "firstSequence" | "lastSequence">;
+export interface ReadStreamOptions extends ReadOptions {
+  /** Only these sequences. Segments without them are not read. */
+  readonly only?: SequenceRanges | undefined;
+  /** If set, each damaged segment is reported here, and reading goes on after it. */
+  readonly onLost?: ((lost: LostMessages) => void) | undefined;
+}
+
+/** Decodes what finding a moment needs, for all streams: kernels for each of thousands would fill the memory. */
+let scanner: SegmentReader | undefined;
+const sharedScanner = (): SegmentReader => (scanner ??= new SegmentReader());
 
 interface Part {
   readonly segments: readonly Segment[];
@@ -39,7 +48,6 @@ export class StreamReader {
   readonly #repository: Repository;
   readonly #parts: readonly Part[];
   readonly #until: bigint | undefined;
-  #segments: SegmentReader | undefined;
 
   private constructor(repository: Repository, record: StreamRecord, parts: readonly Part[], until: Date | undefined) {
     this.record = record;
@@ -86,7 +94,7 @@ export class StreamReader {
   async #inWholeBatches(): Promise<{ readonly live: SequenceRanges; readonly cut?: number | undefined }> {
     const live = await this.sequences();
     const timeless = new StreamReader(this.#repository, this.record, this.#parts, undefined);
-    const cut = await batchCutAfter(selectedFrom(timeless), live.last);
+    const cut = await batchCutAfter((take, options) => timeless.#read(sharedScanner(), take, options), live.last);
     return { live: cut === undefined ? live : live.upTo(cut - 1), cut };
   }
 
@@ -106,20 +114,14 @@ export class StreamReader {
     return applyLimits({
       ...stream,
       read: async (only, take) => {
-        for await (const _segment of this.read(take, {}, only));
+        for await (const _segment of this.#read(sharedScanner(), take, { only }));
       },
     });
   }
 
-  /** The reader is created lazily, because a comparison does not read most streams. */
-  get #reader(): SegmentReader {
-    this.#segments ??= new SegmentReader();
-    return this.#segments;
-  }
-
-  /** The kernels whose memory holds the batches. */
-  get kernels(): Kernels {
-    return this.#reader.kernels;
+  /** In ascending order. */
+  get segments(): readonly Segment[] {
+    return this.#parts.flatMap(({ segments }) => segments);
   }
 
   /** No message has a higher sequence. */
@@ -129,56 +131,55 @@ export class StreamReader {
 
   /** The size of all messages in the repository. */
   get storedBytes(): number {
-    return this.#parts.flatMap(({ segments }) => segments).reduce((sum, { length }) => sum + length, 0);
+    return this.segments.reduce((sum, { length }) => sum + length, 0);
   }
 
   /**
-   * Passes the messages to `take` in ascending order, and yields each segment that was read. `only` selects sequences,
-   * and segments without them are skipped. Throws REPOSITORY_DAMAGED and the repository's read errors.
+   * Passes the selected messages to `take` in ascending order, and yields after each segment. Throws REPOSITORY_DAMAGED
+   * and the repository's read errors.
    */
-  async *read(
+  read(take: (batch: EntryBatch) => void, options: ReadStreamOptions = {}): AsyncGenerator<void> {
+    return this.#read(new SegmentReader(options.kernels), take, options);
+  }
+
+  async *#read(
+    reader: SegmentReader,
     take: (batch: EntryBatch) => void,
-    { firstSequence = 0, lastSequence = Number.POSITIVE_INFINITY }: MessageRange = {},
-    only?: SequenceRanges,
-  ): AsyncGenerator<Segment> {
+    options: ReadStreamOptions,
+  ): AsyncGenerator<void> {
+    const { select = {}, only, signal, onRead, onLost } = options;
+    const { firstSequence = 0, lastSequence = Number.POSITIVE_INFINITY } = select;
+    const filter = new MessageFilter(select);
+    let bytes = 0;
     for (const part of this.#parts) {
-      const { segments } = part;
       const live = only ? part.live.intersection(only) : part.live;
-      const wanted = segments.filter(
+      const takeSelected = (batch: EntryBatch): void => {
+        const count = filter.keep(this.#select(batch, live));
+        if (count > 0) take({ ...batch, count });
+      };
+      const wanted = part.segments.filter(
         ({ first, last }) =>
           last >= firstSequence && first <= lastSequence && live.countUpTo(last) > live.countUpTo(first - 1),
       );
-      yield* this.#readPart({ segments: wanted, live }, take);
-    }
-  }
-
-  /** Like `read`, but reports each damaged segment to `onLost` and continues after it. */
-  async *readDespiteDamage(
-    take: (batch: EntryBatch) => void,
-    onLost: (lost: LostMessages) => void,
-  ): AsyncGenerator<Segment> {
-    for (const { segments, live } of this.#parts) {
-      for (let next = 0; next < segments.length; ) {
+      for (let next = 0; next < wanted.length; ) {
         try {
-          for await (const segment of this.#readPart({ segments: segments.slice(next), live }, take)) {
+          for await (const [segment, entries] of this.#repository.readPieces(wanted.slice(next), { isShared: true })) {
+            signal?.throwIfAborted();
+            const found = reader.read(entries, takeSelected);
+            freeMemory(entries);
+            if (found !== segment.messages) throw damagedSegment(this.record.stream, segment);
             next++;
-            yield segment;
+            bytes += segment.length;
+            onRead?.(bytes);
+            yield;
           }
         } catch (error) {
-          if (!isDamage(error)) throw error;
-          const segment = segments[next++] as Segment;
+          if (!onLost || !isDamage(error)) throw error;
+          const segment = wanted[next++] as Segment;
           const { first, last, count } = live.above(segment.first - 1).upTo(segment.last);
-          if (count > 0) onLost({ stream: this.record.stream, first, last, messages: count, error });
+          onLost({ stream: this.record.stream, first, last, messages: count, error });
         }
       }
-    }
-  }
-
-  async *#readPart({ segments, live }: Part, take: (batch: EntryBatch) => void): AsyncGenerator<Segment> {
-    for await (const [segment, entries] of this.#repository.readPieces(segments)) {
-      const found = this.#reader.read(entries, (batch) => take(this.#select(batch, live)));
-      if (found !== segment.messages) throw damagedSegment(this.record.stream, segment);
-      yield segment;
     }
   }
 
@@ -190,13 +191,14 @@ export class StreamReader {
     const until = this.#until;
     let found = this.#parts.reduce((all, { live }) => all.union(live), new SequenceRanges());
     if (until === undefined) return found;
-    for (const segment of this.#parts.flatMap(({ segments }) => segments).reverse()) {
+    for (const segment of this.segments.toReversed()) {
       if (segment.firstTime > Number(until / 1_000_000_000n)) {
         found = found.difference(SequenceRanges.from([[segment.first, segment.last]]));
         continue;
       }
       const later = new SequenceRanges();
-      this.#reader.read(await this.#repository.readPiece(segment), ({ rows, count }) => {
+      const entries = await this.#repository.readPiece(segment);
+      sharedScanner().read(entries, ({ rows, count }) => {
         for (let row = 0; row < count; row++) {
           if ((rows.timestamp[row] as bigint) > until) later.append(rows.sequence[row] as number);
         }
@@ -205,28 +207,6 @@ export class StreamReader {
       found = found.difference(later);
     }
     return found;
-  }
-
-  /**
-   * Returns the last sequence older than `time` (ns since 1970), or 0 if there is none. Times ascend, so only a few
-   * segments are read. Throws the repository's read errors.
-   */
-  async lastBefore(time: bigint): Promise<number> {
-    const segments = this.#parts.flatMap((part) => part.segments);
-    let last = 0;
-    for (let [from, to] = [0, segments.length]; from < to; ) {
-      const middle = Math.floor((from + to) / 2);
-      let isOlder = true;
-      this.#reader.read(await this.#repository.readPiece(segments[middle] as Segment), ({ rows, count }) => {
-        for (let row = 0; row < count && isOlder; row++) {
-          isOlder = (rows.timestamp[row] as bigint) < time;
-          if (isOlder) last = rows.sequence[row] as number;
-        }
-      });
-      if (isOlder) from = middle + 1;
-      else to = middle;
-    }
-    return last;
   }
 
   /** Removes the rows of messages that the stream did not have. */

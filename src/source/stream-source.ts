@@ -4,7 +4,6 @@ import { keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { StreamState } from "./choose-state.ts";
 import { momentWarnings } from "./moment-warnings.ts";
-import { selectedFrom } from "./selected-from.ts";
 import { StreamReader } from "./stream-reader.ts";
 
 export interface StreamSource extends MessageSource {
@@ -23,5 +22,5 @@ export const sourceOf = (reader: StreamReader, only?: SequenceRanges): MessageSo
   name: keyOf(reader.record),
   config: reader.record.config,
   isPart: only !== undefined,
-  read: selectedFrom(reader, only),
+  read: (take, options) => reader.read(take, { ...options, only }),
 });

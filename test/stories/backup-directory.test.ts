@@ -21,6 +21,7 @@ import { type ErrorCode, isRelightError, type RelightError } from "../../src/err
 import { formatManifest, type Manifest, parseManifest } from "../../src/formats/directory/manifest.ts";
 import type { Session } from "../../src/jetstream/session.ts";
 import { restoreStreams, type StreamRestoreResult } from "../../src/restore/restore-streams.ts";
+import { directorySources } from "../../src/source/directory-source.ts";
 import { fillStream } from "../support/fill.ts";
 import { openTestSession } from "../support/open-test-session.ts";
 import { createStream } from "../support/stream-setup.ts";
@@ -70,8 +71,13 @@ describe("a backup directory (docs/design/backup-directory.md)", () => {
   /** The output of a dry run of a restore. */
   async function dryRun(): Promise<StreamRestoreResult> {
     const stored = await readBackup(directory);
-    const wishes = { ifExists: "replace" } as const;
-    const [result] = await restoreStreams(session, { stored, wishes, dryRun: true, tool: "test" });
+    const chosen = { ifExists: "replace" } as const;
+    const [result] = await restoreStreams(session, {
+      sources: directorySources(stored),
+      ...chosen,
+      dryRun: true,
+      tool: "test",
+    });
     assert.ok(result);
     return result;
   }

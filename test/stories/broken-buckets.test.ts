@@ -9,6 +9,7 @@ import { HighwayHash } from "../../src/formats/filestore/highway-hash.ts";
 import { streamKey } from "../../src/formats/filestore/highway-keys.ts";
 import type { Session } from "../../src/jetstream/session.ts";
 import { restoreStreams } from "../../src/restore/restore-streams.ts";
+import { directorySources } from "../../src/source/directory-source.ts";
 import { jsRequest } from "../support/js-request.ts";
 import { openTestSession } from "../support/open-test-session.ts";
 import { publishAll, publishOne } from "../support/publish.ts";
@@ -44,8 +45,8 @@ async function listed(session: Session): Promise<string[]> {
 /** Restores a backup, and compares the keys and values of the server with the messages of the archive. */
 async function restoresFromMessages(session: Session, directory: string, archive: string): Promise<number> {
   const [result] = await restoreStreams(session, {
-    stored: await readBackup(directory),
-    wishes: { ifExists: "fail" },
+    sources: directorySources(await readBackup(directory)),
+    ifExists: "fail",
     tool,
   });
   assert.equal(result?.status, "restored", JSON.stringify(result));

@@ -7,6 +7,7 @@ import { backupStream } from "../../src/backup/stream/backup-stream.ts";
 import type { Session } from "../../src/jetstream/session.ts";
 import { consumersAhead } from "../../src/restore/plan/consumers-ahead.ts";
 import { restoreStreams } from "../../src/restore/restore-streams.ts";
+import { directorySources } from "../../src/source/directory-source.ts";
 import { fillStream } from "../support/fill.ts";
 import { openTestSession } from "../support/open-test-session.ts";
 import { publishOne } from "../support/publish.ts";
@@ -75,7 +76,12 @@ async function restoreAndTake(session: Session, stored: StoredStream, replicas: 
   const { connection: nc } = session.api;
   const facts = stored.manifest?.content;
   assert.ok(facts);
-  const [result] = await restoreStreams(session, { stored: [stored], wishes: { ifExists: "fail", replicas }, tool });
+  const [result] = await restoreStreams(session, {
+    sources: directorySources([stored]),
+    ifExists: "fail",
+    replicas,
+    tool,
+  });
   assert.equal(result?.status, "restored", JSON.stringify(result));
   assert.equal(result.plan.expected.atLeast, facts.streamLastSequence - taken);
   assert.ok(result.plan.warnings.some((text) => text.startsWith('consumer "quick" was ahead of the archive')));

@@ -11,8 +11,9 @@ import { LocalServer } from "../../src/drill/servers/local-server.ts";
 import type { ConsumerInfo } from "../../src/jetstream/api-types.ts";
 import type { Session } from "../../src/jetstream/session.ts";
 import { extractArchive } from "../../src/restore/extract/extract-archive.ts";
-import type { RestoreWishes } from "../../src/restore/plan/restore-plan.ts";
+import type { RestoreOptions } from "../../src/restore/plan/restore-plan.ts";
 import { restoreStreams } from "../../src/restore/restore-streams.ts";
+import { directorySources } from "../../src/source/directory-source.ts";
 import { scenarioVersions } from "../support/cluster-harness/scenario-versions.ts";
 import { eventually } from "../support/eventually.ts";
 import { fillStream } from "../support/fill.ts";
@@ -58,10 +59,11 @@ for (const version of scenarioVersions(["2.9", "2.10", "2.14"], ["2.14"])) {
     });
     after(() => story[Symbol.asyncDispose]());
 
-    const restore = async (session: Session, wishes: Partial<RestoreWishes>): Promise<string> => {
+    const restore = async (session: Session, options: Partial<RestoreOptions>): Promise<string> => {
       const [result] = await restoreStreams(session, {
-        stored: [stored],
-        wishes: { ifExists: "fail", ...wishes },
+        sources: directorySources([stored]),
+        ifExists: "fail",
+        ...options,
         tool,
       });
       assert.ok(result?.status === "restored", JSON.stringify(result));
@@ -81,10 +83,10 @@ for (const version of scenarioVersions(["2.9", "2.10", "2.14"], ["2.14"])) {
       const cut = { select: { subjects: ["s.a"] } };
       for (const target of ["2.10", "2.15"]) {
         await using server = await StoryServer.start(target);
-        for (const wishes of [{}, { cut }, { as: "T" }, { storage: "memory" }] as Partial<RestoreWishes>[]) {
-          await restore(server.session, { replicas: 1, ...wishes });
-          await assertContinues(server.nc, wishes.as);
-          await server.session.api.deleteStream(wishes.as ?? "S");
+        for (const options of [{}, { cut }, { as: "T" }, { storage: "memory" }] as Partial<RestoreOptions>[]) {
+          await restore(server.session, { replicas: 1, ...options });
+          await assertContinues(server.nc, options.as);
+          await server.session.api.deleteStream(options.as ?? "S");
         }
       }
     });

@@ -5,6 +5,7 @@ import { describe, it } from "node:test";
 import { readBackup } from "../../src/archive/read-backup.ts";
 import { backupStream } from "../../src/backup/stream/backup-stream.ts";
 import { restoreStreams } from "../../src/restore/restore-streams.ts";
+import { directorySources } from "../../src/source/directory-source.ts";
 import { assertSameStream } from "../support/cluster-harness/assert-same-stream.ts";
 import { fillStream } from "../support/fill.ts";
 import { readStream } from "../support/read-stream.ts";
@@ -30,7 +31,7 @@ for (const version of testedVersions(["2.14"], "2.10", "2.12", "2.15")) {
         await session.api.deleteStream(name);
       }
       const stored = await readBackup(directory);
-      const results = await restoreStreams(session, { stored, wishes: { ifExists: "fail" }, tool });
+      const results = await restoreStreams(session, { sources: directorySources(stored), ifExists: "fail", tool });
       for (const result of results) assert.equal(result.status, "restored", "error" in result ? result.error : "");
 
       await Promise.all(cluster.servers.map((server) => server.kill()));

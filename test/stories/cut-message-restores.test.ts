@@ -5,6 +5,7 @@ import { backupStream } from "../../src/backup/stream/backup-stream.ts";
 import { isRelightError } from "../../src/errors.ts";
 import { restoreLeftover } from "../../src/jetstream/restore-leftovers.ts";
 import { restoreStreams, type StreamRestoreResult } from "../../src/restore/restore-streams.ts";
+import { directorySources } from "../../src/source/directory-source.ts";
 import { assertSameStream, type Tolerances } from "../support/compare-streams.ts";
 import { fillStream } from "../support/fill.ts";
 import { publishAll } from "../support/publish.ts";
@@ -60,7 +61,12 @@ describe("the connection is cut during a restore message by message", { concurre
         more: Partial<Parameters<typeof restoreStreams>[1]> = {},
       ): Promise<StreamRestoreResult | undefined> {
         const stored = await readBackup(backup);
-        const [result] = await restoreStreams(session, { stored, wishes: { ifExists: "fail" }, tool, ...more });
+        const [result] = await restoreStreams(session, {
+          sources: directorySources(stored),
+          ifExists: "fail",
+          tool,
+          ...more,
+        });
         return result;
       }
 
@@ -88,7 +94,7 @@ describe("the connection is cut during a restore message by message", { concurre
           const left = await leftovers();
           for (const name of left) assert.ok(result.error.message.includes(name), `${result.error.message}: ${left}`);
           if (left.length === 0) assert.equal(await story.session.api.findStream("CACHE"), undefined);
-          await isRestored(await restore(story, { wishes: { ifExists: left.includes("CACHE") ? "replace" : "fail" } }));
+          await isRestored(await restore(story, { ifExists: left.includes("CACHE") ? "replace" : "fail" }));
           for (const name of [...(await leftovers()), "CACHE"]) await story.session.api.deleteStream(name);
         });
       }
@@ -101,7 +107,7 @@ describe("the connection is cut during a restore message by message", { concurre
         );
         const live = await readStream(story.nc, "CACHE");
         const result = await restore(far, {
-          wishes: { ifExists: "replace" },
+          ifExists: "replace",
           safetyDirectory: story.path("safety"),
           onEvent: (event) => {
             if (event.kind === "safety-backup") far.proxy.cutAfter("toServer", Math.ceil(whole / 2));
@@ -126,7 +132,7 @@ describe("the connection is cut during a restore message by message", { concurre
         assert.ok(result?.status === "failed" && isRelightError(result.error), JSON.stringify(result));
         const left = await leftovers();
         for (const name of left) assert.ok(result.error.message.includes(name), `${result.error.message}: ${left}`);
-        await isRestored(await restore(story, { wishes: { ifExists: left.includes("CACHE") ? "replace" : "fail" } }));
+        await isRestored(await restore(story, { ifExists: left.includes("CACHE") ? "replace" : "fail" }));
       });
     });
   }

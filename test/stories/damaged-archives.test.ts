@@ -8,6 +8,7 @@ import { backupStream } from "../../src/backup/stream/backup-stream.ts";
 import { isRelightError } from "../../src/errors.ts";
 import { S2Encoder } from "../../src/formats/s2/s2-encoder.ts";
 import { restoreStreams } from "../../src/restore/restore-streams.ts";
+import { directorySources } from "../../src/source/directory-source.ts";
 import { asMadeByTheCli, flipBit, v1Regions, v2Regions } from "../support/damaged-copy.ts";
 import { publishAll } from "../support/publish.ts";
 import { answer, fetchMessages } from "../support/pull.ts";
@@ -66,7 +67,12 @@ for (const version of isLong ? ["2.15", "2.14", "2.12", "2.10"] : ["2.15", "2.14
       let error: unknown;
       try {
         const stored = await readBackup(directory);
-        const [result] = await restoreStreams(story.session, { stored, wishes: { ifExists: "fail" }, tool, dryRun });
+        const [result] = await restoreStreams(story.session, {
+          sources: directorySources(stored),
+          ifExists: "fail",
+          tool,
+          dryRun,
+        });
         if (result?.status === "planned" || result?.status === "restored") return false;
         error = result?.status === "failed" || result?.status === "refused" ? result.error : undefined;
       } catch (thrown) {

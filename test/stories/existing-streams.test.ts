@@ -5,8 +5,9 @@ import { readBackup } from "../../src/archive/read-backup.ts";
 import { backupStream } from "../../src/backup/stream/backup-stream.ts";
 import { isRelightError } from "../../src/errors.ts";
 import type { Session } from "../../src/jetstream/session.ts";
-import type { RestoreWishes } from "../../src/restore/plan/restore-plan.ts";
+import type { RestoreOptions } from "../../src/restore/plan/restore-plan.ts";
 import { restoreStreams, type StreamRestoreResult } from "../../src/restore/restore-streams.ts";
+import { directorySources } from "../../src/source/directory-source.ts";
 import { assertSameStream } from "../support/compare-streams.ts";
 import { consumersWritten } from "../support/consumers-written.ts";
 import { publishAll, publishOne } from "../support/publish.ts";
@@ -43,14 +44,14 @@ for (const version of versions) {
 
     async function restore(
       name: string,
-      wishes: RestoreWishes,
+      options: RestoreOptions,
       session: Session = story.session,
       more: { readonly onPlanned?: () => void } = {},
     ): Promise<StreamRestoreResult> {
       const stored = await readBackup(story.path(name));
       const [result] = await restoreStreams(session, {
-        stored,
-        wishes,
+        sources: directorySources(stored),
+        ...options,
         tool,
         safetyDirectory: story.directory,
         onEvent: (event) => (event.kind === "planned" ? more.onPlanned?.() : undefined),

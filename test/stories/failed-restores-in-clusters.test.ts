@@ -7,6 +7,7 @@ import type { LocalCluster } from "../../src/drill/servers/local-cluster.ts";
 import { isRelightError } from "../../src/errors.ts";
 import type { Session } from "../../src/jetstream/session.ts";
 import { restoreStreams } from "../../src/restore/restore-streams.ts";
+import { directorySources } from "../../src/source/directory-source.ts";
 import { assertSameStream } from "../support/compare-streams.ts";
 import { eventually } from "../support/eventually.ts";
 import { fillStream } from "../support/fill.ts";
@@ -52,8 +53,8 @@ for (const [version, counts] of Object.entries(clusters)) {
         await using far = await openTestSession(proxy.url, "5s");
         const stored = await readBackup(path);
         const [failed] = await restoreStreams(far, {
-          stored,
-          wishes: { ifExists: "fail" },
+          sources: directorySources(stored),
+          ifExists: "fail",
           tool,
           onEvent: (event) => {
             if (event.kind === "planned") proxy.cutAfter("toServer", 3 * 2 ** 20);
@@ -67,7 +68,7 @@ for (const [version, counts] of Object.entries(clusters)) {
         // All servers learn of a deletion a moment later.
         await eventually(async () => assert.deepEqual(await session.api.streamNames(), []));
 
-        const [second] = await restoreStreams(session, { stored, wishes: { ifExists: "fail" }, tool });
+        const [second] = await restoreStreams(session, { sources: directorySources(stored), ifExists: "fail", tool });
         assert.equal(second?.status, "restored", JSON.stringify(second));
         assertSameStream(original, await readStream(nc, name));
         await session.api.deleteStream(name);
@@ -82,7 +83,12 @@ for (const [version, counts] of Object.entries(clusters)) {
       await backupStream(session, { stream: "PLACED", directory: path, tool });
       await session.api.deleteStream("PLACED");
       const stored = await readBackup(path);
-      const [result] = await restoreStreams(session, { stored, wishes: { ifExists: "fail", tags: ["nowhere"] }, tool });
+      const [result] = await restoreStreams(session, {
+        sources: directorySources(stored),
+        ifExists: "fail",
+        tags: ["nowhere"],
+        tool,
+      });
       assert.ok(result?.status === "failed" && isRelightError(result.error, "RESTORE_FAILED"), JSON.stringify(result));
       assert.match(result.error.message, /no suitable peers/);
       assert.match(result.error.hint, /No running server can hold the stream. .*tags/);
@@ -109,8 +115,8 @@ for (const [version, counts] of Object.entries(clusters)) {
         const aborted = new AbortController();
         const events: string[] = [];
         const results = await restoreStreams(session, {
-          stored: await readBackup(join(directory, "both")),
-          wishes: { ifExists: "replace" },
+          sources: directorySources(await readBackup(join(directory, "both"))),
+          ifExists: "replace",
           tool,
           safetyDirectory: join(directory, "safety"),
           signal: aborted.signal,

@@ -8,6 +8,7 @@ import { readBackup } from "../../src/archive/read-backup.ts";
 import { backupStream } from "../../src/backup/stream/backup-stream.ts";
 import { isRelightError } from "../../src/errors.ts";
 import { restoreStreams } from "../../src/restore/restore-streams.ts";
+import { directorySources } from "../../src/source/directory-source.ts";
 import { assertSameStream, compareStreams } from "../support/compare-streams.ts";
 import { LiveModel } from "../support/live-model.ts";
 import { publishOne } from "../support/publish.ts";
@@ -40,8 +41,8 @@ describe("a restore that fails halfway", { concurrency: 2 }, () => {
       const { proxy, session } = await story.through({}, "5s");
       const stored = await readBackup(story.path(name));
       const [failed] = await restoreStreams(session, {
-        stored,
-        wishes: { ifExists: "fail" },
+        sources: directorySources(stored),
+        ifExists: "fail",
         tool,
         onEvent: (event) => {
           if (event.kind === "planned") proxy.cutAfter("toServer", 2 ** 20);
@@ -51,7 +52,7 @@ describe("a restore that fails halfway", { concurrency: 2 }, () => {
       assert.equal(failed.plan?.route, storage === "memory" ? "as-is" : "as-v1");
       assert.equal(await story.session.api.findStream(name), undefined, "nothing half-made is left");
       assert.equal(failed.error.context.left, undefined);
-      const [second] = await restoreStreams(session, { stored, wishes: { ifExists: "fail" }, tool });
+      const [second] = await restoreStreams(session, { sources: directorySources(stored), ifExists: "fail", tool });
       assert.equal(second?.status, "restored", JSON.stringify(second));
       assertSameStream(original, await readStream(story.nc, name));
     });
@@ -70,8 +71,8 @@ describe("a restore that fails halfway", { concurrency: 2 }, () => {
     const manifest = { ...own.manifest, created: "2024-01-02T03:04:05Z" };
     await editArchive({ ...own, config, manifest }, { spec: {}, tool, target: story.path("tighter") });
     const [failed] = await restoreStreams(story.session, {
-      stored: await readBackup(story.path("tighter")),
-      wishes: { ifExists: "fail" },
+      sources: directorySources(await readBackup(story.path("tighter"))),
+      ifExists: "fail",
       tool,
     });
     assert.ok(failed?.status === "failed" && isRelightError(failed.error, "RESTORE_MISMATCH"), JSON.stringify(failed));
@@ -87,8 +88,8 @@ describe("a restore that fails halfway", { concurrency: 2 }, () => {
     const { proxy, session } = await story.through({}, "1s");
     const stored = await readBackup(story.path("GONE"));
     const [failed] = await restoreStreams(session, {
-      stored,
-      wishes: { ifExists: "fail" },
+      sources: directorySources(stored),
+      ifExists: "fail",
       tool,
       onEvent: (event) => {
         if (event.kind === "planned") proxy.cutAfter("toServer", 2 ** 20).then(() => proxy.refuse());
@@ -105,8 +106,8 @@ describe("a restore that fails halfway", { concurrency: 2 }, () => {
     const stored = await readBackup(story.path("TAKEN"));
     let created: Promise<unknown> | undefined;
     const [failed] = await restoreStreams(story.session, {
-      stored,
-      wishes: { ifExists: "fail" },
+      sources: directorySources(stored),
+      ifExists: "fail",
       tool,
       onEvent: (event) => {
         if (event.kind !== "planned") return;
@@ -195,7 +196,11 @@ for (const version of isLong ? ["2.15", "2.14", "2.12", "2.10", "2.9"] : ["2.14"
         }
       })();
       const stored = await readBackup(join(story.path("all"), "DELTA"));
-      const [result] = await restoreStreams(story.session, { stored, wishes: { ifExists: "fail" }, tool });
+      const [result] = await restoreStreams(story.session, {
+        sources: directorySources(stored),
+        ifExists: "fail",
+        tool,
+      });
       while (accepted === 0) await sleep(5);
       publishing = false;
       await publisher;

@@ -8,6 +8,7 @@ import { apiError } from "../../src/jetstream/api-error.ts";
 import { ApiErrorCode } from "../../src/jetstream/api-error-codes.ts";
 import { JetStreamApi } from "../../src/jetstream/jetstream-api.ts";
 import { restoreStreams } from "../../src/restore/restore-streams.ts";
+import { directorySources } from "../../src/source/directory-source.ts";
 import { assertSameStream } from "../support/cluster-harness/assert-same-stream.ts";
 import { fillStream } from "../support/fill.ts";
 import { readStream } from "../support/read-stream.ts";
@@ -47,7 +48,7 @@ for (const version of testedVersions(["2.15"], "2.10", "2.14")) {
       }
       test.mock.method(JetStreamApi.prototype, "request", lagging);
       const stored = await readBackup(directory);
-      const [result] = await restoreStreams(session, { stored, wishes: { ifExists: "fail" }, tool });
+      const [result] = await restoreStreams(session, { sources: directorySources(stored), ifExists: "fail", tool });
       assert.ok(result?.status === "restored", result && "error" in result ? result.error : undefined);
       assert.ok(asked.has("STREAM.INFO.S"));
       await assertSameStream(nc, original);
@@ -65,8 +66,8 @@ for (const version of testedVersions(["2.15"], "2.10", "2.14")) {
       test.mock.method(JetStreamApi.prototype, "request", deleting);
       await nc.request("s.a", "after the backup", { timeout: 60_000 });
       const replacing = {
-        stored,
-        wishes: { ifExists: "replace" },
+        sources: directorySources(stored),
+        ifExists: "replace",
         safetyDirectory: `${directory}/.safety`,
         tool,
       } as const;

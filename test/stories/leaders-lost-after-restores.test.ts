@@ -6,6 +6,7 @@ import { readBackup } from "../../src/archive/read-backup.ts";
 import { backupStream } from "../../src/backup/stream/backup-stream.ts";
 import type { ConsumerInfo, SequencePair } from "../../src/jetstream/api-types.ts";
 import { restoreStreams } from "../../src/restore/restore-streams.ts";
+import { directorySources } from "../../src/source/directory-source.ts";
 import { assertSameStream } from "../support/compare-streams.ts";
 import { eventually } from "../support/eventually.ts";
 import { fillStream } from "../support/fill.ts";
@@ -44,7 +45,7 @@ for (const version of ["2.15", "2.14", "2.10"]) {
       await session.api.deleteStream(name);
 
       const stored = await readBackup(path);
-      const [result] = await restoreStreams(session, { stored, wishes: { ifExists: "fail" }, tool });
+      const [result] = await restoreStreams(session, { sources: directorySources(stored), ifExists: "fail", tool });
       assert.equal(result?.status, "restored", JSON.stringify(result));
       assert.doesNotMatch(JSON.stringify(result), /have not caught up/);
       const before = await positionOf(nc);

@@ -5,6 +5,7 @@ import { readBackup } from "../../src/archive/read-backup.ts";
 import { backupStream, type StreamBackupResult } from "../../src/backup/stream/backup-stream.ts";
 import { isRelightError } from "../../src/errors.ts";
 import { restoreStreams } from "../../src/restore/restore-streams.ts";
+import { directorySources } from "../../src/source/directory-source.ts";
 import type { MessageTable } from "../support/message-table.ts";
 import { publishAll } from "../support/publish.ts";
 import { readStream } from "../support/read-stream.ts";
@@ -48,7 +49,11 @@ for (const version of versions) {
     /** Restores the backup to another server, and returns the content. */
     async function contentOf(stream: string): Promise<MessageTable> {
       const stored = await readBackup(story.path(stream));
-      const [result] = await restoreStreams(elsewhere.session, { stored, wishes: { ifExists: "fail" }, tool });
+      const [result] = await restoreStreams(elsewhere.session, {
+        sources: directorySources(stored),
+        ifExists: "fail",
+        tool,
+      });
       assert.equal(result?.status, "restored", JSON.stringify(result));
       return (await readStream(elsewhere.nc, stream)).messages;
     }

@@ -9,6 +9,7 @@ import type { LocalCluster } from "../../src/drill/servers/local-cluster.ts";
 import { LocalServer } from "../../src/drill/servers/local-server.ts";
 import type { Session } from "../../src/jetstream/session.ts";
 import { restoreStreams } from "../../src/restore/restore-streams.ts";
+import { directorySources } from "../../src/source/directory-source.ts";
 import { eventually } from "../support/eventually.ts";
 import { fillStream } from "../support/fill.ts";
 import { openTestSession } from "../support/open-test-session.ts";
@@ -85,7 +86,7 @@ for (const version of versions) {
         }
       })();
       const stored = await readBackup(join(directory, "THREE"));
-      const [result] = await restoreStreams(session, { stored, wishes: { ifExists: "fail" }, tool });
+      const [result] = await restoreStreams(session, { sources: directorySources(stored), ifExists: "fail", tool });
       while (accepted === 0) await sleep(5);
       publishing = false;
       await publisher;

@@ -6,8 +6,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { readBackup } from "../../src/archive/read-backup.ts";
 import { backupStream } from "../../src/backup/stream/backup-stream.ts";
 import type { StreamConfig } from "../../src/jetstream/api-types.ts";
-import type { RestoreWishes } from "../../src/restore/plan/restore-plan.ts";
+import type { RestoreOptions } from "../../src/restore/plan/restore-plan.ts";
 import { restoreStreams, type StreamRestoreResult } from "../../src/restore/restore-streams.ts";
+import { directorySources } from "../../src/source/directory-source.ts";
 import { assertSameStream } from "../support/compare-streams.ts";
 import { publishAll } from "../support/publish.ts";
 import { readStream } from "../support/read-stream.ts";
@@ -36,10 +37,15 @@ async function backUp(story: StoryServer, stream: string): Promise<string> {
 async function restore(
   target: StoryServer,
   directory: string,
-  wishes: Partial<RestoreWishes> = {},
+  options: Partial<RestoreOptions> = {},
 ): Promise<StreamRestoreResult> {
   const stored = await readBackup(directory);
-  const [result] = await restoreStreams(target.session, { stored, wishes: { ifExists: "fail", ...wishes }, tool });
+  const [result] = await restoreStreams(target.session, {
+    sources: directorySources(stored),
+    ifExists: "fail",
+    ...options,
+    tool,
+  });
   assert.ok(result);
   return result;
 }
@@ -297,8 +303,13 @@ describe("restores that would fail or lose something are refused before anything
     // The plan also counts messages that expire within a minute.
     const config = { ...original, max_age: 68 * secondNs, duplicate_window: secondNs };
     const stored = await readBackup(directory);
-    const wishes = { ifExists: "fail", config } as const;
-    const [planned] = await restoreStreams(v215.session, { stored, wishes, tool, dryRun: true });
+    const options = { ifExists: "fail", config } as const;
+    const [planned] = await restoreStreams(v215.session, {
+      sources: directorySources(stored),
+      ...options,
+      tool,
+      dryRun: true,
+    });
     assert.ok(planned?.status === "planned", JSON.stringify(planned));
     assert.match(planned.plan.warnings.join("; "), /max_age would remove 30 of 42 messages at once; --lift-max-age/);
     assert.equal(planned.plan.expected.atLeast, 12);

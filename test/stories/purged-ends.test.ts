@@ -5,6 +5,7 @@ import { readBackup } from "../../src/archive/read-backup.ts";
 import { backupStream } from "../../src/backup/stream/backup-stream.ts";
 import type { StreamInfo } from "../../src/jetstream/api-types.ts";
 import { restoreStreams } from "../../src/restore/restore-streams.ts";
+import { directorySources } from "../../src/source/directory-source.ts";
 import { jsRequest } from "../support/js-request.ts";
 import { LiveModel } from "../support/live-model.ts";
 import { StoryServer } from "../support/story-server.ts";
@@ -34,8 +35,8 @@ for (const version of testedVersions(["2.10", "2.15"], "2.12")) {
       for (const directory of ["own", "v1", "v2"]) {
         await jsRequest(nc, `STREAM.DELETE.${name}`);
         const [result] = await restoreStreams(session, {
-          stored: await readBackup(story.path(directory)),
-          wishes: { ifExists: "fail" },
+          sources: directorySources(await readBackup(story.path(directory))),
+          ifExists: "fail",
           tool,
         });
         assert.equal(result?.status, "restored", JSON.stringify(result));

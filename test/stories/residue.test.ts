@@ -3,6 +3,7 @@ import { after, before, describe, it } from "node:test";
 import { readBackup } from "../../src/archive/read-backup.ts";
 import { backupStream } from "../../src/backup/stream/backup-stream.ts";
 import { restoreStreams } from "../../src/restore/restore-streams.ts";
+import { directorySources } from "../../src/source/directory-source.ts";
 import { jsRequest } from "../support/js-request.ts";
 import { publishAll } from "../support/publish.ts";
 import { readStream } from "../support/read-stream.ts";
@@ -42,8 +43,8 @@ describe("leftovers of clients in a snapshot", () => {
     await story.session.api.deleteStream("KV_watched");
     for (const target of [story, older]) {
       const [result] = await restoreStreams(target.session, {
-        stored: await readBackup(directory),
-        wishes: { ifExists: "fail" },
+        sources: directorySources(await readBackup(directory)),
+        ifExists: "fail",
         tool,
       });
       assert.ok(result?.status === "restored", JSON.stringify(result));
@@ -77,7 +78,11 @@ describe("leftovers of clients in a snapshot", () => {
       const directory = older.path("keys");
       await backupStream(older.session, { stream: "KV_keys", directory, tool });
       const stored = await readBackup(directory);
-      const [result] = await restoreStreams(story.session, { stored, wishes: { ifExists: "fail" }, tool });
+      const [result] = await restoreStreams(story.session, {
+        sources: directorySources(stored),
+        ifExists: "fail",
+        tool,
+      });
       assert.ok(result?.status === "restored", JSON.stringify(result));
       const { state } = await story.session.api.streamInfo("KV_keys");
       assert.deepEqual([state.messages, state.num_subjects], [60, 20]);

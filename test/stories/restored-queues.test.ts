@@ -8,6 +8,7 @@ import { pendingAcks, redelivered } from "../../src/formats/filestore/consumer-s
 import { writeArchive } from "../../src/formats/write-archive.ts";
 import type { Session } from "../../src/jetstream/session.ts";
 import { restoreStreams } from "../../src/restore/restore-streams.ts";
+import { directorySources } from "../../src/source/directory-source.ts";
 import { jsRequest } from "../support/js-request.ts";
 import { answer, fetchAvailable } from "../support/pull.ts";
 import { StoryCluster } from "../support/story-cluster.ts";
@@ -97,7 +98,11 @@ async function restore(session: Session, directory: string, queue: Queue): Promi
     { write: (piece) => void pieces.push(piece.slice()), writeHead: () => {} },
   );
   const stored = await readBackup(writeBackup(`${directory}/${name}`, Buffer.concat(pieces), { format: "v1", config }));
-  const [result] = await restoreStreams(session, { stored, wishes: { ifExists: "fail" }, tool: "relight test" });
+  const [result] = await restoreStreams(session, {
+    sources: directorySources(stored),
+    ifExists: "fail",
+    tool: "relight test",
+  });
   assert.equal(result?.status, "restored", JSON.stringify(result));
   const info = await session.api.streamInfo(name);
   assert.deepEqual([info.config.retention, info.config.description ?? ""], [retention, ""]);

@@ -7,6 +7,7 @@ import { backupStream } from "../../src/backup/stream/backup-stream.ts";
 import { LocalServer } from "../../src/drill/servers/local-server.ts";
 import { snapshotStream } from "../../src/jetstream/snapshot.ts";
 import { restoreStreams } from "../../src/restore/restore-streams.ts";
+import { directorySources } from "../../src/source/directory-source.ts";
 import { flipBit } from "../support/damaged-copy.ts";
 import { openTestSession } from "../support/open-test-session.ts";
 import { type ReadMessage, readMessages } from "../support/read-messages.ts";
@@ -132,8 +133,8 @@ for (const version of versions) {
 
       await using target = await StoryServer.start(version);
       const [result] = await restoreStreams(target.session, {
-        stored: await readBackup(mended),
-        wishes: { ifExists: "fail" },
+        sources: directorySources(await readBackup(mended)),
+        ifExists: "fail",
         tool,
       });
       assert.equal(result?.status, "restored", JSON.stringify(result));

@@ -11,7 +11,7 @@ export interface EditBytes {
   /** The size of the pieces in which the source is read. */
   readonly pieceBytes?: number;
   /** Trust the index of a v1 archive first. */
-  readonly foresee?: boolean;
+  readonly outline?: boolean;
   readonly lastAtStart?: number;
 }
 
@@ -28,7 +28,7 @@ export function readAnywhere(archive: Uint8Array, onRead?: (bytes: number) => vo
 /** Edits an archive in memory. */
 export function editArchiveBytes(
   archive: Uint8Array,
-  { spec = {}, target, obfuscate, pieceBytes = 4096, foresee = false, lastAtStart }: EditBytes,
+  { spec = {}, target, obfuscate, pieceBytes = 4096, outline = false, lastAtStart }: EditBytes,
 ): EditRan & { readonly archive: Uint8Array } {
   const pieces: Uint8Array[] = [];
   const ran = runEdit({
@@ -43,7 +43,7 @@ export function editArchiveBytes(
     target,
     output: { write: (piece) => pieces.push(piece.slice()) },
     kernels: () => Kernels.create(),
-    foresee: foresee ? () => outlineArchive(readAnywhere(archive), Kernels.create()) : undefined,
+    outline: outline ? () => outlineArchive(readAnywhere(archive), Kernels.create()) : undefined,
   });
   const result = Buffer.concat(pieces);
   if (ran.head) result.set(ran.head, 0);

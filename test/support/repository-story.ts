@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { identityToRecipient } from "age-encryption";
-import { readBackup } from "../../src/archive/read-backup.ts";
 import {
   backupToRepository,
   type RepositoryBackup,
@@ -13,9 +12,9 @@ import { pruneRepository } from "../../src/repository/prune.ts";
 import { Repository } from "../../src/repository/repository.ts";
 import { DiskStore } from "../../src/repository/store/disk-store.ts";
 import type { Store } from "../../src/repository/store/store.ts";
-import type { RestoreWishes } from "../../src/restore/plan/restore-plan.ts";
+import type { RestoreOptions } from "../../src/restore/plan/restore-plan.ts";
 import { restoreStreams } from "../../src/restore/restore-streams.ts";
-import { exportStream } from "../../src/source/export-stream.ts";
+import { RepositorySource } from "../../src/source/repository-source.ts";
 import { type StreamSelection, selectStreams } from "../../src/source/select-streams.ts";
 import { readStream, type StreamContents } from "./read-stream.ts";
 import { StoryServer } from "./story-server.ts";
@@ -28,7 +27,6 @@ export class RepositoryStory implements AsyncDisposable {
   readonly store: DiskStore;
   readonly repository: Repository;
   readonly #identity: string;
-  #exports = 0;
 
   private constructor(server: StoryServer, repository: Repository, identity: string) {
     this.server = server;
@@ -108,17 +106,21 @@ export class RepositoryStory implements AsyncDisposable {
 
   async restore(
     selection: Partial<StreamSelection>,
-    wishes: Partial<RestoreWishes> = {},
+    chosen: Partial<RestoreOptions> = {},
     repository = this.repository,
   ): Promise<void> {
     const [state = assert.fail("nothing to restore")] = await selectStreams(repository, {
       ...{ snapshot: "latest", streams: [] },
       ...selection,
     });
-    const directory = this.server.path(`export-${this.#exports++}`);
-    await exportStream(repository, state, directory);
+    const sources = [new RepositorySource(repository, state)];
+    const safetyDirectory = this.server.path("safety");
     const [result] = await restoreStreams(this.server.session, {
-      ...{ stored: await readBackup(directory), wishes: { ifExists: "fail", ...wishes }, tool },
+      sources,
+      ifExists: "fail",
+      safetyDirectory,
+      ...chosen,
+      tool,
     });
     assert.equal(result?.status, "restored", result && "error" in result ? String(result.error) : "");
   }

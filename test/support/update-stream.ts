@@ -12,7 +12,7 @@ export async function updateStream(
 ): Promise<UpdateResult> {
   const named = consumers.map((consumer) => ({ name: String(consumer.durable_name), config: consumer }));
   const source = { config: config as unknown as StreamConfig, consumers: () => named };
-  const [result] = await updateStreams(session, [source], { wishes: {}, dryRun, agree: () => agree });
+  const [result] = await updateStreams(session, [source], { dryRun, agree: () => agree });
   assert.ok(result);
   return result;
 }

@@ -29,6 +29,7 @@ const keepKeys = {
 const targetKeys = {
   "lose at most": optional(of.duration, "2m", ""),
   "back within": optional(of.duration, "10m", ""),
+  priority: optional(of.count, "1", "`relight restore` brings streams with a higher one back first."),
 } satisfies Keys;
 
 /** All keys of `relight.yaml`, in the order of the example file. */

@@ -104,6 +104,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): AgentSetting
   const { backup, verify, drill, retention, alarms, heartbeat, listen, page } = given;
   const exceptions = [...(given.targets ?? [])].map(([match, target]) => ({
     ...{ match, loseAtMostMs: target["lose at most"] ?? null, backWithinMs: target["back within"] ?? null },
+    ...(target.priority === undefined ? {} : { priority: target.priority }),
   }));
   const stated = scheduleOf(backup, ["backup"], text);
   const gap = stated && longestGap(stated, new Date());

@@ -10,6 +10,7 @@ import { createStream } from "../../../test/support/stream-setup.ts";
 import { backupStream } from "../../backup/stream/backup-stream.ts";
 import { isRelightError } from "../../errors.ts";
 import { restoreStreams } from "../../restore/restore-streams.ts";
+import { directorySources } from "../../source/directory-source.ts";
 import { readBackup } from "../read-backup.ts";
 import { editArchive } from "./edit-archive.ts";
 
@@ -55,8 +56,8 @@ for (const version of ["2.10", "2.15"]) {
       await editArchive(stored, { spec: { subjectRules: [{ from: "s.>", to: "t.>" }] }, tool, target: edited });
       await story.session.api.request("STREAM.DELETE.S", {});
       const [result] = await restoreStreams(story.session, {
-        stored: await readBackup(edited),
-        wishes: { ifExists: "fail" },
+        sources: directorySources(await readBackup(edited)),
+        ifExists: "fail",
         tool,
       });
       assert.equal(result?.status, "restored", JSON.stringify(result));
@@ -74,8 +75,8 @@ describe("subjects that are not UTF-8, of a stream in memory", () => {
     await takeAway(story, "before");
     await story.session.api.request("STREAM.DELETE.S", {});
     const [result] = await restoreStreams(story.session, {
-      stored: await readBackup(story.path("before")),
-      wishes: { ifExists: "fail" },
+      sources: directorySources(await readBackup(story.path("before"))),
+      ifExists: "fail",
       tool,
     });
     assert.equal(result?.status, "refused", JSON.stringify(result));

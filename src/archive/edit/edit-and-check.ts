@@ -5,17 +5,17 @@ import { type Done, type EditWatch, editInWorker } from "./edit-in-worker.ts";
 import type { EditOrder } from "./edit-protocol.ts";
 
 /** Trusts the index of a v1 archive, which saves one pass over it. If the index was wrong, starts again without it. */
-export async function trustingIndex<Order extends Omit<EditOrder, "counters" | "pipe" | "foresee">, Result>(
+export async function trustingIndex<Order extends Omit<EditOrder, "counters" | "pipe" | "outline">, Result>(
   order: Order,
-  run: (order: Order & { readonly foresee: boolean }) => Promise<Result>,
+  run: (order: Order & { readonly outline: boolean }) => Promise<Result>,
 ): Promise<Result> {
   try {
-    return await run({ ...order, foresee: order.from === "v1" && !order.salvaged });
+    return await run({ ...order, outline: order.from === "v1" && !order.salvaged });
   } catch (error) {
     if (!(error instanceof WrongForecast)) throw error;
   }
   if (order.out !== undefined) await rm(order.out, { force: true });
-  return await run({ ...order, foresee: false });
+  return await run({ ...order, outline: false });
 }
 
 /**

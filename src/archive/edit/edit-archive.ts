@@ -25,18 +25,16 @@ import { unarchivedConsumers } from "../unarchived-consumers.ts";
 import { editAndCheck, trustingIndex } from "./edit-and-check.ts";
 import { editInWorker } from "./edit-in-worker.ts";
 import { editNotes } from "./edit-notes.ts";
-import { type EditPlan, type EditWishes, planEdit } from "./edit-plan.ts";
+import { type EditPlan, type EditPlanOptions, planEdit } from "./edit-plan.ts";
 import { editedManifest } from "./edited-manifest.ts";
 
-export interface EditOptions extends EditWishes {
+export interface EditOptions extends EditPlanOptions {
   /** The directory to create. Absent: only report what would be written. */
   readonly target?: string | undefined;
   /** Replace an existing backup. */
   readonly force?: boolean | undefined;
   /** Replace names with keyed hashes. `keyFile`: use the keys in this file. */
   readonly obfuscate?: { readonly keyFile?: string | undefined } | undefined;
-  /** A v2 archive whose messages are appended, with the next sequences. */
-  readonly append?: string | undefined;
   /** Name and version of the tool, for the manifest. */
   readonly tool: string;
   readonly signal?: AbortSignal | undefined;
@@ -86,7 +84,6 @@ export async function editArchive(source: StoredStream, options: EditOptions): P
     path: stored.archive,
     from,
     spec: { ...plan.spec, addConsumers: unarchivedConsumers(stored.manifest) },
-    append: options.append,
     format: plan.format,
     config: plan.config,
     emptyAsIn29: options.serverVersion !== undefined && !versionRules(options.serverVersion).readsDeletes,
@@ -102,7 +99,7 @@ export async function editArchive(source: StoredStream, options: EditOptions): P
   const large = select === undefined && newest === undefined && stored.archiveBytes > largeBytes;
   const running = { signal: options.signal, large, onRead: options.onRead };
   if (options.target === undefined) {
-    const { report, unnoted } = await trustingIndex(order, (foreseen) => editInWorker(foreseen, running));
+    const { report, unnoted } = await trustingIndex(order, (tried) => editInWorker(tried, running));
     sameAsProven(stored, report.sourceMessages);
     return {
       plan,
@@ -119,7 +116,7 @@ export async function editArchive(source: StoredStream, options: EditOptions): P
   });
   const name = archiveName(plan.format);
   const out = join(staged.path, name);
-  const { done, checked } = await trustingIndex({ ...order, out }, (foreseen) => editAndCheck(foreseen, running));
+  const { done, checked } = await trustingIndex({ ...order, out }, (tried) => editAndCheck(tried, running));
   const notes = [...(options.notes ?? []), ...editNotes(plan, done.report, done.unnoted)];
   sameAsProven(stored, done.report.sourceMessages);
   if (checked.report.live.messages !== done.report.messages) {

@@ -8,7 +8,7 @@ import { filterStreamConfig } from "../../jetstream/config-fields.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 
 /** Options of the user. */
-export interface EditWishes {
+export interface EditPlanOptions {
   readonly spec: EditSpec;
   /** Format of the new archive. Default: that of the source. */
   readonly format?: "v1" | "v2" | undefined;
@@ -31,22 +31,23 @@ export interface EditPlan {
  */
 export function planEdit(
   source: { readonly config: StreamConfig; readonly format: "v1" | "v2" },
-  wishes: EditWishes,
+  options: EditPlanOptions,
   obfuscate?: Obfuscator,
 ): EditPlan {
   const notes: string[] = [];
-  const format = wishes.format ?? source.format;
-  const rules = [...(wishes.spec.subjectRules ?? [])];
+  const format = options.format ?? source.format;
+  const rules = [...(options.spec.subjectRules ?? [])];
   let config: StreamConfig = source.config;
-  if (wishes.rename !== undefined && wishes.rename !== config.name) {
-    if (!isStreamName(wishes.rename)) throw new RelightError("USAGE", `"${wishes.rename}" is not a valid stream name`);
-    const own = rules.length === 0 ? bucketRules(config.name, wishes.rename) : [];
+  if (options.rename !== undefined && options.rename !== config.name) {
+    if (!isStreamName(options.rename))
+      throw new RelightError("USAGE", `"${options.rename}" is not a valid stream name`);
+    const own = rules.length === 0 ? bucketRules(config.name, options.rename) : [];
     for (const { from, to } of own) notes.push(`subjects ${from} become ${to}, as the bucket's name is in them`);
     rules.push(...own);
     const prefix = /^(?:KV|OBJ)_/.exec(config.name)?.[0];
-    if (prefix && !wishes.rename.startsWith(prefix))
+    if (prefix && !options.rename.startsWith(prefix))
       notes.push(`it is no longer a bucket: clients find buckets by the name ${prefix}NAME and by their subjects`);
-    config = { ...config, name: wishes.rename };
+    config = { ...config, name: options.rename };
   }
   if (rules.length > 0)
     config = { ...config, subjects: subjectMap(rules).renameStreamSubjects(config.subjects ?? []) as string[] };
@@ -54,26 +55,26 @@ export function planEdit(
     const others = ["republish", "subject_transform", "sources", "mirror"].filter((field) => isSet(config[field]));
     if (others.length > 0) notes.push(`${others.join(", ")} in the configuration: their subjects were not changed`);
   }
-  if (wishes.storage !== undefined && wishes.storage !== (config.storage ?? "file"))
-    config = { ...config, storage: wishes.storage };
+  if (options.storage !== undefined && options.storage !== (config.storage ?? "file"))
+    config = { ...config, storage: options.storage };
   if (format === "v1" && config.storage === "memory") {
     throw new RelightError("USAGE", "no server restores the messages of a stream in memory from a v1 archive", {
       hint: "Add --storage file, or make a v2 archive (--to v2), which nats-server 2.15 and newer restore.",
     });
   }
-  const cut = wishes.spec.select !== undefined || wishes.spec.newest !== undefined || wishes.spec.renumber === true;
+  const cut = options.spec.select !== undefined || options.spec.newest !== undefined || options.spec.renumber === true;
   config = withoutRefillingSettings(config, cut, notes);
-  if (wishes.serverVersion) {
-    const { config: known, dropped } = filterStreamConfig(config, wishes.serverVersion);
+  if (options.serverVersion) {
+    const { config: known, dropped } = filterStreamConfig(config, options.serverVersion);
     config = known;
     if (dropped.length > 0)
       notes.push(
-        `nats-server ${wishes.serverVersion.text} does not know these fields, which are left out: ${dropped.join(", ")}`,
+        `nats-server ${options.serverVersion.text} does not know these fields, which are left out: ${dropped.join(", ")}`,
       );
   }
   if (obfuscate)
     config = obfuscate.streamConfig(config as StreamConfig & { readonly [key: string]: unknown }) as StreamConfig;
-  const { subjectRules: _, ...spec } = wishes.spec;
+  const { subjectRules: _, ...spec } = options.spec;
   return { config, format, notes, spec: rules.length > 0 ? { ...spec, subjectRules: rules } : spec };
 }
 

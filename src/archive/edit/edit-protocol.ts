@@ -12,8 +12,6 @@ export interface EditOrder {
   /** The file to write, which must not exist yet. Absent: write nothing. */
   readonly out?: string | undefined;
   readonly spec: EditSpec;
-  /** A v2 archive whose messages are appended. */
-  readonly append?: string | undefined;
   readonly format: "v1" | "v2";
   readonly config: { readonly name: string; readonly [key: string]: unknown };
   /** Creation time (RFC 3339). Default: from the archive, or else now. */
@@ -25,7 +23,7 @@ export interface EditOrder {
   /** This is the readable part of a damaged archive, and the user knows what is missing. */
   readonly salvaged: boolean;
   /** Trust the index of a v1 archive. If it is wrong, the answer is `again`, and the written file is useless. */
-  readonly foresee: boolean;
+  readonly outline: boolean;
   /** For a server of version 2.9. */
   readonly emptyAsIn29: boolean;
   /** The secret of 32 bytes, and the names that were replaced before. */

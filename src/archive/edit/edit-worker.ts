@@ -25,7 +25,6 @@ function edit(order: EditOrder): EditAnswer {
       from,
       incomplete: order.salvaged,
       spec,
-      append: order.append === undefined ? undefined : reader(order.append, counters),
       obfuscate,
       lastSequence,
       atStart,
@@ -43,7 +42,7 @@ function edit(order: EditOrder): EditAnswer {
       kernels: taskKernels,
       // The checksums may be checked last, because the file only appears when everything is done.
       verifyAtTheEnd: true,
-      foresee: order.foresee ? () => outlineOf(path, taskKernels()) : undefined,
+      outline: order.outline ? () => outlineOf(path, taskKernels()) : undefined,
     });
     file?.finish(head);
     const headReplaced = head !== undefined;

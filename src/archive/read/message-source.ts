@@ -1,11 +1,16 @@
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import type { MessageSelection } from "../../formats/edit/message-filter.ts";
+import type { Kernels } from "../../formats/kernels/kernels.ts";
 import { type ArchivedMessage, archivedMessages } from "./archived-message.ts";
 import type { BucketConfig } from "./bucket-content.ts";
 
 export interface ReadOptions {
   readonly select?: MessageSelection | undefined;
   readonly signal?: AbortSignal | undefined;
+  /** The kernels whose memory is to hold the batches. Default: new ones. */
+  readonly kernels?: Kernels | undefined;
+  /** Called with the number of stored bytes that were read so far. */
+  readonly onRead?: ((bytes: number) => void) | undefined;
 }
 
 /** A stream as it was stored: in an archive, or in a repository. */

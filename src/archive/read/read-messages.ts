@@ -1,8 +1,10 @@
+import type { ArchiveReport } from "../../formats/archive/archive-report.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { LiveReader } from "../../formats/archive/live-reader.ts";
 import { refuseHidden } from "../../formats/archive/refuse-hidden.ts";
 import { refuseIncomplete } from "../../formats/archive/refuse-incomplete.ts";
 import { MessageFilter } from "../../formats/edit/message-filter.ts";
+import type { StreamEnd } from "../../formats/edit/stream-editor.ts";
 import { Kernels } from "../../formats/kernels/kernels.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { readAhead } from "../../system/files/read-in-turns.ts";
@@ -33,11 +35,13 @@ export const readMessages = (
 export async function* readBatches(
   stored: StoredStream,
   take: (batch: EntryBatch) => void,
-  options: ReadOptions = {},
-): AsyncGenerator<void> {
+  options: ReadOptions & { readonly live?: SequenceRanges | undefined } = {},
+): AsyncGenerator<void, StreamEnd> {
   const { signal } = options;
-  const live =
-    formatOf(stored.archive) === "v1" ? (liveByProvenIndex(stored) ?? (await liveMessages(stored, signal))) : undefined;
+  const isV1 = formatOf(stored.archive) === "v1";
+  const live = isV1
+    ? (options.live ?? liveByProvenIndex(stored) ?? (await wholeReport(stored, signal)).live.ranges)
+    : undefined;
   const filter = new MessageFilter(options.select ?? {});
   const last = options.select?.lastSequence ?? Number.POSITIVE_INFINITY;
   let found = 0;
@@ -45,11 +49,14 @@ export async function* readBatches(
   let passed = false;
   let announced = 0;
   let messages = 0;
+  let lastSequence = 0;
+  let read = 0;
   const reader = new LiveReader(
     { live },
     {
       state: (state) => {
         announced = state.messages;
+        lastSequence = state.last_seq;
       },
       messages: (batch) => {
         messages += batch.count;
@@ -59,9 +66,13 @@ export async function* readBatches(
         found += count;
       },
     },
+    options.kernels,
   );
+  const end = (): StreamEnd => ({ lastSequence, lastTime: reader.lastTime });
   try {
-    for await (const piece of readAhead(stored.archive, 1024 * 1024)) {
+    for await (const piece of readAhead(stored.archive, Math.min(1024 * 1024, Math.max(1, stored.archiveBytes)))) {
+      read += piece.length;
+      options.onRead?.(read);
       for (let at = 0; at < piece.length; at += stepBytes) {
         signal?.throwIfAborted();
         reader.push(piece.subarray(at, at + stepBytes));
@@ -71,13 +82,14 @@ export async function* readBatches(
           yield;
         }
         // Without any message, read on: the archive may be damaged, which only its end shows.
-        if (passed && isAny) return;
+        if (passed && isAny) return end();
       }
     }
     reader.end();
-    if (stored.salvaged) return;
+    if (stored.salvaged) return end();
     refuseHidden(reader, announced, messages);
     sameAsProven(stored, messages);
+    return end();
   } catch (error) {
     throw namingFile(stored, error);
   }
@@ -95,12 +107,12 @@ function liveByProvenIndex({ archive, manifest, salvaged }: StoredStream): Seque
   return isSame ? live : undefined;
 }
 
-/** Finds the live messages of a v1 archive. Throws if the archive is incomplete. */
-async function liveMessages(stored: StoredStream, signal: AbortSignal | undefined): Promise<SequenceRanges> {
+/** Inspects an archive, which finds the live messages of a v1 archive. Throws if the archive is incomplete. */
+export async function wholeReport(stored: StoredStream, signal: AbortSignal | undefined): Promise<ArchiveReport> {
   try {
     const { report } = await checkArchive(stored, signal);
     if (!stored.salvaged) refuseIncomplete(report.problems);
-    return report.live.ranges;
+    return report;
   } catch (error) {
     throw namingFile(stored, error);
   }

@@ -1,6 +1,5 @@
-import { rename, rm } from "node:fs/promises";
+import { rename, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { ConvertedArchive } from "../../archive/convert/converted-archive.ts";
 import { packTgz } from "../../archive/pack-tgz.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
 import { configFileName, formatConfigEntry } from "../../formats/directory/config-layout.ts";
@@ -8,6 +7,8 @@ import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { leftoverText, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { DirectorySource } from "../../source/directory-source.ts";
+import { encodeArchive } from "../../source/encode-archive.ts";
 import { SpoolFile } from "../../system/files/spool-file.ts";
 import { fileSystemError, StagedDirectory, writeDurably } from "../../system/files/staged-directory.ts";
 import { missingConsumers } from "../stream/listed-consumers.ts";
@@ -189,11 +190,11 @@ async function backupData(
         hint: "Run the backup again.",
       });
     }
-    const { format, lastSequence, problems } = received.checked.report;
+    const { format, problems } = received.checked.report;
     // The .tgz needs the files of a store, so v2 archives are converted. Consumers ahead of the stream are corrected
     // too, because they would miss new messages.
     if (format === "v2" || problems.some(({ code }) => code === "consumer-ahead"))
-      await convertFile(snapshot, received.config, before.created, lastSequence);
+      await convertFile(snapshot, received.config, before.created);
     await packTgz(snapshot, target);
     return received.notes ?? [];
   } finally {
@@ -201,17 +202,19 @@ async function backupData(
   }
 }
 
-async function convertFile(path: string, given: StreamConfig, created: string, lastSequence: number): Promise<void> {
+async function convertFile(path: string, given: StreamConfig, created: string): Promise<void> {
   // At its start, a server ignores the files of a stream in memory.
   const config: StreamConfig = given.storage === "memory" ? { ...given, storage: "file" } : given;
-  const conversion = { path, spec: {}, config, created, lastSequence, compress: true } as const;
-  const converted = ConvertedArchive.start(conversion, { inUse: 1 });
-  try {
-    await using file = await SpoolFile.create(`${path}.v1`);
-    for await (const piece of converted.oneByOne()) await file.write(piece);
-    await file.finish();
-    await rename(`${path}.v1`, path);
-  } finally {
-    await converted.close();
-  }
+  const archive = {
+    archive: path,
+    archiveBytes: (await stat(path)).size,
+    container: "s2",
+    manifest: undefined,
+  } as const;
+  const source = new DirectorySource({ ...archive, stream: config.name, path, config });
+  await using file = await SpoolFile.create(`${path}.v1`);
+  for await (const piece of encodeArchive(source, { format: "v1", config, created, compress: true }))
+    await file.write(piece);
+  await file.finish();
+  await rename(`${path}.v1`, path);
 }

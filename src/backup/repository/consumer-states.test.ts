@@ -5,7 +5,8 @@ import { answer, fetchMessages } from "../../../test/support/pull.ts";
 import { readConsumer } from "../../../test/support/read-consumers.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createConsumer } from "../../../test/support/stream-setup.ts";
-import { restoreStates } from "../../restore/restore-states.ts";
+import { restoreStreams } from "../../restore/restore-streams.ts";
+import { repositorySources } from "../../source/repository-source.ts";
 import { selectStreams } from "../../source/select-streams.ts";
 
 describe("a consumer with unacknowledged messages", () => {
@@ -25,8 +26,9 @@ describe("a consumer with unacknowledged messages", () => {
       await story.backUp();
       await session.api.deleteStream("S");
       const states = await selectStreams(story.repository, { snapshot: "latest", streams: [] });
-      const [result] = await restoreStates(story.repository, session, states, {
-        wishes: { ifExists: "fail" },
+      const [result] = await restoreStreams(session, {
+        sources: repositorySources(story.repository, states),
+        ifExists: "fail",
         tool: "test",
       });
       assert.equal(result?.status === "restored" && result.done.outcome.consumers[0]?.outcome, outcome);

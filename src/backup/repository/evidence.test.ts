@@ -28,10 +28,10 @@ async function assertSame(story: RepositoryStory): Promise<void> {
 }
 
 /** Restores a snapshot. The last backup gets the new creation time, so that this time gives nothing away. */
-async function putBack(story: RepositoryStory, { id }: Snapshot, wishes = {}): Promise<void> {
+async function putBack(story: RepositoryStory, { id }: Snapshot, options = {}): Promise<void> {
   const { repository, server } = story;
   await server.session.api.deleteStream("S");
-  await story.restore({ snapshot: id }, wishes);
+  await story.restore({ snapshot: id }, options);
   const { created } = await server.session.api.streamInfo("S");
   await using run = await Run.begin(repository);
   const [entry = assert.fail()] = run.known.values();

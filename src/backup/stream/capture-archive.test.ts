@@ -16,6 +16,7 @@ import { isLong, testedVersions } from "../../../test/support/tested-versions.ts
 import { readBackup } from "../../archive/read-backup.ts";
 import { isRelightError } from "../../errors.ts";
 import { restoreStreams } from "../../restore/restore-streams.ts";
+import { directorySources } from "../../source/directory-source.ts";
 import { backupStream, type StreamBackupResult } from "./backup-stream.ts";
 
 const tool = "relight test";
@@ -46,7 +47,11 @@ for (const version of testedVersions(["2.10", "2.14"], "2.9")) {
 
     async function restoreTo215(stream: string): Promise<StreamContents> {
       const stored = await readBackup(story.path(stream));
-      const [result] = await restoreStreams(v215.session, { stored, wishes: { ifExists: "fail" }, tool });
+      const [result] = await restoreStreams(v215.session, {
+        sources: directorySources(stored),
+        ifExists: "fail",
+        tool,
+      });
       assert.equal(result?.status, "restored", JSON.stringify(result));
       return await readStream(v215.nc, stream);
     }

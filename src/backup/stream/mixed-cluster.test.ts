@@ -15,6 +15,7 @@ import { readBackup } from "../../archive/read-backup.ts";
 import { LocalCluster } from "../../drill/servers/local-cluster.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { restoreStreams, type StreamRestoreResult } from "../../restore/restore-streams.ts";
+import { directorySources } from "../../source/directory-source.ts";
 import { backupStream } from "./backup-stream.ts";
 
 const tool = "relight test";
@@ -71,7 +72,7 @@ describe("a stream in memory in a cluster of nats-servers 2.14 and 2.15", () => 
       await session.api.deleteStream(name);
       const stored = await readBackup(path);
       const restore = async (through: Session): Promise<StreamRestoreResult | undefined> => {
-        const [result] = await restoreStreams(through, { stored, wishes: { ifExists: "fail" }, tool });
+        const [result] = await restoreStreams(through, { sources: directorySources(stored), ifExists: "fail", tool });
         return result;
       };
       if (asked === "n1") {

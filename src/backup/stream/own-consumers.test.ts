@@ -7,6 +7,7 @@ import { createConsumer, createStream } from "../../../test/support/stream-setup
 import { readBackup } from "../../archive/read-backup.ts";
 import { aimConsumer } from "../../cluster/verify/aim-consumer.ts";
 import { restoreStreams } from "../../restore/restore-streams.ts";
+import { directorySources } from "../../source/directory-source.ts";
 import { backupStream } from "./backup-stream.ts";
 
 const tool = "relight test";
@@ -40,7 +41,11 @@ for (const version of ["2.10", "2.15"]) {
         );
         await api.deleteStream("ORDERS");
         const stored = await readBackup(story.path("backup"));
-        const [result] = await restoreStreams(story.session, { stored, wishes: { ifExists: "fail" }, tool });
+        const [result] = await restoreStreams(story.session, {
+          sources: directorySources(stored),
+          ifExists: "fail",
+          tool,
+        });
         assert.equal(result?.status, "restored", JSON.stringify(result));
         const { consumers } = await api.consumers("ORDERS");
         assert.deepEqual(

@@ -64,7 +64,7 @@ export function registerAccountBackup(parent: Command): void {
   addConnectionOptions(command).action(async (directory: string, flags: Flags) => {
     // The other layout finds out itself whether a stream is large enough for it.
     if (flags.layout === "config" && flags.data) prepareCheck();
-    await runWithSession(command, { validate: () => validate(flags) }, async ({ session, signal, debts }) => {
+    await runWithSession(command, { validate: () => validate(flags) }, async ({ session, signal, pending }) => {
       const backup = flags.layout === "config" ? backupConfigurations : backupDirectories;
       const { streams, total, failed, halfMade, vanished } = await backup(session, directory, flags, signal);
       if (vanished.length > 0) {
@@ -72,7 +72,7 @@ export function registerAccountBackup(parent: Command): void {
       }
       const allFailed = failed > 0 && failed === total;
       // A stream that a killed restore has deleted is missing in the backup too.
-      const incomplete = failed > 0 || halfMade || debts.found.length > 0;
+      const incomplete = failed > 0 || halfMade || pending.found.length > 0;
       const exitCode = allFailed ? ExitCode.failed : incomplete ? ExitCode.incomplete : ExitCode.ok;
       if (flags.json) printJson(summaryJson("account backup", exitCode, { directory, streams, vanished }));
       else if (total === 0) printMessage("The account has no streams.\n");

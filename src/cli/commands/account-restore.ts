@@ -1,3 +1,4 @@
+import { resolve } from "node:path";
 import type { Command } from "commander";
 import { type ExitCode, RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -9,11 +10,11 @@ import { countText } from "../../text.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
-import { addRestoreOptions, type RestoreFlags, restoreWishes } from "../options/restore-options.ts";
+import { addRestoreOptions, type RestoreFlags, restoreOptionsOf } from "../options/restore-options.ts";
 import { reportConfiguration } from "../output/configuration-report.ts";
 import { printMessage, printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
-import { printRestoreResult, restoreReporter } from "../output/restore-report.ts";
+import { restoreReporter } from "../output/restore-report.ts";
 import { reportError } from "../report-error.ts";
 import { printJson } from "../run-command.ts";
 import { runWithSession, type SessionContext } from "../run-with-session.ts";
@@ -51,8 +52,8 @@ export function registerAccountRestore(parent: Command): void {
     );
   addConnectionOptions(command).action(async (path: string, flags: Flags) => {
     keepHeapSmall();
-    const debts = { near: [path, ...(flags.safetyDir ? [flags.safetyDir] : [])], command: restoreCommand(command) };
-    await runWithSession(command, { debts }, async (context) => {
+    const pending = { near: [path, ...(flags.safetyDir ? [flags.safetyDir] : [])], command: restoreCommand(command) };
+    await runWithSession(command, { pending }, async (context) => {
       const { isConfigurationLayout } = await import("../../archive/read-configuration.ts");
       const restore = (await isConfigurationLayout(path)) ? restoreConfigurations : restoreDirectories;
       return restore(context, path, flags);
@@ -62,28 +63,21 @@ export function registerAccountRestore(parent: Command): void {
 
 async function restoreDirectories(context: SessionContext, path: string, flags: Flags): Promise<ExitCode> {
   const { passedOverNotes, readAccountBackup } = await import("../../archive/read-backup.ts");
-  const { restoreStreams } = await import("../../restore/restore-streams.ts");
+  const { directorySources } = await import("../../source/directory-source.ts");
+  const { openJournal, runRestore } = await import("../run-restore.ts");
   const { updateSources } = await import("../../restore/update/update-sources.ts");
   const { json = false } = flags;
   const { streams, failures, passedOver } = await readAccountBackup(path);
   for (const note of passedOverNotes(passedOver)) printMessage(`${note}\n`);
-  using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
   for (const failure of failures) {
     const { code, message } = failure.error;
     if (json) printJson({ type: "result", ...unreadableBackupJson(failure) });
     else reportError(new RelightError(code, `${failure.path}: ${message}`));
   }
   const updated = await updateExisting(context, () => updateSources(streams), flags);
-  const results = await restoreStreams(context.session, {
-    ...restoreOptions(context, path, flags, progress),
-    stored: streams.filter((stored) => !updated.some((result) => result.stream === stored.stream)),
-    onResult: (result) => {
-      progress.clear();
-      if (json) printJson({ type: "result", ...restoreResultJson(result) });
-      else printRestoreResult(result, { details: false });
-    },
-  });
-  progress.clear();
+  const sources = directorySources(streams.filter(({ stream }) => !updated.some((result) => result.stream === stream)));
+  const journal = await openJournal(context, [resolve(path)], flags);
+  const results = await runRestore(context, flags, { sources, journal, from: path, details: false });
   const errors = [
     ...failures.map((failure) => failure.error),
     ...updated.flatMap((result) => (result.error ? [result.error] : [])),
@@ -130,12 +124,11 @@ async function restoreConfigurations(context: SessionContext, path: string, flag
   return code;
 }
 
-/** The options that both layouts are restored with. */
-function restoreOptions({ debts, signal }: SessionContext, path: string, flags: Flags, progress: ProgressLine) {
+function restoreOptions({ pending, signal }: SessionContext, path: string, flags: Flags, progress: ProgressLine) {
   return {
     from: path,
-    wishes: restoreWishes(flags),
-    debts,
+    ...restoreOptionsOf(flags),
+    pending,
     tool,
     signal,
     onEvent: restoreReporter(progress, flags.json ?? false),
@@ -154,7 +147,7 @@ async function updateExisting(
   const { updateStreams } = await import("../../restore/update/update-streams.ts");
   const { confirmUpdate } = await import("../confirm.ts");
   return updateStreams(session, sources(), {
-    wishes: restoreWishes(flags),
+    ...restoreOptionsOf(flags),
     dryRun: flags.dryRun ?? false,
     signal,
     agree: confirmUpdate(flags.yes ?? false, signal),

@@ -2,7 +2,7 @@ import { dirname, join, resolve } from "node:path";
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
-import type { ExportStreamsOptions } from "../../restore/export-streams.ts";
+import { timeIn } from "../../repository/times.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { restoreResultJson } from "../../results/restore-result-json.ts";
 import { type LostJson, summaryJson } from "../../results/summary-json.ts";
@@ -12,17 +12,15 @@ import { countText, nameList } from "../../text.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { salvageHelp } from "../options/edit-options.ts";
 import { parseMoment, snapshotName, streamInRepository } from "../options/names.ts";
-import { addOneStreamOptions, type OneStreamFlags, oneStreamWishes } from "../options/one-stream-options.ts";
+import { addOneStreamOptions, type OneStreamFlags, oneStreamOptions } from "../options/one-stream-options.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
-import { addRestoreOptions, type RestoreFlags, restoreWishes } from "../options/restore-options.ts";
+import { addRestoreOptions, type RestoreFlags } from "../options/restore-options.ts";
 import { printMessage, printText } from "../output/print-text.ts";
 import { ProgressLine } from "../output/progress-line.ts";
-import { printRestoreResult, restoreReporter } from "../output/restore-report.ts";
 import { printWarnings, type StreamWarning, warningsOf } from "../output/stream-warnings.ts";
 import { printJson, runCommand } from "../run-command.ts";
 import { runWithSession } from "../run-with-session.ts";
-import { tool } from "../version.ts";
 
 interface Flags extends RestoreFlags, OneStreamFlags, RepositoryFlags {
   readonly at?: Date;
@@ -62,43 +60,39 @@ export function registerRepositoryRestore(parent: Command): void {
   addConnectionOptions(command).action(async (snapshot: string, streams: readonly string[], flags: Flags) => {
     const safetyDirectory = flags.safetyDir ?? besideRepository(flags);
     const repeated = restoreCommand(command, undefined, undefined, [snapshot, ...streams]);
-    await runWithSession(
-      command,
-      { debts: { near: [safetyDirectory], command: repeated } },
-      async ({ session, signal, debts }) => {
-        const { restoreStates } = await import("../../restore/restore-states.ts");
-        const { selectStreams } = await import("../../source/select-streams.ts");
-        const { accountName } = await import("../../backup/repository/account-name.ts");
-        const { json = false } = flags;
-        const repository = await openRepository(flags);
-        const account = await accountName(session.api);
-        const states = await selectStreams(repository, { snapshot, at: flags.at, streams, onGone: printGone, account });
-        const own = await oneStreamWishes(flags, states.length);
-        using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
-        const lost: LostMessages[] = [];
-        const results = await restoreStates(repository, session, states, {
-          ...{ safetyDirectory, debts, tool, signal, onBytes: showExport(progress) },
-          onLost: flags.salvage ? (one) => lost.push(one) : undefined,
-          wishes: { ...restoreWishes(flags), ...own },
-          dryRun: flags.dryRun ?? false,
-          onEvent: restoreReporter(progress, json),
-          onResult: (result) => {
-            progress.clear();
-            if (json) printJson({ type: "result", ...restoreResultJson(result) });
-            else printRestoreResult(result, { details: streams.length > 0 });
-          },
-        });
-        progress.clear();
-        const errors = results.flatMap((result) => ("error" in result && result.error ? [result.error] : []));
-        const exitCode = exitCodeOf(errors, results.length) || exitCodeOfSalvage(lost);
-        if (json)
-          printJson(
-            summaryJson("restore", exitCode, { streams: results.map(restoreResultJson), lost: lost.map(lostJson) }),
-          );
-        else printLost(lost);
-        return exitCode;
-      },
-    );
+    await runWithSession(command, { pending: { near: [safetyDirectory], command: repeated } }, async (context) => {
+      const { selectStreams } = await import("../../source/select-streams.ts");
+      const { repositorySources } = await import("../../source/repository-source.ts");
+      const { accountName } = await import("../../backup/repository/account-name.ts");
+      const { readPriorities } = await import("../../repository/targets.ts");
+      const { openJournal, runRestore } = await import("../run-restore.ts");
+      const { json = false } = flags;
+      const [repository, account] = await Promise.all([openRepository(flags), accountName(context.session.api)]);
+      const journal = await openJournal(context, [repository.config.id, snapshot, ...streams], flags);
+      // Backups go on meanwhile, and take the streams that are not back yet for deleted.
+      const { times } = journal;
+      times.at ??= (flags.at ?? timeIn(snapshot))?.toISOString();
+      times.latestAt ??= (await repository.snapshots()).at(-1)?.time.toISOString();
+      const [at, latestAt] = [times.at, times.latestAt].map((time) => (time ? new Date(time) : undefined));
+      const states = await selectStreams(repository, { snapshot, at, latestAt, streams, onGone: printGone, account });
+      const lost: LostMessages[] = [];
+      const sources = repositorySources(repository, states, flags.salvage ? (one) => lost.push(one) : undefined);
+      const priorityOf = states.length > 1 ? await readPriorities(repository) : () => 0;
+      const entries = new Map(states.map(({ entry }) => [entry.stream, entry]));
+      const results = await runRestore(context, flags, {
+        ...(await oneStreamOptions(flags, states.length)),
+        ...{ sources, journal, safetyDirectory, details: streams.length > 0, account: states[0]?.entry.account },
+        priority: ({ stream }) => priorityOf(entries.get(stream) ?? { account, stream }),
+      });
+      const errors = results.flatMap((result) => ("error" in result && result.error ? [result.error] : []));
+      const exitCode = exitCodeOf(errors, results.length) || exitCodeOfSalvage(lost);
+      if (json)
+        printJson(
+          summaryJson("restore", exitCode, { streams: results.map(restoreResultJson), lost: lost.map(lostJson) }),
+        );
+      else printLost(lost);
+      return exitCode;
+    });
   });
 }
 
@@ -133,24 +127,23 @@ export function registerExportDirectory(parent: Command): void {
       const names = states.map(({ entry }) => entry.stream);
       const lost: LostMessages[] = [];
       const warnings: StreamWarning[] = [];
-      if (dryRun) {
-        const { refuseExport } = await import("../../source/export-stream.ts");
-        for (const name of names) await refuseExport(join(directory, fileNameOf(name)), { force });
-        const { restoreWarnings } = await import("../../source/moment-warnings.ts");
-        const { StreamReader } = await import("../../source/stream-reader.ts");
-        for (const state of states) {
-          const reader = await StreamReader.open(repository, state);
-          warnings.push(...warningsOf(state.entry.stream, restoreWarnings(state, reader)));
-        }
-      } else {
-        const { exportStreams } = await import("../../restore/export-streams.ts");
-        using progress = new ProgressLine(process.stderr, { progress: flags.progress && !flags.json });
-        await exportStreams(repository, states, directory, {
-          ...{ force, signal, onBytes: showExport(progress) },
-          onExported: (one) => warnings.push(...warningsOf(one.record.stream, one.warnings)),
-          onLost: flags.salvage ? (one) => lost.push(one) : undefined,
-        });
+      const { exportStream, refuseExport } = await import("../../source/export-stream.ts");
+      const { repositorySources } = await import("../../source/repository-source.ts");
+      using progress = new ProgressLine(process.stderr, { progress: flags.progress && !flags.json });
+      for (const source of repositorySources(repository, states, flags.salvage ? (one) => lost.push(one) : undefined)) {
+        const path = join(directory, fileNameOf(source.stream));
+        const { storedBytes: total, warnings: described } = await source.describe();
+        const onRead = (done: number): void => progress.update({ label: source.stream, phase: "reading", done, total });
+        if (dryRun) await refuseExport(path, { force });
+        warnings.push(
+          ...warningsOf(
+            source.stream,
+            dryRun ? described : await exportStream(source, path, { force, signal, onRead }),
+          ),
+        );
+        await source.close();
       }
+      progress.clear();
       const exitCode = exitCodeOfSalvage(lost);
       const summary = { dry_run: dryRun, directory, streams: names, lost: lost.map(lostJson), warnings };
       if (!flags.json) printWarnings(warnings);
@@ -180,12 +173,6 @@ function printLost(lost: readonly LostMessages[]): void {
     printText(`LOST    ${stream}: ${countText(messages, "message")} from ${first} to ${last}: ${error.message}\n`);
   }
 }
-
-/** Shows how much of each stream was read. */
-const showExport =
-  (progress: ProgressLine): ExportStreamsOptions["onBytes"] =>
-  (label, done, total) =>
-    progress.update({ label, phase: "reading", done, total });
 
 /** The current directory, unless that is inside the repository: a safety backup is not encrypted. */
 function besideRepository({ repository = process.env.RELIGHT_REPOSITORY }: RepositoryFlags): string {

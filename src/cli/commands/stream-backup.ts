@@ -54,7 +54,7 @@ export function registerStreamBackup(parent: Command): void {
   addConnectionOptions(command).action(async (stream: string, directory: string, flags: Flags) => {
     const { json = false, check, chunkSize, windowSize, force } = flags;
     prepareCheck();
-    await runWithSession(command, {}, async ({ session, signal, debts }) => {
+    await runWithSession(command, {}, async ({ session, signal, pending }) => {
       const { backupStream } = await import("../../backup/stream/backup-stream.ts");
       using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
       const backup = await backupStream(session, {
@@ -67,7 +67,7 @@ export function registerStreamBackup(parent: Command): void {
         ...{ check, chunkSize, windowSize, force },
       });
       progress.clear();
-      const halfMade = backup.halfMade || debts.found.some(({ debt }) => debt.stream === stream);
+      const halfMade = backup.halfMade || pending.found.some(({ restore }) => restore.stream === stream);
       const exitCode = backupExitCode({ ...backup, halfMade });
       const { manifest } = backup;
       const result = { ok: true as const, stream: manifest.stream, directory: backup.directory, manifest };

@@ -1,16 +1,14 @@
+import { resolve } from "node:path";
 import type { Command } from "commander";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { restoreResultJson } from "../../results/restore-result-json.ts";
 import { summaryJson } from "../../results/summary-json.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
-import { addOneStreamOptions, type OneStreamFlags, oneStreamWishes } from "../options/one-stream-options.ts";
+import { addOneStreamOptions, type OneStreamFlags, oneStreamOptions } from "../options/one-stream-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
-import { addRestoreOptions, type RestoreFlags, restoreWishes } from "../options/restore-options.ts";
-import { ProgressLine } from "../output/progress-line.ts";
-import { printRestoreResult, restoreReporter } from "../output/restore-report.ts";
+import { addRestoreOptions, type RestoreFlags } from "../options/restore-options.ts";
 import { printJson } from "../run-command.ts";
 import { runWithSession } from "../run-with-session.ts";
-import { tool } from "../version.ts";
 
 type Flags = RestoreFlags & OneStreamFlags;
 
@@ -22,8 +20,8 @@ export function registerStreamRestore(parent: Command): void {
         .summary("restore one stream, or every stream in a directory")
         .description(
           "Restores a backup of Relight or of any `nats` CLI: a stream's directory, a directory of those (origins before their\n" +
-            "mirrors and sources), or the .tgz of the older layout. Before anything is changed, the archive is proven and the restore\n" +
-            "is planned. Afterwards the stream is compared with the archive. A restore that fails removes only what it created.",
+            "mirrors and sources), or the .tgz of the older layout. The restore is planned first, and the archive is proven before the\n" +
+            "stream appears. Afterwards the stream is compared with the archive. A restore that fails removes only what it created.",
         ),
     ),
     { one: "the stream", all: "the stream" },
@@ -40,31 +38,16 @@ export function registerStreamRestore(parent: Command): void {
         "damaged, 14 server unreachable, 130 cancelled.\n",
     );
   addConnectionOptions(command).action(async (path: string, flags: Flags) => {
-    const { json = false, dryRun, safetyDir } = flags;
-    const debts = { near: [path, ...(safetyDir ? [safetyDir] : [])], command: restoreCommand(command) };
-    await runWithSession(command, { debts }, async ({ session, signal, debts }) => {
+    const { json = false, safetyDir } = flags;
+    const pending = { near: [path, ...(safetyDir ? [safetyDir] : [])], command: restoreCommand(command) };
+    await runWithSession(command, { pending }, async (context) => {
       const { readBackup } = await import("../../archive/read-backup.ts");
-      const { restoreStreams } = await import("../../restore/restore-streams.ts");
-      const stored = await readBackup(path, { otherConfig: flags.config !== undefined });
-      const own = await oneStreamWishes(flags, stored.length);
-      using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
-      const results = await restoreStreams(session, {
-        stored,
-        from: path,
-        wishes: { ...restoreWishes(flags), ...own },
-        debts,
-        tool,
-        signal,
-        onEvent: restoreReporter(progress, json),
-        onResult: (result) => {
-          progress.clear();
-          if (json) printJson({ type: "result", ...restoreResultJson(result) });
-          else printRestoreResult(result, { details: true });
-        },
-        dryRun,
-        safetyDirectory: safetyDir,
-      });
-      progress.clear();
+      const { directorySources } = await import("../../source/directory-source.ts");
+      const { openJournal, runRestore } = await import("../run-restore.ts");
+      const sources = directorySources(await readBackup(path, { otherConfig: flags.config !== undefined }));
+      const own = await oneStreamOptions(flags, sources.length);
+      const journal = await openJournal(context, [resolve(path)], flags);
+      const results = await runRestore(context, flags, { ...own, sources, journal, from: path, details: true });
       const errors = results.flatMap((result) => ("error" in result ? [result.error] : []));
       const code = exitCodeOf(errors, results.length);
       if (json) printJson(summaryJson("stream restore", code, { streams: results.map(restoreResultJson) }));

@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
-import type { RestoreWishes } from "../../restore/plan/restore-plan.ts";
+import type { RestoreOptions } from "../../restore/plan/restore-plan.ts";
 import { streamName } from "./names.ts";
 
 /** The flags of a restore that are for one stream. */
@@ -22,10 +22,10 @@ export function addOneStreamOptions(command: Command): Command {
 }
 
 /** The flags as a restore takes them. `streams`: how many it is for. Throws USAGE and FILE_SYSTEM. */
-export async function oneStreamWishes(
+export async function oneStreamOptions(
   flags: OneStreamFlags,
   streams: number,
-): Promise<Pick<RestoreWishes, "as" | "config">> {
+): Promise<Pick<RestoreOptions, "as" | "config">> {
   for (const flag of ["config", "as"] as const) {
     if (flags[flag] === undefined || streams === 1) continue;
     throw new RelightError("USAGE", `--${flag} is for one stream, and these are ${streams}`);

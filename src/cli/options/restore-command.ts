@@ -22,8 +22,7 @@ interface Typed {
 /**
  * Builds a command that restores a directory into the same account later, from any directory and shell. It includes the
  * connection from the flags, the environment or the selected context. `allFlags` adds the other flags.
- * `source` holds the arguments of a restore from a repository. They are repeated as typed, because such a restore uses
- * temporary directories.
+ * `source` holds the arguments of a restore from a repository. They are repeated as typed.
  */
 export function restoreCommand(
   command: Command,

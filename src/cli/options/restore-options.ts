@@ -1,5 +1,5 @@
 import { type Command, Option } from "commander";
-import type { IfExists, RestoreWishes } from "../../restore/plan/restore-plan.ts";
+import type { IfExists, RestoreOptions } from "../../restore/plan/restore-plan.ts";
 import { addCutOptions, type CutFlags, cutSpec, isEmpty } from "./edit-options.ts";
 import { collect, parsePositive } from "./values.ts";
 
@@ -13,6 +13,8 @@ export interface RestoreFlags extends CutFlags {
   readonly safetyDir?: string;
   readonly liftMaxAge?: boolean;
   readonly liftInactiveThreshold?: boolean;
+  readonly parallel?: number;
+  readonly first?: readonly string[];
   readonly progress: boolean;
   readonly json?: boolean;
   readonly dryRun?: boolean | undefined;
@@ -50,12 +52,14 @@ export function addRestoreOptions(command: Command, names: RestoredNames): Comma
       "--lift-inactive-threshold",
       "restore durable consumers without inactive_threshold, so that the server does not remove them",
     )
+    .option("--parallel <n>", "streams to restore at once (default: 8 small or 2 large ones)", parsePositive)
+    .option("--first <pattern>", "bring these streams back before the others; may be repeated", collect)
     .option("--no-progress", "log lines instead of a progress bar")
     .option("--json", "JSON lines on stdout, the last one a summary");
 }
 
 /** The flags as a restore takes them. */
-export function restoreWishes(flags: RestoreFlags): RestoreWishes {
+export function restoreOptionsOf(flags: RestoreFlags): RestoreOptions {
   const cut = cutSpec(flags);
   return {
     ifExists: flags.ifExists,

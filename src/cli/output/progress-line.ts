@@ -9,6 +9,8 @@ export interface ProgressState {
   readonly phase: string;
   readonly done: number;
   readonly total: number;
+  /** Stands in place of the label and the phase, and may change with each update. */
+  readonly note?: string;
   /** Things are counted, not bytes. */
   readonly counted?: boolean;
 }
@@ -141,14 +143,20 @@ export function renderProgress(
   const filled = Math.round(fraction * barWidth);
   const bar = `${"█".repeat(filled)}${"░".repeat(barWidth - filled)}`;
   const percent = `${String(Math.floor(fraction * 100)).padStart(3)}%`;
+  if (state.note !== undefined) {
+    const short = Math.round(fraction * 10);
+    const [, ...left] = rateAndTimeLeft(state, perSecond);
+    return [`${"█".repeat(short)}${"░".repeat(10 - short)} ${percent}`, state.note, ...left].join("  ");
+  }
   return [`${label}  ${state.phase}  ${bar} ${percent}`, ...rateAndTimeLeft(state, perSecond)].join("  ");
 }
 
 function renderPlain(state: ProgressState, perSecond: number): string {
   const fraction = state.total > 0 ? Math.min(1, state.done / state.total) : 0;
-  return [`${state.label}: ${state.phase} ${Math.floor(fraction * 100)}%`, ...rateAndTimeLeft(state, perSecond)].join(
-    ", ",
-  );
+  return [
+    `${state.note ?? state.label}: ${state.phase} ${Math.floor(fraction * 100)}%`,
+    ...rateAndTimeLeft(state, perSecond),
+  ].join(", ");
 }
 
 function rateAndTimeLeft(state: ProgressState, perSecond: number): string[] {

@@ -9,10 +9,15 @@ import { printMessage, printText } from "./print-text.ts";
 import type { ProgressLine } from "./progress-line.ts";
 import { renderStreamInfo } from "./stream-details.ts";
 
-/** Reports a restore while it runs: as a progress line and messages, or as JSON lines. */
-export function restoreReporter(progress: ProgressLine, json: boolean): (event: StreamRestoreEvent) => void {
+/** Reports a restore while it runs: as a progress line and messages, or as JSON lines. `isJob`: the line shows the whole job. */
+export function restoreReporter(
+  progress: ProgressLine,
+  json: boolean,
+  isJob = false,
+): (event: StreamRestoreEvent) => void {
   if (json) return jsonEvents(["checking", "sending"]);
   return (event) => {
+    if (isJob && event.kind !== "safety-backup" && event.kind !== "put-back") return;
     if (event.kind === "checking" || event.kind === "sending") {
       progress.update({ label: event.stream, phase: event.kind, done: event.bytes, total: event.totalBytes });
       return;
@@ -58,10 +63,12 @@ export function printRestoreResult(result: StreamRestoreResult, { details }: { r
       return;
     }
     case "skipped":
-      printText(`Stream "${result.stream}" exists and was left as it is\n`);
+      printText(
+        `Stream "${result.stream}" ${result.isEarlier ? "is restored already" : "exists and was left as it is"}\n`,
+      );
       return;
     case "planned":
-      printText(renderPlan(result.plan));
+      printText(renderPlan(result.plan, result.isVerified));
       return;
     case "failed":
       reportError(result.error);
@@ -79,7 +86,7 @@ export function printRestoreResult(result: StreamRestoreResult, { details }: { r
   }
 }
 
-function renderPlan({ stream, action, expected, changes, warnings }: RestorePlan): string {
+function renderPlan({ stream, action, expected, changes, warnings }: RestorePlan, isVerified: boolean): string {
   const { messages, atLeast, firstSequence, lastSequence, consumers } = expected;
   const fewer = atLeast < messages ? ` (at least ${groupDigits(atLeast)} stay)` : "";
   const lines = [
@@ -88,7 +95,7 @@ function renderPlan({ stream, action, expected, changes, warnings }: RestorePlan
       countText(consumers.length, "consumer"),
     ...changes.map((change) => `  change: ${change}`),
     ...warnings.map((warning) => `  warning: ${warning}`),
-    "The archive is whole. Nothing was changed.",
+    `${isVerified ? "The archive is whole" : "No message was read"}. Nothing was changed.`,
   ];
   return `${lines.join("\n")}\n`;
 }

@@ -15,10 +15,12 @@ import type { ClusterObserver } from "./cluster-observer.ts";
 import { needsConfirmation } from "./next-step.ts";
 import type { RecoveryOptions, RecoveryRequest, StepRecord } from "./recovery-request.ts";
 import { carryOut } from "./steps/carry-out.ts";
+import type { StepContext } from "./steps/step-context.ts";
 
 export interface StepExecution {
   readonly request: Pick<RecoveryRequest, "system" | "account" | "ledger" | "tool" | "liftInactiveThreshold">;
   readonly options: RecoveryOptions;
+  readonly sourcesAt?: StepContext["sourcesAt"];
   readonly planned: PlanRequest;
   readonly observer: ClusterObserver;
   readonly log: AuditLog;
@@ -87,6 +89,7 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
       restored,
       target,
       tool: request.tool,
+      sourcesAt: execution.sourcesAt,
       liftInactiveThreshold: request.liftInactiveThreshold,
       note: (change) => changeLedgerFile(request.ledger, change).then(share),
       signal: options.signal,

@@ -1,11 +1,13 @@
 import { randomUUID } from "node:crypto";
+import { rm } from "node:fs/promises";
+import { resolve } from "node:path";
 import { FileLock } from "../../system/files/file-lock.ts";
 import { readLedgerFile } from "../ledger/ledger-file.ts";
 import { recoveryPlaces } from "../ledger/recovery-places.ts";
+import type { Ledger } from "../state/ledger.ts";
 import { unsettledStreams } from "../state/pending-restores.ts";
 import { AuditLog } from "./audit-log.ts";
 import { withEarlierBackups } from "./earlier-backups.ts";
-import { dropFetched } from "./fetch-backup.ts";
 import { findBackups } from "./find-backups.ts";
 import { Recovery } from "./recovery.ts";
 import { RecoveryBackups } from "./recovery-backups.ts";
@@ -33,8 +35,14 @@ export async function recoverCluster(
   const known = await readLedgerFile(request.ledger);
   const given = await findBackups(request.backups ?? [], request.repository);
   const found = await withEarlierBackups(given, known, newBackups);
-  const backups = new RecoveryBackups(found, unsettledStreams(known, request.words.restore), usual.fetched);
+  const backups = new RecoveryBackups(found, unsettledStreams(known, request.words.restore));
   const outcome = await new Recovery(request, options, { places, log, backups, shared }).run();
   await dropFetched(usual.fetched, await readLedgerFile(request.ledger));
   return outcome;
+}
+
+/** Deletes the copies of a repository's streams that earlier releases made, once no pending restore needs them. Never throws. */
+async function dropFetched(directory: string, ledger: Ledger | undefined): Promise<void> {
+  if (ledger?.streams.some(({ owed }) => owed?.backup.startsWith(resolve(directory)))) return;
+  await rm(directory, { recursive: true, force: true }).catch(() => {});
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { after, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { stepOf } from "../../../test/support/check-plan.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import {
@@ -21,8 +21,6 @@ import { noteBegun } from "../plan/note-done.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
 import { viewOf } from "../plan/view.ts";
 import { emptyLedger } from "../state/ledger.ts";
-import { withEarlierBackups } from "./earlier-backups.ts";
-import { dropFetched } from "./fetch-backup.ts";
 import { findBackups } from "./find-backups.ts";
 import { planWithDoubts } from "./plan-recovery.ts";
 import { RecoveryBackups } from "./recovery-backups.ts";
@@ -31,19 +29,20 @@ import { selectForCluster } from "./usable-backups.ts";
 // 2.9 does not name the account, so its backups fit the sketched cluster.
 const story = await RepositoryStory.start("2.9");
 const { server, repository } = story;
-const fetched = server.path("fetched");
 await createStream(server.nc, { name: "ONE", subjects: ["ONE.>"] });
 await story.publish("ONE", 20);
 await story.backUp();
 await backupStream(server.session, { stream: "ONE", directory: server.path("one"), tool: "test" });
 await server.session.api.deleteStream("ONE");
+// Creation times within a second count as the same.
+await sleep(1_100);
 await createStream(server.nc, { name: "ONE", subjects: ["ONE.>"] });
 await story.backUp();
 
 /** The removal of the server of ONE, as it is planned once the backups were read. */
 async function removal() {
   const gone = { servers: withSpare, ...n3Gone, streams: [unanswered("ONE")] };
-  const available = new RecoveryBackups(await findBackups([], repository), new Set(), fetched);
+  const available = new RecoveryBackups(await findBackups([], repository), new Set());
   const situation = async () => ({
     ...gone,
     backups: await available.backups(sketchRequest(gone).clusterState.later, {}),
@@ -51,21 +50,19 @@ async function removal() {
   const first = await situation();
   const request = sketchRequest(first);
   const { damaged } = await available.secure(stepOf(first, "peer-remove:n3"), planCluster(request), request, {});
-  return { damaged, step: stepOf(await situation(), "peer-remove:n3") };
+  return { available, damaged, step: stepOf(await situation(), "peer-remove:n3") };
 }
 
 describe("the backups of a recovery", () => {
   after(() => story[Symbol.asyncDispose]());
   const emptied = { servers: three, streams: [replicated("ONE", ["+n1"], "n1", { lastSeq: 0 })] };
 
-  it("CA-16: are copied from a repository before a removal, and stay until they are restored", async () => {
-    const ledger = noteBegun(emptyLedger, (await removal()).step, now);
-    await dropFetched(fetched, ledger);
-    const { backups } = await withEarlierBackups({ backups: [], refused: [] }, ledger, server.path("none"));
-    const { account, messages, path, takenAt } = backups[0]?.backup ?? assert.fail();
-    assert.deepEqual([account, messages, takenAt], ["APP", 20, ledger.streams[0]?.owed?.takenAt]);
-    await dropFetched(fetched, emptyLedger);
-    assert.equal(existsSync(path), false);
+  it("CA-16: are read before a removal, and the next run finds them in the repository again", async () => {
+    const { damaged, step } = await removal();
+    const pending = noteBegun(emptyLedger, step, now).streams[0]?.owed ?? assert.fail("no restore is pending");
+    const { available } = await removal();
+    const [source = assert.fail()] = await available.sourcesAt(pending.backup, "ONE");
+    assert.deepEqual([damaged, (await source.describe()).facts.messages], [[], 20]);
   });
 
   it("CA-16: are reported before a removal if the repository has lost their messages", async () => {
@@ -100,7 +97,7 @@ describe("the backups of a recovery", () => {
   });
 
   it("show a loss even if they cannot be restored", async () => {
-    const available = new RecoveryBackups(await findBackups([server.path("one")]), new Set(), fetched);
+    const available = new RecoveryBackups(await findBackups([server.path("one")]), new Set());
     assert.equal(available.missedWithoutBackup(viewOf(sketchRequest(emptied)))[0]?.key, "APP/ONE");
   });
 

@@ -1,5 +1,10 @@
+import { readBackup } from "../../archive/read-backup.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
 import { shellCommand } from "../../shell-command.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
+import { directorySources } from "../../source/directory-source.ts";
+import { drain, readEdited } from "../../source/read-edited.ts";
+import { RepositorySource } from "../../source/repository-source.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import { lessThanBackups } from "../plan/less-than-backup.ts";
 import type { MissingStream } from "../plan/missing-streams.ts";
@@ -7,7 +12,6 @@ import type { PlanRequest, UsableBackup } from "../plan/plan-request.ts";
 import { type View, viewOf } from "../plan/view.ts";
 import type { Probe } from "../state/cluster-state.ts";
 import { type DamagedBackup, damagedBackups, reliedOn } from "./damaged-backups.ts";
-import { fetchBackup } from "./fetch-backup.ts";
 import { type FoundBackups, savedStreams } from "./find-backups.ts";
 import type { RepositoryBackup } from "./find-in-repository.ts";
 import { needsConfirmation } from "./next-step.ts";
@@ -26,16 +30,13 @@ export class RecoveryBackups {
   readonly #made: UsableBackup[] = [];
   /** Backups whose archives were read in full. */
   readonly #read = new Set<UsableBackup>();
-  /** Backups that are damaged, or whose copies took their place. */
+  /** Backups that are damaged. */
   readonly #dropped = new Set<UsableBackup>();
 
   readonly #needed: ReadonlySet<string>;
-  /** The directory for copies from a repository. */
-  readonly #fetched: string;
 
   /** `needed`: names of streams whose backups are needed although the streams look healthy. */
-  constructor(found: FoundBackups, needed: ReadonlySet<string>, fetched: string) {
-    this.#fetched = fetched;
+  constructor(found: FoundBackups, needed: ReadonlySet<string>) {
     this.#found = found;
     this.#needed = needed;
   }
@@ -54,8 +55,8 @@ export class RecoveryBackups {
   }
 
   /**
-   * Reads each backup that a plan relies on, before a step that cannot be undone. Backups in a repository are copied to
-   * the disk, also before a restore. Damaged ones are dropped. `changed`: a new plan is needed. Throws CANCELLED.
+   * Reads each backup that a plan relies on, before a step that cannot be undone. Backups in a repository are
+   * read also before a restore. Damaged ones are dropped. `changed`: a new plan is needed. Throws CANCELLED.
    */
   async secure(
     step: PlanStep,
@@ -70,10 +71,10 @@ export class RecoveryBackups {
     for (const one of remote) {
       const { backup } = one;
       unread.delete(backup);
-      this.#dropped.add(backup);
       options.onEvent?.({ kind: "progress", step, text: `reading ${backup.path}`, seconds: 0 });
       try {
-        await this.#fetch(one, planned.clusterState.later, options.signal);
+        await verifyInRepository(one, planned.clusterState.later, options.signal);
+        this.#read.add(backup);
       } catch (error) {
         options.signal?.throwIfAborted();
         damaged.push({ backup, error: asRelightError(error) });
@@ -94,12 +95,11 @@ export class RecoveryBackups {
     };
   }
 
-  async #fetch(remote: RepositoryBackup, probe: Probe, signal: AbortSignal | undefined): Promise<void> {
-    const copy = await fetchBackup(remote, this.#fetched, signal);
-    const [refusal] = selectForCluster({ backups: [copy], refused: [] }, probe).refused;
-    if (refusal !== undefined) throw new RelightError("RESTORE_REFUSED", refusal);
-    this.#made.push(copy.backup);
-    this.#read.add(copy.backup);
+  /** The sources of a stream at the path of a plan's step. Throws what reading a directory throws. */
+  async sourcesAt(path: string, stream: string): Promise<BackupSource[]> {
+    const remote = this.#found.inRepository?.find(({ backup }) => backup.path === path && backup.stream === stream);
+    if (remote) return [new RepositorySource(remote.repository, { entry: remote.entry })];
+    return directorySources((await readBackup(path)).filter((one) => one.stream === stream));
   }
 
   /** Streams that hold less than a backup that cannot be restored. Such a backup still shows that something is lost. */
@@ -120,4 +120,29 @@ export class RecoveryBackups {
   get streams(): readonly string[] {
     return savedStreams(this.#found);
   }
+}
+
+/** Reads all messages, and keeps none. Throws the repository's read errors, and RESTORE_REFUSED. */
+async function verifyInRepository(
+  { repository, entry, backup }: RepositoryBackup,
+  probe: Probe,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const source = new RepositorySource(repository, { entry });
+  const { config, facts } = await source.describe();
+  const stored = {
+    stream: backup.stream,
+    path: backup.path,
+    archive: "",
+    archiveBytes: 0,
+    container: "s2",
+    config,
+    manifest: undefined,
+  } as const;
+  const [refusal] = selectForCluster(
+    { backups: [{ backup, cluster: null, stored, facts }], refused: [] },
+    probe,
+  ).refused;
+  if (refusal !== undefined) throw new RelightError("RESTORE_REFUSED", refusal);
+  await drain(readEdited(source, { format: "v2", config, signal, begin: () => () => {} }));
 }

@@ -255,6 +255,7 @@ export class Recovery {
       options: this.#options,
       planned,
       observer: this.#observer,
+      sourcesAt: (path, stream) => this.#backups.sourcesAt(path, stream),
       log: this.#log,
       newBackups: this.#places.newBackups,
       shared: this.#shared,

@@ -9,6 +9,7 @@ import { testedVersions } from "../../../test/support/tested-versions.ts";
 import { readBackup } from "../../archive/read-backup.ts";
 import { isRelightError } from "../../errors.ts";
 import { restoreStreams } from "../../restore/restore-streams.ts";
+import { directorySources } from "../../source/directory-source.ts";
 import { salvageStream } from "./salvage-stream.ts";
 
 const tool = "relight test";
@@ -50,7 +51,11 @@ for (const version of testedVersions(["2.9", "2.15"], "2.10")) {
 
       await story.session.api.deleteStream("S");
       const stored = await readBackup(directory);
-      const [result] = await restoreStreams(story.session, { stored, wishes: { ifExists: "fail" }, tool });
+      const [result] = await restoreStreams(story.session, {
+        sources: directorySources(stored),
+        ifExists: "fail",
+        tool,
+      });
       assert.equal(result?.status, "restored", JSON.stringify(result));
       assertSameStream(original, await readStream(story.nc, "S"));
     });

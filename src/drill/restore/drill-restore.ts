@@ -1,5 +1,4 @@
 import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { isRelightError, RelightError } from "../../errors.ts";
 import { resolveConnectionSettings } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { openSettingsSession } from "../../jetstream/connection/settings-session.ts";
@@ -94,8 +93,6 @@ async function runDrill(repository: Repository, options: RestoreDrillOptions): P
     await inAccount(account, async (session) => {
       const before = restored.length;
       await restoreBatch(repository, session, batch, {
-        // Where the server's guard removes it, even if this process is killed.
-        directory: join(server.directory, "copies"),
         restored: origins.get(account) ?? new Map(),
         ...{ tool, signal, liftMaxAge },
         onRestored: (one) => {

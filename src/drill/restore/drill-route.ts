@@ -1,8 +1,8 @@
+import { factsOfState } from "../../formats/directory/archive-facts.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import type { KeyedHash } from "../../repository/keyed-hash.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
 import { unlimitedAccount } from "../../restore/plan/account-limits.ts";
-import { factsOfState } from "../../restore/plan/foresee-facts.ts";
 import { messageRoute } from "../../restore/plan/plan-by-message.ts";
 import { messageOutliner, type Outliner, segmentOutliner } from "../outliner.ts";
 

@@ -20,7 +20,7 @@ export class MessageAges {
 
   constructor(config: StreamConfig) {
     this.#config = config;
-    this.#soon = expiredBefore(config, { ifExists: "fail" }) ?? 0n;
+    this.#soon = expiredBefore({ backup: { config }, options: { ifExists: "fail" } }) ?? 0n;
     this.#now = BigInt(Date.now()) * 1_000_000n - BigInt(config.max_age ?? 0);
   }
 

@@ -21,7 +21,7 @@ export interface DrillPlan {
   readonly newest: string | undefined;
 }
 
-/** The copies of a batch need disk space beside the server's own. */
+/** Streams in memory are compared and deleted after each batch. */
 const batchBytes = 256 * 1024 * 1024;
 const batchStreams = 200;
 
@@ -32,7 +32,7 @@ export async function planDrill(repository: Repository, states: readonly StreamS
   const versions = streams.flatMap(({ record }) => parseServerVersion(record.serverVersion) ?? []);
   const batches = planBatches(streams);
   // The server keeps what it receives in a file before it builds the stream.
-  const passing = Math.max(0, ...batches.map(bytesOf)) * 2;
+  const passing = streams.reduce((most, { record }) => Math.max(most, record.state.bytes), 0);
   return { batches, bytes: bytesOf(streams) + passing, newest: versions.reduce(newer, versions[0])?.text };
 }
 

@@ -1,13 +1,10 @@
-import { mkdir, rm } from "node:fs/promises";
-import { join } from "node:path";
-import { readBackup, type StoredStream } from "../../archive/read-backup.ts";
-import { asRelightError, isRelightError, type RelightError } from "../../errors.ts";
+import { asRelightError, type RelightError } from "../../errors.ts";
 import type { Outline } from "../../formats/compare-outlines.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { restoreStreams, type StreamRestoreResult } from "../../restore/restore-streams.ts";
-import { exportStream } from "../../source/export-stream.ts";
-import { fileNameOf } from "../../system/files/file-name-of.ts";
+import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
+import { RepositorySource } from "../../source/repository-source.ts";
 import { drillRoute, type MessageRoute, outlinerFor } from "./drill-route.ts";
 import { MessageAges } from "./message-ages.ts";
 import type { PlannedStream } from "./plan-drill.ts";
@@ -30,8 +27,6 @@ export interface RestoredStream {
 }
 
 export interface RestoreBatchOptions {
-  /** For the copies of the streams. */
-  readonly directory: string;
   /** Shared by all batches of an account: see `restoreStreams`. */
   readonly restored: Map<string, number>;
   readonly liftMaxAge: boolean;
@@ -48,89 +43,71 @@ export async function restoreBatch(
   repository: Repository,
   session: Session,
   batch: readonly PlannedStream[],
-  { directory, restored, liftMaxAge, tool, signal, onRestored }: RestoreBatchOptions,
+  { restored, liftMaxAge, tool, signal, onRestored }: RestoreBatchOptions,
 ): Promise<void> {
-  const exported = new Map<string, Omit<RestoredStream, "error">>();
-  const stored: StoredStream[] = [];
-  const bytes = batch.reduce((sum, { record }) => sum + record.state.bytes, 0);
-  await mkdir(directory);
-  try {
-    for (const planned of batch) {
-      signal.throwIfAborted();
-      const { stream } = planned.record;
-      const path = join(directory, fileNameOf(stream));
-      const route = drillRoute(planned.record, session.api.serverVersion);
-      const outliner = outlinerFor(route, repository.hash);
-      // Messages that are published again get a new time.
-      const ages = liftMaxAge || route === "by-message" ? undefined : new MessageAges(planned.record.config);
-      const start = performance.now();
-      const about = (warnings: readonly string[] = []): Omit<RestoredStream, "error"> => {
-        const { differences = [], notes = [] } = ages?.findings() ?? {};
-        return {
-          ...{ planned, route, differences, notes: [...warnings, ...notes], outline: outliner.finish() },
-          ...{ seconds: (performance.now() - start) / 1_000, mayDrop: 0 },
-        };
-      };
-      try {
-        const { warnings } = await exportStream(repository, planned.state, path, {
-          onMessages: (messages) => {
-            ages?.messages(messages);
-            outliner.messages(messages);
-          },
-        });
-        stored.push(...(await readBackup(path)).map(forDrill));
-        exported.set(stream, about(warnings));
-      } catch (error) {
-        if (!isRelightError(error)) throw error;
-        onRestored({ ...about(), error });
-      }
-    }
-    const begun = performance.now();
-    /** All archives are verified before the first one is sent. Each stream took its share of that time. */
-    let verifying: number | undefined;
-    await restoreStreams(session, {
-      ...{ stored, restored, tool, signal },
-      wishes: { ifExists: "fail", liftInactiveThreshold: true },
-      onResult: (result) => {
-        const about = exported.get(result.stream);
-        if (about === undefined) return;
-        if (result.status !== "restored") {
-          const error = "error" in result ? result.error : undefined;
-          onRestored({ ...about, error: asRelightError(error ?? "it was passed over") });
-          return;
-        }
-        const { messages, atLeast } = result.plan.expected;
-        const sending = result.done.seconds;
-        verifying ??= Math.max(0, (performance.now() - begun) / 1_000 - sending);
-        const share = about.planned.record.state.bytes / Math.max(1, bytes);
-        const notes = [...about.notes, ...notesOf(result, about.route)];
+  const findings = new Map<string, () => Omit<RestoredStream, "error" | "seconds" | "mayDrop">>();
+  const sources = batch.map((planned): BackupSource => {
+    const route = drillRoute(planned.record, session.api.serverVersion);
+    const source = new RepositorySource(repository, planned.state);
+    let outline: Outline | undefined;
+    let ages: MessageAges | undefined;
+    findings.set(source.stream, () => {
+      const { differences = [], notes = [] } = ages?.findings() ?? {};
+      return { planned, route, differences, notes, outline: outline ?? outlinerFor(route, repository.hash).finish() };
+    });
+    return {
+      ...{ stream: source.stream, location: source.location },
+      describe: async () => forDrill(await source.describe()),
+      consumers: () => source.consumers(),
+      close: () => source.close(),
+      async *read(take, options) {
+        if (outline) return yield* source.read(take, options);
+        const outliner = outlinerFor(route, repository.hash);
+        // Messages that are published again get a new time.
+        ages = liftMaxAge || route === "by-message" ? undefined : new MessageAges(planned.record.config);
+        const end = yield* source.read((messages) => {
+          ages?.messages(messages);
+          outliner.messages(messages);
+          take(messages);
+        }, options);
+        outline = outliner.finish();
+        return end;
+      },
+    };
+  });
+  let since = performance.now();
+  // One at a time, so that each stream has a time of its own.
+  await restoreStreams(session, {
+    ...{ sources, restored, tool, signal, parallel: 1, ifExists: "fail", liftInactiveThreshold: true },
+    onResult: (result) => {
+      const about = findings.get(result.stream)?.();
+      const seconds = (performance.now() - since) / 1_000;
+      since = performance.now();
+      if (about === undefined) return;
+      if (result.status !== "restored") {
         onRestored({
           ...about,
-          notes,
-          seconds: about.seconds + verifying * share + sending,
-          mayDrop: messages - atLeast,
+          seconds,
+          mayDrop: 0,
+          error: asRelightError("error" in result ? result.error : "it was passed over"),
         });
-      },
-    });
-  } finally {
-    await rm(directory, { recursive: true, force: true, maxRetries: 5 });
-  }
+        return;
+      }
+      const { messages, atLeast } = result.plan.expected;
+      const notes = [...about.notes, ...notesOf(result, about.route)];
+      onRestored({ ...about, notes, seconds, mayDrop: messages - atLeast });
+    },
+  });
+  signal.throwIfAborted();
 }
 
 function notesOf({ plan, done }: StreamRestoreResult & { readonly status: "restored" }, route: MessageRoute): string[] {
-  const told = route ? [...plan.warnings, ...done.outcome.notes] : [];
+  const told = route ? [...plan.warnings, ...done.outcome.notes] : done.doubts;
   return [...plan.changes.map((change) => `in the drill, ${change}`), ...told];
 }
 
 /** Removes the lifetimes of messages, and what needs a cluster. `restoreStreams` lifts the lifetimes of consumers. */
-function forDrill(stored: StoredStream): StoredStream {
-  const {
-    allow_msg_ttl: _ttl,
-    subject_delete_marker_ttl: _marker,
-    placement: _placement,
-    ...config
-  } = stored.config ?? {
-    name: stored.stream,
-  };
-  return { ...stored, config: { ...config, max_age: 0, num_replicas: 1 } };
+function forDrill(backup: BackupDescription): BackupDescription {
+  const { allow_msg_ttl: _ttl, subject_delete_marker_ttl: _marker, placement: _placement, ...config } = backup.config;
+  return { ...backup, config: { ...config, max_age: 0, num_replicas: 1 } };
 }

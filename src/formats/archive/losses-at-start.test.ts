@@ -44,9 +44,9 @@ describe("a block that is missing at the end of a v1 archive", () => {
   it("V1-79 makes nothing of the archive then, in one pass or in two", () => {
     const archive = packS2(tarOf(entries));
     const target = { format: "v2", config: { name: "S" }, created: "2026-01-02T03:04:05Z" } as const;
-    for (const foresee of [true, false]) {
+    for (const outline of [true, false]) {
       assert.throws(
-        () => editArchiveBytes(archive, { target, foresee, lastAtStart: 60 }),
+        () => editArchiveBytes(archive, { target, outline, lastAtStart: 60 }),
         (error) => isRelightError(error, "ARCHIVE_DAMAGED"),
       );
     }

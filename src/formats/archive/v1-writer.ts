@@ -8,7 +8,6 @@ import { tarPadding } from "../tar/tar-header.ts";
 import { tarEnd, tarFileHeader } from "../tar/tar-writer.ts";
 import type { ArchivedConsumer } from "./archive-report.ts";
 import type { EntryBatch } from "./archive-sink.ts";
-import { BlockMemory, type BlockTurns } from "./block-memory.ts";
 import { SourceProgress } from "./source-progress.ts";
 import { StoreIndex } from "./store-index.ts";
 
@@ -21,26 +20,25 @@ export interface V1WriterOptions {
    * False stores S2 blocks uncompressed, for links that are faster than compression. A function is called for each
    * block. Default true.
    */
-  readonly compress?: boolean | (() => boolean);
+  readonly compress?: boolean | (() => boolean) | undefined;
   /** Store the last sequence of an empty stream as nats-server 2.9 does, which cannot read it from a record. */
-  readonly emptyAsIn29?: boolean;
+  readonly emptyAsIn29?: boolean | undefined;
   /**
    * Add an `index.db`, so that servers from 2.10 on need not read all blocks before the stream is ready. It is left out
    * if it would be large or not exact: see {@link StoreIndex}. Default false.
    */
-  readonly index?: boolean;
+  readonly index?: boolean | undefined;
   /**
    * Store how far the stream has copied its sources: the origins that were restored with it, and their last sequences.
    * For servers from 2.15 on. See {@link SourceProgress}.
    */
   readonly restoredOrigins?: Readonly<Record<string, number>> | undefined;
-  /**
-   * Receives the archive in pieces. A piece is valid only during the call, or, with `inBlock`, as long as `turns` says.
-   */
-  readonly write: (piece: Uint8Array, inBlock?: boolean) => void;
-  /** Default: one block's memory, reused for all. */
-  readonly turns?: BlockTurns | undefined;
+  /** Receives the archive in pieces, each valid only during the call. */
+  readonly write: (piece: Uint8Array) => void;
 }
+
+/** Size at which a block ends, as in nats-server. */
+const blockBytes = 8 * 1024 * 1024;
 
 /** Gaps up to this size are filled inside a block. A larger gap starts a new block, where it costs nothing. */
 const maxFill = 1024;
@@ -57,7 +55,9 @@ export class V1Writer {
   readonly #kernels: Kernels;
   readonly #options: V1WriterOptions;
   readonly #s2: S2Encoder;
-  readonly #memory: BlockMemory;
+  /** The memory in which one block after another is built. */
+  #start: number;
+  #end: number;
   #at: number;
   #number = 1;
   #scratch: { readonly at: number; readonly bytes: number } | undefined;
@@ -76,8 +76,9 @@ export class V1Writer {
     this.#kernels = kernels;
     this.#options = options;
     this.#s2 = new S2Encoder(kernels, { compress: options.compress ?? true });
-    this.#memory = new BlockMemory(kernels, options.turns);
-    this.#at = this.#memory.start;
+    this.#start = kernels.allocate(blockBytes);
+    this.#end = this.#start + blockBytes;
+    this.#at = this.#start;
     const { config, created } = options;
     if (options.index && isIndexable(config)) this.#index = new StoreIndex(kernels);
     if (options.restoredOrigins) this.#sources = new SourceProgress(options.restoredOrigins);
@@ -94,7 +95,7 @@ export class V1Writer {
       this.#useKey();
       const built = this.#kernels.buildRecords(rows, row, count, {
         out: this.#at,
-        outEnd: this.#memory.end,
+        outEnd: this.#end,
         last: this.#last,
         maxFill,
       });
@@ -106,7 +107,7 @@ export class V1Writer {
         this.#lastTime = rows.timestamp[row - 1] as bigint;
       }
       if (built.stop === "end") continue;
-      if (this.#at > this.#memory.start) this.#endBlock();
+      if (this.#at > this.#start) this.#endBlock();
       else
         this.#makeRoomFor((rows.nameLength[row] ?? 0) + (rows.headerLength[row] ?? 0) + (rows.payloadLength[row] ?? 0));
     }
@@ -117,7 +118,7 @@ export class V1Writer {
    * end. A time before the last message's is ignored, as times never decrease in a block.
    */
   end(lastSequence: number, lastTime: bigint, consumers: readonly ArchivedConsumer[]): void {
-    const nothing = this.#number === 1 && this.#at === this.#memory.start;
+    const nothing = this.#number === 1 && this.#at === this.#start;
     if (nothing && lastSequence > 0 && this.#options.emptyAsIn29) {
       this.#file("msgs/1.idx", emptyBlockIndex(lastSequence));
       this.#file("msgs/1.blk", new Uint8Array(0));
@@ -125,7 +126,7 @@ export class V1Writer {
       this.#index?.giveUp();
       // Servers list every missing sequence of a block, so a large gap starts a new block.
       if (this.#last > 0 && lastSequence - this.#last > maxFill) this.#endBlock();
-      if (this.#at + 30 > this.#memory.end) this.#makeRoomFor(30);
+      if (this.#at + 30 > this.#end) this.#makeRoomFor(30);
       this.#useKey();
       this.#at = this.#kernels.buildSkipped(
         this.#at,
@@ -133,7 +134,7 @@ export class V1Writer {
         lastTime > this.#lastTime ? lastTime : this.#lastTime,
       );
     }
-    if (this.#at > this.#memory.start) this.#endBlock();
+    if (this.#at > this.#start) this.#endBlock();
     this.#writeIndex();
     const sources = this.#sources?.encode(lastSequence);
     if (sources) this.#file("sources.db", sources);
@@ -143,15 +144,14 @@ export class V1Writer {
   }
 
   #endBlock(): void {
-    const { start } = this.#memory;
+    const start = this.#start;
     const size = this.#at - start;
     this.#index?.blockEnd(this.#number, size);
     this.#lastChecksum = this.#kernels.view.getBigUint64(this.#at - 8, true);
     this.#push(tarFileHeader({ name: `msgs/${this.#number}.blk`, size }));
     this.#push(this.#kernels.bytes.subarray(start, this.#at));
     this.#push(new Uint8Array(tarPadding(size)));
-    this.#memory.advance();
-    this.#at = this.#memory.start;
+    this.#at = this.#start;
     this.#last = 0;
     this.#number++;
     this.#key = undefined;
@@ -164,9 +164,13 @@ export class V1Writer {
   }
 
   #makeRoomFor(bytes: number): void {
-    const used = this.#at - this.#memory.start;
-    this.#memory.enlarge(used, bytes);
-    this.#at = this.#memory.start + used;
+    const used = this.#at - this.#start;
+    // A single message can be larger than a normal block.
+    const capacity = this.#end - this.#start;
+    const wanted = Math.max(capacity + blockBytes, used + bytes + 1024);
+    this.#start = this.#kernels.enlarge(this.#start, capacity, wanted);
+    this.#end = this.#start + wanted;
+    this.#at = this.#start + used;
   }
 
   #consumer({ name, config, created, state }: ArchivedConsumer): void {

@@ -84,8 +84,6 @@ export function consumerFacts({ name, config, state }: ArchivedConsumer): Consum
 /** Extracts the facts from a report. Pure. */
 export function archiveFacts(report: ArchiveReport): ArchiveFacts {
   const consumers = report.consumers.map(consumerFacts);
-  const delivered = consumers.reduce((most, { state }) => Math.max(most, state?.delivered.stream_seq ?? 0), 0);
-  const pending = consumers.reduce((sum, consumer) => sum + (consumer.state?.pending ?? 0), 0);
   return {
     format: report.format,
     decodedBytes: report.decodedBytes,
@@ -103,8 +101,8 @@ export function archiveFacts(report: ArchiveReport): ArchiveFacts {
     bytes: report.live.bytes,
     indexMatches: report.indexMatches && report.index !== "idx",
     trailingZeros: report.problems.some((problem) => problem.code === "trailing-zeros"),
-    acknowledged: Math.max(0, report.live.ranges.countUpTo(delivered) - pending),
-    samples: sampleSequences(report),
+    acknowledged: mostAcknowledged(report.live.ranges, consumers),
+    samples: sampleSequences(report.live.ranges),
     consumers,
     inside: report.stream && {
       name: report.stream.name,
@@ -112,6 +110,57 @@ export function archiveFacts(report: ArchiveReport): ArchiveFacts {
       config: report.stream.config as { name: string; [key: string]: unknown },
     },
   };
+}
+
+/** What a stream's state says of it, as for a v2 archive. Pure. */
+export function factsOfState(
+  said: { readonly [key: string]: unknown },
+  consumers: readonly ConsumerFacts[] = [],
+): ArchiveFacts {
+  const count = (key: string): number => Number(said[key] ?? 0);
+  const time = (key: string): string | null => (typeof said[key] === "string" ? said[key] : null);
+  const last = count("last_seq");
+  return {
+    format: "v2",
+    decodedBytes: count("bytes"),
+    messages: count("messages"),
+    firstSequence: count("first_seq"),
+    lastSequence: last,
+    firstTime: time("first_ts"),
+    lastTime: time("last_ts"),
+    streamLastSequence: last,
+    largestGap: 0,
+    ttlMessages: 0,
+    resurrects: 0,
+    lastSequenceBefore210: last,
+    needsIndex: false,
+    indexMatches: true,
+    trailingZeros: false,
+    acknowledged: 0,
+    samples: [],
+    consumers,
+  };
+}
+
+/** The same for a stream whose sequences are known. Pure. */
+export function factsOfSequences(
+  live: SequenceRanges,
+  said: { readonly last_seq: number; readonly [key: string]: unknown },
+  consumers: readonly ConsumerFacts[],
+): ArchiveFacts {
+  return {
+    ...factsOfState({ ...said, messages: live.count, first_seq: live.first }, consumers),
+    lastSequence: live.last,
+    largestGap: largestGap(live, said.last_seq),
+    acknowledged: mostAcknowledged(live, consumers),
+    samples: sampleSequences(live),
+  };
+}
+
+function mostAcknowledged(live: SequenceRanges, consumers: readonly ConsumerFacts[]): number {
+  const delivered = consumers.reduce((most, { state }) => Math.max(most, state?.delivered.stream_seq ?? 0), 0);
+  const pending = consumers.reduce((sum, consumer) => sum + (consumer.state?.pending ?? 0), 0);
+  return Math.max(0, live.countUpTo(delivered) - pending);
 }
 
 function needsIndex(report: ArchiveReport): boolean {
@@ -126,7 +175,7 @@ function needsIndex(report: ArchiveReport): boolean {
 }
 
 /** See `ArchiveFacts`. */
-export function largestGap(live: SequenceRanges, lastSequence: number): number {
+function largestGap(live: SequenceRanges, lastSequence: number): number {
   let gap = 0;
   let before = 0;
   for (const [first, last] of live) {
@@ -139,12 +188,12 @@ export function largestGap(live: SequenceRanges, lastSequence: number): number {
 const sampleRuns = 6;
 
 /** Returns the first and last sequence of some runs of live messages, spread over the stream. */
-function sampleSequences({ live }: ArchiveReport): number[] {
-  if (live.messages === 0) return [];
-  const samples = new Set([live.firstSequence, live.lastSequence]);
-  const every = Math.max(1, Math.floor(live.ranges.runs / sampleRuns));
+function sampleSequences(live: SequenceRanges): number[] {
+  if (live.count === 0) return [];
+  const samples = new Set([live.first, live.last]);
+  const every = Math.max(1, Math.floor(live.runs / sampleRuns));
   let index = 0;
-  for (const [first, last] of live.ranges) {
+  for (const [first, last] of live) {
     if (index++ % every !== 0) continue;
     samples.add(first).add(last);
     samples.add(first + Math.floor((last - first) / 2));

@@ -47,15 +47,12 @@ export interface RunEdit {
   /** v1: see {@link withLimits}. */
   readonly known?: KnownMessages | undefined;
   readonly spec: EditSpec;
-  /** A v2 archive whose messages are appended to the source's: see {@link ArchiveEditor.append}. */
-  readonly append?: ReadArchive | undefined;
   readonly obfuscate?: Obfuscator | undefined;
   /** The stream's last sequence, if it is known to be higher than the archive says. */
   readonly lastSequence?: number | undefined;
   /** Or a function that returns it for the stream in a v1 archive. */
   readonly target: EditTarget | ((stream: StreamMeta | undefined) => EditTarget);
-  /** Or a function that returns it for the kernels of the last pass. */
-  readonly output: EditOutput | ((kernels: Kernels) => EditOutput);
+  readonly output: EditOutput;
   /** Returns kernels for one pass. The next pass may get the same ones after a reset. */
   readonly kernels: () => Kernels;
   /**
@@ -66,10 +63,10 @@ export interface RunEdit {
    * v1: returns the archive's {@link outlineArchive}, which replaces the first pass. Its index is checked at the end,
    * so use it only if the result can be thrown away.
    */
-  readonly foresee?: (() => ArchiveOutline | undefined) | undefined;
+  readonly outline?: (() => ArchiveOutline | undefined) | undefined;
 }
 
-/** The index of an archive did not match its records, so the result is useless. The edit works without `foresee`. */
+/** The index of an archive did not match its records, so the result is useless. The edit works without `outline`. */
 export class WrongForecast extends Error {}
 
 export interface EditRan extends Edited {
@@ -90,21 +87,20 @@ export function runEdit({
   atStart = stateAtStart(undefined),
   known,
   spec,
-  append,
   obfuscate,
   lastSequence,
   target,
   output,
   kernels,
   verifyAtTheEnd = false,
-  foresee,
+  outline,
 }: RunEdit): EditRan {
   const from = format ?? archiveFormat(read, kernels());
-  const foreseen = from === "v1" ? foresee?.() : undefined;
-  const found = from === "v1" && !foreseen ? inspect(read, kernels(), !verifyAtTheEnd) : undefined;
+  const outlined = from === "v1" ? outline?.() : undefined;
+  const found = from === "v1" && !outlined ? inspect(read, kernels(), !verifyAtTheEnd) : undefined;
   const inspected = found && withLimits(found, { read, kernels, known });
   if (inspected && !incomplete) refuseIncomplete(problemsSinceStart(inspected, atStart));
-  const told = foreseen ? sourceOfOutline(foreseen) : inspected ? sourceOfReport(inspected) : {};
+  const told = outlined ? sourceOfOutline(outlined) : inspected ? sourceOfReport(inspected) : {};
   const source = { ...told, lastSequence: Math.max(lastSequence ?? 0, told.lastSequence ?? 0) };
   let newest: ReturnType<NewestCounter["end"]> | undefined;
   if (spec.newest) {
@@ -118,15 +114,12 @@ export function runEdit({
     subjects: subjectRules?.length ? new SubjectMap(subjectRules) : undefined,
     obfuscate,
   };
-  const to = typeof target === "function" ? target(foreseen?.stream ?? inspected?.stream) : target;
-  const last = kernels();
-  const out = typeof output === "function" ? output(last) : output;
-  const evidence = foreseen ? new V1Evidence({}) : undefined;
-  const editor = new ArchiveEditor(edit, { ...source, newest, evidence }, to, { ...out, kernels: last });
+  const to = typeof target === "function" ? target(outlined?.stream ?? inspected?.stream) : target;
+  const evidence = outlined ? new V1Evidence({}) : undefined;
+  const editor = new ArchiveEditor(edit, { ...source, newest, evidence }, to, { ...output, kernels: kernels() });
   read((bytes) => editor.push(bytes), true);
-  if (append) editor.append(append);
   const edited = editor.end();
-  if (foreseen && evidence) judgeForecast(foreseen, evidence, incomplete, atStart);
+  if (outlined && evidence) judgeForecast(outlined, evidence, incomplete, atStart);
   return { ...edited, from, inspected };
 }
 

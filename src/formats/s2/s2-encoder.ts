@@ -51,8 +51,8 @@ export class S2Encoder {
     return collect((write) => this.pushTo(bytes, write));
   }
 
-  /** Adds bytes and passes the complete chunks to `write`. Pieces with `pushed` are views of the given bytes. */
-  pushTo(bytes: Uint8Array, write: (chunk: Uint8Array, pushed?: boolean) => void): void {
+  /** Adds bytes and passes the complete chunks to `write`. */
+  pushTo(bytes: Uint8Array, write: (chunk: Uint8Array) => void): void {
     if (!this.#compress && bytes.length >= ownChunkBytes && this.#isOurs(bytes)) {
       this.flushTo(write);
       this.#storeInPlace(bytes, write);
@@ -90,7 +90,7 @@ export class S2Encoder {
   }
 
   /** Stores bytes in the kernels' memory without copying: headers, and the bytes themselves between them. */
-  #storeInPlace(stored: Uint8Array, write: (piece: Uint8Array, pushed?: boolean) => void): void {
+  #storeInPlace(stored: Uint8Array, write: (piece: Uint8Array) => void): void {
     const { bytes, view } = this.#kernels;
     const head = this.#block - blockHeadBytes;
     for (let at = 0; at < stored.length; at += this.#blockSize) {
@@ -98,7 +98,7 @@ export class S2Encoder {
       view.setUint32(head, ChunkType.uncompressed | ((block.length + 4) << 8), true);
       view.setUint32(head + 4, maskCrc(this.#kernels.crc32c(block.byteOffset, block.length)), true);
       write(bytes.subarray(head, this.#block));
-      write(block, true);
+      write(block);
     }
   }
 

@@ -20,6 +20,12 @@ export function identifierChunk(): Uint8Array {
   return Uint8Array.of(ChunkType.identifier, 6, 0, 0, ...new TextEncoder().encode("S2sTwO"));
 }
 
+/** A chunk that every reader skips. */
+export const paddingChunk = (): Uint8Array => Uint8Array.of(0xfe, 1, 0, 0, 0);
+
+/** A chunk of a reserved type, at which every reader fails. */
+export const invalidChunk = (): Uint8Array => Uint8Array.of(0x7f, 1, 0, 0, 0);
+
 /** The largest decompressed block (klauspost/compress `maxBlockSize`). */
 export const maxBlockBytes = 4 * 1024 * 1024;
 

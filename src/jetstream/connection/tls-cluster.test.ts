@@ -10,12 +10,13 @@ import type { StreamBackupEvent } from "../../backup/stream/backup-events.ts";
 import { backupStream } from "../../backup/stream/backup-stream.ts";
 import { LocalCluster } from "../../drill/servers/local-cluster.ts";
 import { restoreStreams } from "../../restore/restore-streams.ts";
+import { directorySources } from "../../source/directory-source.ts";
 import { resolveConnectionSettings } from "./resolve-connection-settings.ts";
 import { openSettingsSession } from "./settings-session.ts";
 
 const pem = (name: string): string => fileURLToPath(new URL(`../../../testdata/tls/${name}.pem`, import.meta.url));
 
-const wishes = { ifExists: "side-by-side", as: "COPY", replicas: 1 } as const;
+const options = { ifExists: "side-by-side", as: "COPY", replicas: 1 } as const;
 
 for (const version of ["2.10", "2.15"]) {
   for (const [certificate, host] of [
@@ -50,7 +51,11 @@ for (const version of ["2.10", "2.15"]) {
         assert.ok(!first.running);
         assert.equal(manifest.content.messages, 1_000);
         const stored = await readBackup(directory);
-        const [restored] = await restoreStreams(session, { stored, wishes, tool: "test" });
+        const [restored] = await restoreStreams(session, {
+          sources: directorySources(stored),
+          ...options,
+          tool: "test",
+        });
         assert.equal(restored?.status, "restored", restored?.status === "failed" ? restored.error.message : "");
       });
     });

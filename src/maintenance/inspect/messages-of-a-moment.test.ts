@@ -11,6 +11,7 @@ import { findValue, objectContent, type WantedValue } from "../../archive/read/s
 import { readBackup } from "../../archive/read-backup.ts";
 import { isRelightError } from "../../errors.ts";
 import { exportStream } from "../../source/export-stream.ts";
+import { RepositorySource } from "../../source/repository-source.ts";
 import { selectStreams } from "../../source/select-streams.ts";
 import { streamSource } from "../../source/stream-source.ts";
 
@@ -53,7 +54,7 @@ describe("messages that are read from a repository", () => {
       for (const [index, moment] of ["latest", snapshot, between].entries()) {
         const state = await stateOf(story, "ORDERS", moment);
         const directory = story.server.path(`export-${index}`);
-        await exportStream(story.repository, state, directory);
+        await exportStream(new RepositorySource(story.repository, state), directory);
         const [stored] = await readBackup(directory);
         for (const select of selections) {
           const found = await flat(copiedMessages((await streamSource(story.repository, state)).read, { select }));

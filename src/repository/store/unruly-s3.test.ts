@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { eventually } from "../../../test/support/eventually.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { itIsAStore } from "../../../test/support/store-tests.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
@@ -79,8 +80,12 @@ describe("a store in an S3 bucket whose server is busy or slow, and loses or rep
         await forgetSnapshots(repository, { last: 1 });
         begin();
         await pruneRepository(repository, { graceMs: 0 });
-        const { deleted } = await pruneRepository(repository, { graceMs: 0 });
-        assert.ok(deleted.packs > 0, trouble);
+        // The store's time has whole seconds, and must have passed that of the first step.
+        const { deleted } = await eventually(async () => {
+          const pruned = await pruneRepository(repository, { graceMs: 0 });
+          assert.ok(pruned.deleted.packs > 0, trouble);
+          return pruned;
+        });
         assert.equal((await repository.packs()).length, packs - deleted.packs, trouble);
       }),
     );

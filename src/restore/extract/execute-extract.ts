@@ -1,15 +1,14 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { ConvertedArchive } from "../../archive/convert/converted-archive.ts";
 import { RelightError } from "../../errors.ts";
 import { ArchiveInspector, type ArchiveReport } from "../../formats/archive/archive-inspector.ts";
-import type { EditSpec } from "../../formats/edit/run-edit.ts";
-import type { KnownMessages } from "../../formats/edit/with-limits.ts";
 import { HighwayHash } from "../../formats/filestore/highway-hash.ts";
 import { checksumText, consumerKey } from "../../formats/filestore/highway-keys.ts";
 import { decodeConsumerMeta } from "../../formats/filestore/meta-inf.ts";
 import { serverJson } from "../../formats/json/server-json.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
+import { encodeArchive } from "../../source/encode-archive.ts";
 import { fileSystemError } from "../../system/files/staged-directory.ts";
 import { emptyAsIn29 } from "./empty-as-in-29.ts";
 import type { ExtractPlan } from "./extract-plan.ts";
@@ -20,12 +19,9 @@ import { StagedStream } from "./staged-stream.ts";
 import { inUseRefusals } from "./store-refusals.ts";
 import { unpackStoreFiles } from "./unpack-store-files.ts";
 
-export interface ExecuteExtract extends Pick<EditSpec, "addConsumers"> {
-  /** A verified snapshot. */
-  readonly archive: string;
-  readonly known?: KnownMessages | undefined;
-  /** It is the readable part of a damaged archive. */
-  readonly salvaged?: boolean | undefined;
+export interface ExecuteExtract {
+  /** It must be verified. */
+  readonly source: BackupSource;
   readonly version?: ServerVersion | undefined;
   readonly signal?: AbortSignal | undefined;
   /** Called with the number of bytes of the archive that are done. */
@@ -41,37 +37,20 @@ export interface ExecuteExtract extends Pick<EditSpec, "addConsumers"> {
  */
 export async function executeExtract(plan: ExtractPlan, options: ExecuteExtract): Promise<number> {
   await using staged = await StagedStream.create(plan.directory, plan.path, plan.owner);
-  const converted = ConvertedArchive.start(
-    {
-      path: options.archive,
-      spec: { subjectRules: plan.subjectRules, addConsumers: options.addConsumers },
-      config: plan.config,
-      created: plan.created,
-      lastSequence: plan.expected.streamLastSequence,
-      index: plan.index,
-      restoredOrigins: plan.restoredOrigins,
-      incomplete: options.salvaged ?? false,
-      known: options.known,
-      // It is decompressed again at once.
-      compress: false,
-    },
-    { inUse: 1 },
-  );
+  const { config, created, index, restoredOrigins, subjectRules } = plan;
+  const archive = encodeArchive(options.source, {
+    ...{ format: "v1", config, created, index, restoredOrigins, cut: { subjectRules } },
+    // It is decompressed again at once.
+    ...{ compress: false, signal: options.signal, onRead: options.onProgress },
+  });
   const inspector = new ArchiveInspector({ streamName: plan.stream });
   async function* pieces(): AsyncGenerator<Uint8Array> {
-    for await (const piece of converted.oneByOne()) {
-      options.signal?.throwIfAborted();
+    for await (const piece of archive) {
       inspector.push(piece);
-      options.onProgress?.(converted.sourceBytes);
       yield piece;
     }
   }
-  let bytes: number;
-  try {
-    bytes = await unpackStoreFiles(pieces(), staged.path);
-  } finally {
-    await converted.close();
-  }
+  const bytes = await unpackStoreFiles(pieces(), staged.path);
   const report = inspector.end();
   compareWithPlan(plan, report);
   try {

@@ -1,13 +1,13 @@
-import { knownMessages } from "../../archive/limited-report.ts";
 import { openArchive } from "../../archive/open-archive.ts";
 import { noConfiguration, proveArchive } from "../../archive/prove-archive.ts";
 import type { StoredStream } from "../../archive/read-backup.ts";
-import { unarchivedConsumers, withUnarchived } from "../../archive/unarchived-consumers.ts";
+import { withUnarchived } from "../../archive/unarchived-consumers.ts";
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { DirectorySource } from "../../source/directory-source.ts";
 import { executeExtract } from "./execute-extract.ts";
 import { globalAccount } from "./extract-checks.ts";
-import type { ExtractPlan, ExtractWishes } from "./extract-plan.ts";
+import type { ExtractPlan, ExtractPlanOptions } from "./extract-plan.ts";
 import { extractRefusal } from "./extract-refusal.ts";
 import { observeStore } from "./observe-store.ts";
 import { planExtract } from "./plan-extract.ts";
@@ -22,7 +22,7 @@ export interface ExtractEvent {
   readonly totalBytes: number;
 }
 
-export interface ExtractOptions extends ExtractWishes {
+export interface ExtractOptions extends ExtractPlanOptions {
   /** `store_dir` of a standalone nats-server that is stopped. */
   readonly storeDirectory: string;
   readonly dryRun?: boolean | undefined;
@@ -85,10 +85,7 @@ export async function extractArchive(given: StoredStream, options: ExtractOption
   if (plan.action === "refuse") throw extractRefusal(plan);
   if (options.dryRun) return report(plan, told, undefined);
   const bytes = await executeExtract(plan, {
-    archive: stored.archive,
-    salvaged: stored.salvaged,
-    known: knownMessages(stored),
-    addConsumers: unarchivedConsumers(stored.manifest),
+    source: new DirectorySource(stored),
     version: options.version,
     signal,
     onProgress: (done) =>

@@ -4,7 +4,7 @@ import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { checkAges, checkCopying, checkTtl, type PlanCheck } from "../plan/plan-checks.ts";
-import type { ExtractPlan, ExtractSource, ExtractWishes, Self, StorePicture } from "./extract-plan.ts";
+import type { ExtractPlan, ExtractPlanOptions, ExtractSource, Self, StorePicture } from "./extract-plan.ts";
 import { fieldsNewerThan29 } from "./extracted-config.ts";
 import { accountFault, streamNameFault } from "./safe-names.ts";
 import { storeRefusals } from "./store-refusals.ts";
@@ -27,7 +27,7 @@ const defaultDuplicateWindowNs = 120e9;
 export interface ExtractCase {
   readonly source: ExtractSource;
   readonly store: StorePicture;
-  readonly wishes: ExtractWishes;
+  readonly options: ExtractPlanOptions;
   readonly self: Self;
   readonly account: string;
   /** As the server would load it. */
@@ -88,19 +88,19 @@ const checkSubjects: Check = ({ config, store }) =>
     ];
   });
 
-const checkSourceFields: Check = ({ lostOfSources, wishes }) =>
+const checkSourceFields: Check = ({ lostOfSources, options }) =>
   lostOfSources.length === 0
     ? []
     : [
         {
           code: "source-fields",
-          text: `nats-server ${wishes.version?.text} does not know ${lostOfSources.join(", ")}: the stream would copy the wrong messages`,
+          text: `nats-server ${options.version?.text} does not know ${lostOfSources.join(", ")}: the stream would copy the wrong messages`,
           cure: "Restore through a server, with a configuration of your own (relight stream restore --config).",
         },
       ];
 
-const checkFirstStart: Check = ({ source, store, wishes }) =>
-  !wishes.version && !store.indexed && !store.encrypted && source.facts.decodedBytes > longToRead
+const checkFirstStart: Check = ({ source, store, options }) =>
+  !options.version && !store.indexed && !store.encrypted && source.facts.decodedBytes > longToRead
     ? ["the server reads all messages when it first starts; --for-server with its version avoids that from 2.10 on"]
     : [];
 
@@ -112,12 +112,12 @@ export const extractChecks: readonly Check[] = [
   checkSubjects,
   checkSourceFields,
   ({ source, config }) => checkAges(source.expired, source.facts.messages, config, "when the server starts"),
-  ({ source, config, wishes }) => versionNotes(source, config, wishes.version),
+  ({ source, config, options }) => versionNotes(source, config, options.version),
   checkFirstStart,
   ({ source, config }) => checkTtl(config.allow_msg_ttl ? source.facts.ttlMessages : 0),
   ({ source, config }) => contentNotes(source, config),
   ({ config }) => checkCopying(config, "the server starts"),
-  ({ config, wishes, restoredOrigins }) => sourceNotes(config, wishes, restoredOrigins),
+  ({ config, options, restoredOrigins }) => sourceNotes(config, options, restoredOrigins),
   ({ store, account }) => storeNotes(store, account),
 ];
 
@@ -151,14 +151,18 @@ function versionNotes({ facts }: ExtractSource, config: StreamConfig, version: S
 /**
  * Whether the server copies a source again if its creation time has changed. Without a version, assume that it does.
  */
-export const remembersOrigins = ({ version }: ExtractWishes): boolean =>
+export const remembersOrigins = ({ version }: ExtractPlanOptions): boolean =>
   version === undefined || versionRules(version).remembersOrigins;
 
 /** Notes about what the server will copy when it starts. */
-function sourceNotes(config: StreamConfig, wishes: ExtractWishes, together: ExtractPlan["restoredOrigins"]): string[] {
+function sourceNotes(
+  config: StreamConfig,
+  options: ExtractPlanOptions,
+  together: ExtractPlan["restoredOrigins"],
+): string[] {
   const sources = config.sources ?? [];
   const others = sources.filter(({ name }) => together?.[name] === undefined).map(({ name }) => name);
-  if (others.length === 0 || !remembersOrigins(wishes)) return [];
+  if (others.length === 0 || !remembersOrigins(options)) return [];
   return [
     `if the creation time of ${others.join(", ")} has changed, nats-server 2.15 copies everything again: extract the stream ` +
       "and its sources together, from the directory that has both backups",

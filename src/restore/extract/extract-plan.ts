@@ -6,7 +6,7 @@ import type { Refusal } from "../plan/restore-plan.ts";
 import type { StoreUsers } from "./find-store-users.ts";
 
 /** Options of the user. */
-export interface ExtractWishes {
+export interface ExtractPlanOptions {
   /** The account for the stream, or its public key in operator mode. Default: `$G`. */
   readonly account?: string | undefined;
   /** The name of the stream. Default: its name in the archive. */

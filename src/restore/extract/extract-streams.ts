@@ -47,14 +47,14 @@ export async function extractStreams(
   const ordered = restoreOrder(
     planned.map((one) => ({ ...one, config: one.stored.config ?? { name: one.report.stream } })),
   );
-  for (const { stored, report: foreseen } of ordered) {
+  for (const { stored, report: planned } of ordered) {
     if (options.signal?.aborted) break;
     try {
       const report = await extractArchive(stored, { ...options, together });
       settle({ stream: report.stream, status: report.status, report });
     } catch (error) {
-      together.delete(foreseen.stream);
-      failed(foreseen.stream, error);
+      together.delete(planned.stream);
+      failed(planned.stream, error);
     }
   }
   if (options.signal?.aborted && !results.some((one) => one.status === "failed" && one.error.code === "CANCELLED")) {

@@ -3,7 +3,7 @@ import { SubjectMap, type SubjectRule } from "../../formats/subjects/subject-map
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { filterStreamConfig } from "../../jetstream/config-fields.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
-import type { ExtractSource, ExtractWishes } from "./extract-plan.ts";
+import type { ExtractPlanOptions, ExtractSource } from "./extract-plan.ts";
 
 /** A version that knows all fields. */
 const anyVersion: ServerVersion = { major: Number.MAX_SAFE_INTEGER, minor: 0, patch: 0, text: "any" };
@@ -24,7 +24,7 @@ export interface ExtractedConfig {
  */
 export function extractedConfig(
   { config: given, facts }: Pick<ExtractSource, "config" | "facts">,
-  { name, version, liftMaxAge }: ExtractWishes,
+  { name, version, liftMaxAge }: ExtractPlanOptions,
 ): ExtractedConfig {
   const changes: string[] = [];
   const filtered = filterStreamConfig(given, version ?? anyVersion);

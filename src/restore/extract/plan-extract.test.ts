@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
-import type { ExtractPlan, ExtractSource, ExtractWishes, Self, StorePicture } from "./extract-plan.ts";
+import type { ExtractPlan, ExtractPlanOptions, ExtractSource, Self, StorePicture } from "./extract-plan.ts";
 import { planExtract } from "./plan-extract.ts";
 
 const facts: ArchiveFacts = {
@@ -49,7 +49,7 @@ function plan(change: {
   readonly facts?: Partial<ArchiveFacts>;
   readonly config?: Readonly<Record<string, unknown>>;
   readonly store?: Partial<StorePicture>;
-  readonly wishes?: ExtractWishes;
+  readonly options?: ExtractPlanOptions;
   readonly self?: Self;
 }): ExtractPlan {
   return planExtract(
@@ -62,7 +62,7 @@ function plan(change: {
       ...change.source,
     },
     { ...store, ...change.store },
-    change.wishes ?? {},
+    change.options ?? {},
     change.self ?? { uid: 1000 },
   );
 }
@@ -84,7 +84,7 @@ describe("the plan of an extraction", () => {
       streamLastSequence: 110,
       consumers: [],
     });
-    const other = plan({ wishes: { account: "APP", name: "COPY" } });
+    const other = plan({ options: { account: "APP", name: "COPY" } });
     assert.equal(other.path, "/data/jetstream/APP/streams/COPY");
     assert.equal(other.config.name, "COPY");
     assert.deepEqual(other.changes, ['name is "COPY" instead of "ORDERS"']);
@@ -100,7 +100,7 @@ describe("the plan of an extraction", () => {
         metadata: { "_nats.req.level": "4", "_nats.ver": "2.14.6", team: "a" },
         allow_batched: true,
       },
-      wishes: { version: version("2.12.8") },
+      options: { version: version("2.12.8") },
     });
     assert.deepEqual(is, { ...config, num_replicas: 1, storage: "file", metadata: { team: "a" } });
     assert.deepEqual(changes, [
@@ -129,7 +129,7 @@ describe("the plan of an extraction", () => {
       { name: "b", config: { filter_subjects: ["x", "y"] } },
     ];
     assert.deepEqual(plan({ facts: { consumers } }).changes, ['consumer "a": num_replicas is 1 instead of 3']);
-    assert.deepEqual(plan({ facts: { consumers }, wishes: { version: version("2.9.25") } }).changes, [
+    assert.deepEqual(plan({ facts: { consumers }, options: { version: version("2.9.25") } }).changes, [
       'consumer "a": num_replicas is 1 instead of 3',
       'consumer "b": filter_subjects is left out: nats-server 2.9.25 does not know it, so it delivers messages of every subject',
     ]);
@@ -170,16 +170,16 @@ describe("the plan of an extraction", () => {
 
   it("refuses unsafe names, and names that are taken", () => {
     for (const name of ["", "a.b", "a b", "..", "a/b", "a\\b", "a*", "a>", "a\0b", "a".repeat(256)]) {
-      assert.deepEqual(codes({ wishes: { name } }), ["name"], name);
+      assert.deepEqual(codes({ options: { name } }), ["name"], name);
     }
     for (const account of ["", "..", ".", "a/b", "../$G", "$SYS", "a\nb"]) {
-      assert.deepEqual(codes({ wishes: { account } }), ["account"], account);
+      assert.deepEqual(codes({ options: { account } }), ["account"], account);
     }
-    assert.deepEqual(codes({ wishes: { name: "Ünïcode-1_x", account: "my.account" } }), []);
+    assert.deepEqual(codes({ options: { name: "Ünïcode-1_x", account: "my.account" } }), []);
     const taken = { streams: [{ name: "ORDERS", subjects: ["orders.>"] }] };
     assert.deepEqual(codes({ store: taken }), ["exists"]);
     // Another name is not enough, because the subjects overlap too.
-    assert.deepEqual(codes({ store: taken, wishes: { name: "COPY" } }), ["subjects"]);
+    assert.deepEqual(codes({ store: taken, options: { name: "COPY" } }), ["subjects"]);
   });
 
   it("refuses overlapping subjects, because the server would load only one of the two streams", () => {
@@ -202,13 +202,13 @@ describe("the plan of an extraction", () => {
     const aged = { config: { max_age: 1e9 }, source: { expired: 100, config: { ...config, max_age: 1e9 } } };
     assert.deepEqual(codes(aged), ["max-age"]);
     assert.match(plan({ ...aged, source: { ...aged.source, expired: 40 } }).notes.join(), /40 of 100 .*--lift-max-age/);
-    const lifted = plan({ ...aged, source: { ...aged.source, expired: 0 }, wishes: { liftMaxAge: true } });
+    const lifted = plan({ ...aged, source: { ...aged.source, expired: 0 }, options: { liftMaxAge: true } });
     assert.deepEqual([lifted.action, lifted.config.max_age, lifted.changes], ["extract", 0, ["max_age is lifted"]]);
   });
 
   it("writes an index if the server reads it, but not into an encrypted store", () => {
-    assert.equal(plan({ wishes: { version: version("2.10.0") } }).index, true);
-    assert.equal(plan({ wishes: { version: version("2.9.25") }, store: { indexed: true } }).index, false);
+    assert.equal(plan({ options: { version: version("2.10.0") } }).index, true);
+    assert.equal(plan({ options: { version: version("2.9.25") }, store: { indexed: true } }).index, false);
     assert.deepEqual([plan({}).index, plan({ store: { indexed: true } }).index], [false, true]);
     assert.equal(plan({ store: { indexed: true, encrypted: true } }).index, false);
     const large = { decodedBytes: 1e9 };
@@ -221,19 +221,19 @@ describe("the plan of an extraction", () => {
     const inOperatorMode = { accounts: [key] };
     assert.deepEqual(codes({ store: inOperatorMode }), ["account"]);
     assert.match(plan({ store: inOperatorMode }).refusals[0]?.cure ?? "", new RegExp(`--account ${key}`));
-    assert.deepEqual(codes({ store: inOperatorMode, wishes: { account: key } }), []);
+    assert.deepEqual(codes({ store: inOperatorMode, options: { account: key } }), []);
     assert.deepEqual(codes({ store: { accounts: [key, "$G"] } }), [], "it was not always in operator mode");
     assert.match(plan({ store: { accounts: ["APP"] } }).notes.join(), /has no account "\$G" yet.* holds APP/);
   });
 
   it("warns if nats-server 2.9 does not find the last sequence of a stream", () => {
-    const wishes = { version: version("2.9.25") };
+    const options = { version: version("2.9.25") };
     const empty = { messages: 0, firstSequence: 0, lastSequence: 0, streamLastSequence: 999 };
-    assert.equal(plan({ facts: empty, wishes }).emptyAs29, true);
-    assert.equal(plan({ facts: empty, wishes: { version: version("2.10.0") } }).emptyAs29, false);
+    assert.equal(plan({ facts: empty, options }).emptyAs29, true);
+    assert.equal(plan({ facts: empty, options: { version: version("2.10.0") } }).emptyAs29, false);
     assert.match(plan({ facts: empty }).notes.join(), /continues after 999; for nats-server 2\.9, .*--for-server 2\.9/);
-    assert.match(plan({ facts: { streamLastSequence: 5000 }, wishes }).notes.join(), /2\.9 does not find it/);
-    assert.deepEqual(plan({ facts: { streamLastSequence: 1110 }, wishes }).notes, []);
+    assert.match(plan({ facts: { streamLastSequence: 5000 }, options }).notes.join(), /2\.9 does not find it/);
+    assert.deepEqual(plan({ facts: { streamLastSequence: 1110 }, options }).notes, []);
   });
 
   it("has notes about what the server will do when it starts", () => {

@@ -4,7 +4,7 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { runChecks } from "../plan/plan-checks.ts";
 import { extractChecks, globalAccount, remembersOrigins } from "./extract-checks.ts";
-import type { ExtractPlan, ExtractSource, ExtractWishes, Self, StorePicture } from "./extract-plan.ts";
+import type { ExtractPlan, ExtractPlanOptions, ExtractSource, Self, StorePicture } from "./extract-plan.ts";
 import { extractedConfig } from "./extracted-config.ts";
 import { settleConsumer } from "./settle-consumer.ts";
 import { jetStreamDirectory, streamsDirectory } from "./store-layout.ts";
@@ -13,13 +13,13 @@ import { jetStreamDirectory, streamsDirectory } from "./store-layout.ts";
 export function planExtract(
   source: ExtractSource,
   store: StorePicture,
-  wishes: ExtractWishes,
+  options: ExtractPlanOptions,
   self: Self,
 ): ExtractPlan {
   const { facts } = source;
-  const { version } = wishes;
-  const account = wishes.account ?? globalAccount;
-  const { config, subjectRules, changes, lostOfSources } = extractedConfig(source, wishes);
+  const { version } = options;
+  const account = options.account ?? globalAccount;
+  const { config, subjectRules, changes, lostOfSources } = extractedConfig(source, options);
   const stream = config.name;
   const rules = version && versionRules(version);
   const emptyAs29 = rules !== undefined && !rules.readsDeletes && facts.messages === 0;
@@ -33,9 +33,9 @@ export function planExtract(
       ...settleConsumer(consumer.config, version).changes.map((change) => `consumer "${consumer.name}": ${change}`),
     );
   }
-  const restoredOrigins = originsTogether(config, wishes);
+  const restoredOrigins = originsTogether(config, options);
   const found = runChecks(extractChecks, {
-    ...{ source, store, wishes, self, account, config, lostOfSources, restoredOrigins },
+    ...{ source, store, options, self, account, config, lostOfSources, restoredOrigins },
   });
   return {
     action: found.refusals.length > 0 ? "refuse" : "extract",
@@ -67,10 +67,10 @@ export function planExtract(
 }
 
 /** Last sequences of origins that are extracted in the same run: see formats/archive/source-progress.ts. */
-function originsTogether(config: StreamConfig, wishes: ExtractWishes): ExtractPlan["restoredOrigins"] {
-  if (!remembersOrigins(wishes)) return undefined;
+function originsTogether(config: StreamConfig, options: ExtractPlanOptions): ExtractPlan["restoredOrigins"] {
+  if (!remembersOrigins(options)) return undefined;
   const origins = (config.sources ?? []).flatMap(({ name, external }) => {
-    const last = external ? undefined : wishes.together?.get(name);
+    const last = external ? undefined : options.together?.get(name);
     return last === undefined ? [] : [[name, last] as const];
   });
   return origins.length > 0 ? Object.fromEntries(origins) : undefined;

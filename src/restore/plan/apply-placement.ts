@@ -1,21 +1,21 @@
 /** The placement that the user asked for. */
-export interface PlacementWishes {
+export interface PlacementOptions {
   readonly replicas?: number | undefined;
   readonly cluster?: string | undefined;
   readonly tags?: readonly string[] | undefined;
 }
 
 /** Applies the placement to `config`, and adds the differences to `changes`. */
-export function applyPlacement(config: Record<string, unknown>, wishes: PlacementWishes, changes: string[]): void {
-  if (wishes.replicas !== undefined && wishes.replicas !== config.num_replicas) {
-    changes.push(`num_replicas: ${config.num_replicas ?? 1} → ${wishes.replicas}`);
-    config.num_replicas = wishes.replicas;
+export function applyPlacement(config: Record<string, unknown>, options: PlacementOptions, changes: string[]): void {
+  if (options.replicas !== undefined && options.replicas !== config.num_replicas) {
+    changes.push(`num_replicas: ${config.num_replicas ?? 1} → ${options.replicas}`);
+    config.num_replicas = options.replicas;
   }
-  if (wishes.cluster === undefined && !wishes.tags?.length) return;
+  if (options.cluster === undefined && !options.tags?.length) return;
   config.placement = {
     ...((config.placement as object | null | undefined) ?? {}),
-    ...(wishes.cluster === undefined ? {} : { cluster: wishes.cluster }),
-    ...(wishes.tags?.length ? { tags: wishes.tags } : {}),
+    ...(options.cluster === undefined ? {} : { cluster: options.cluster }),
+    ...(options.tags?.length ? { tags: options.tags } : {}),
   };
   changes.push(`placement: ${JSON.stringify(config.placement)}`);
 }

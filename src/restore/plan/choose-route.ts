@@ -35,6 +35,7 @@ export function chooseRoute(
   config: StreamConfig,
   target: RestoreTarget,
   now = 0,
+  isStreamed = false,
 ): RestorePlan["route"] {
   const rules = versionRules(target.version);
   // Only a v1 archive can store the positions in the sources: see formats/archive/source-progress.ts.
@@ -59,6 +60,9 @@ export function chooseRoute(
   // But up to 2.15.1, a server rebuilds its duplicate window only from a v1 archive.
   const v1 =
     !target.clustered ||
+    // Only v1 can be sent while it is verified: a v2 archive that breaks off leaves half a stream. But a server needs
+    // room for it in addition to max_bytes.
+    (isStreamed && (config.max_bytes ?? -1) <= 0) ||
     saysProgress ||
     (!rules.restoresDuplicateWindow && duplicatesUntil(facts, config, now) !== undefined);
   const fits = config.storage !== "memory" && v1;

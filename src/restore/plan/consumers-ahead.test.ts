@@ -9,6 +9,7 @@ import { readBackup } from "../../archive/read-backup.ts";
 import { pendingAcks, redelivered } from "../../formats/filestore/consumer-state.ts";
 import { writeArchive } from "../../formats/write-archive.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
+import { directorySources } from "../../source/directory-source.ts";
 import { restoreStreams } from "../restore-streams.ts";
 import { restoreConfiguration } from "../update/restore-configuration.ts";
 
@@ -52,7 +53,12 @@ for (const version of ["2.15", "2.14"]) {
       await using story = await StoryServer.start(version);
       const stored = await readBackup(await forge(story.path("ahead")));
       for (const storage of ["memory", "file"] as const) {
-        const [result] = await restoreStreams(story.session, { stored, wishes: { ifExists: "fail", storage }, tool });
+        const [result] = await restoreStreams(story.session, {
+          sources: directorySources(stored),
+          ifExists: "fail",
+          storage,
+          tool,
+        });
         assert.equal(result?.status, "restored", JSON.stringify(result));
         const info = await story.session.api.request<ConsumerInfo>(`CONSUMER.INFO.${name}.quick`);
         assert.ok(info.delivered.stream_seq <= 10, JSON.stringify(info));
@@ -80,7 +86,7 @@ for (const version of ["2.15", "2.14"]) {
           data: undefined,
         },
       ];
-      const [result] = await restoreConfiguration(story.session, { streams, wishes: { ifExists: "fail" }, tool });
+      const [result] = await restoreConfiguration(story.session, { streams, ifExists: "fail", tool });
       assert.equal(result?.status, "created", JSON.stringify(result));
       assert.match(result.changes.join(), /consumer "late" created, starting at sequence 1 instead of 500/);
       await publishOne(story.nc, { subject: "configured.a" });

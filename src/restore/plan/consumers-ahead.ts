@@ -1,5 +1,4 @@
-import { archiveHead } from "../../archive/archive-head.ts";
-import { type ArchiveFacts, type ConsumerFacts, consumerFacts } from "../../formats/directory/archive-facts.ts";
+import type { ArchiveFacts, ConsumerFacts } from "../../formats/directory/archive-facts.ts";
 
 /**
  * Consumers whose position is after the end of their stream. They must not be sent to a server: see
@@ -30,11 +29,4 @@ export function withoutConsumersAhead(facts: ArchiveFacts): ArchiveFacts {
     return { ...consumer, state: { delivered: back(delivered), ack_floor: back(ack_floor), pending } };
   });
   return { ...facts, consumers };
-}
-
-/** Whether a v2 archive has such consumers. Servers do not write such archives, but other tools do. */
-export function v2HasConsumersAhead(path: string): boolean {
-  const { state, consumers } = archiveHead(path);
-  const streamLastSequence = state?.last_seq ?? 0;
-  return consumers.map(consumerFacts).some((consumer) => positionOf(consumer) > streamLastSequence);
 }

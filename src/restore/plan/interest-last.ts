@@ -1,15 +1,24 @@
 import { nuid } from "@nats-io/nats-core";
+import type { ConsumerFacts } from "../../formats/directory/archive-facts.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
-import { lateConsumers } from "./edited-copy.ts";
 import type { PreparedRestore } from "./prepare-restore.ts";
 import { replicasBehind } from "./replicas-behind.ts";
 import type { StreamRestoreEvent } from "./restore-events.ts";
 
 /** How long to wait for replicas before the retention changes. Offline servers are not waited for. */
-const patienceMs = 10 * 60_000;
+const timeoutMs = 10 * 60_000;
+
+/**
+ * Consumers that are created by request once the stream is there. They have no position, and a server refuses a v2
+ * archive with such a consumer. Source: nats-server server/stream_backup.go. Pure.
+ */
+export function lateConsumers({ plan, facts }: PreparedRestore): readonly ConsumerFacts[] {
+  if (plan.route !== "as-is" || plan.format !== "v2") return [];
+  return facts.consumers.filter(({ name, state }) => !state && plan.expected.consumers.includes(name));
+}
 
 /**
  * Returns the configuration to restore with. In a cluster, an interest stream has retention `limits` until {@link
@@ -46,7 +55,7 @@ export async function setInterestRetention(
   await replicasBehind(
     api,
     plan.stream,
-    { leftMs: patienceMs },
+    { leftMs: timeoutMs },
     {
       signal: options.signal,
       onWait: () => options.onEvent?.({ kind: "replicating", stream: plan.stream }),

@@ -6,7 +6,7 @@ import { filterStreamConfig } from "../../jetstream/config-fields.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { applyPlacement } from "./apply-placement.ts";
 import { adaptConfig } from "./config-faults.ts";
-import type { RestoreSource, RestoreTarget, RestoreWishes } from "./restore-plan.ts";
+import type { RestoreOptions, RestoreSource, RestoreTarget } from "./restore-plan.ts";
 
 /** A configuration, and facts about the messages of its stream. */
 interface ConfigSource extends Pick<RestoreSource, "config"> {
@@ -17,31 +17,31 @@ interface ConfigSource extends Pick<RestoreSource, "config"> {
 export function planConfig(
   source: ConfigSource,
   target: RestoreTarget,
-  wishes: RestoreWishes,
+  options: RestoreOptions,
   { changes, warnings }: { readonly changes: string[]; readonly warnings: string[] },
 ): StreamConfig {
   const rules = versionRules(target.version);
-  const filtered = filterStreamConfig(wishes.config ?? source.config, target.version);
+  const filtered = filterStreamConfig(options.config ?? source.config, target.version);
   const config: Record<string, unknown> = { ...filtered.config };
-  if (wishes.config) {
-    const fields = differingFields(comparedStream(source.config), comparedStream(wishes.config));
+  if (options.config) {
+    const fields = differingFields(comparedStream(source.config), comparedStream(options.config));
     if (fields.length > 0) changes.push(`from the given configuration: ${fields.join(", ")}`);
   }
   for (const field of filtered.dropped) {
     changes.push(`${field} is left out: nats-server ${target.version.text} does not know it`);
   }
-  applyPlacement(config, wishes, changes);
-  if (wishes.storage !== undefined && wishes.storage !== (config.storage ?? "file")) {
-    changes.push(`storage is ${wishes.storage}`);
-    config.storage = wishes.storage;
+  applyPlacement(config, options, changes);
+  if (options.storage !== undefined && options.storage !== (config.storage ?? "file")) {
+    changes.push(`storage is ${options.storage}`);
+    config.storage = options.storage;
   }
-  rename(config, target, wishes, { changes, warnings });
-  if (wishes.liftMaxAge && Number(config.max_age ?? 0) > 0) {
+  rename(config, target, options, { changes, warnings });
+  if (options.liftMaxAge && Number(config.max_age ?? 0) > 0) {
     changes.push("max_age is lifted");
     config.max_age = 0;
   }
   const limits = config.consumer_limits as { readonly inactive_threshold?: number } | undefined;
-  if (wishes.liftInactiveThreshold && limits?.inactive_threshold) {
+  if (options.liftInactiveThreshold && limits?.inactive_threshold) {
     const { inactive_threshold: limit, ...rest } = limits;
     changes.push(`consumer_limits.inactive_threshold, ${limit / 1e9} s, is lifted, as it applies to every consumer`);
     config.consumer_limits = rest;
@@ -67,11 +67,11 @@ export function planConfig(
 function rename(
   config: Record<string, unknown>,
   target: RestoreTarget,
-  wishes: RestoreWishes,
+  options: RestoreOptions,
   { changes, warnings }: { readonly changes: string[]; readonly warnings: string[] },
 ): void {
   const original = String(config.name);
-  const name = restoreName(original, target, wishes);
+  const name = restoreName(original, target, options);
   if (name === original) return;
   config.name = name;
   changes.push(`renamed from ${original} to ${name}`);
@@ -95,11 +95,11 @@ function rename(
 export function restoreName(
   original: string,
   { streams, missing }: Pick<RestoreTarget, "streams" | "missing">,
-  wishes: Pick<RestoreWishes, "as" | "ifExists">,
+  options: Pick<RestoreOptions, "as" | "ifExists">,
 ): string {
-  if (wishes.as !== undefined) return wishes.as;
+  if (options.as !== undefined) return options.as;
   const taken = (name: string): boolean => missing.includes(name) || streams.some((info) => info.config.name === name);
-  if (wishes.ifExists !== "side-by-side" || !taken(original)) return original;
+  if (options.ifExists !== "side-by-side" || !taken(original)) return original;
   for (let number = 1; ; number++) {
     const name = `${original}_restored${number === 1 ? "" : `_${number}`}`;
     if (!taken(name)) return name;

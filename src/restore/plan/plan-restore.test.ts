@@ -4,7 +4,7 @@ import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { AccountInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
 import { planRestore } from "./plan-restore.ts";
-import type { RestorePlan, RestoreSource, RestoreTarget, RestoreWishes } from "./restore-plan.ts";
+import type { RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
 
 const facts: ArchiveFacts = {
   format: "v1",
@@ -46,7 +46,7 @@ function plan(change: {
   readonly facts?: Partial<ArchiveFacts>;
   readonly config?: Partial<StreamConfig>;
   readonly target?: Partial<RestoreTarget>;
-  readonly wishes?: Partial<RestoreWishes>;
+  readonly options?: Partial<RestoreOptions>;
   readonly version?: string;
 }): RestorePlan {
   return planRestore(
@@ -65,7 +65,7 @@ function plan(change: {
       maxPayload: 1_048_576,
       ...change.target,
     },
-    { ifExists: "fail", ...change.wishes },
+    { ifExists: "fail", ...change.options },
   );
 }
 
@@ -103,9 +103,9 @@ describe("the plan of a restore", () => {
   it("follows --if-exists for an existing stream", () => {
     const streams = [stream("ORDERS", ["orders.>"])];
     assert.deepEqual(refused({ target: { streams } }), ["exists"]);
-    assert.equal(plan({ target: { streams }, wishes: { ifExists: "skip" } }).action, "skip");
-    assert.equal(plan({ target: { streams }, wishes: { ifExists: "replace" } }).action, "replace");
-    assert.deepEqual(refused({ target: { missing: ["ORDERS"] }, wishes: { ifExists: "replace" } }), ["offline"]);
+    assert.equal(plan({ target: { streams }, options: { ifExists: "skip" } }).action, "skip");
+    assert.equal(plan({ target: { streams }, options: { ifExists: "replace" } }).action, "replace");
+    assert.deepEqual(refused({ target: { missing: ["ORDERS"] }, options: { ifExists: "replace" } }), ["offline"]);
   });
 
   it("converts archives that the server would not read correctly, and refuses only if no archive can work", () => {
@@ -136,19 +136,19 @@ describe("the plan of a restore", () => {
 
   it("renames a stream without overlapping subjects, and finds a free name for side-by-side", () => {
     const original = stream("ORDERS", ["orders.>"]);
-    const renamed = plan({ wishes: { as: "CHECK" } });
+    const renamed = plan({ options: { as: "CHECK" } });
     assert.deepEqual([renamed.stream, renamed.config.subjects, renamed.action], ["CHECK", ["orders.>"], "create"]);
-    const beside = plan({ wishes: { as: "CHECK" }, target: { streams: [original] } });
+    const beside = plan({ options: { as: "CHECK" }, target: { streams: [original] } });
     assert.deepEqual([beside.stream, beside.config.subjects, beside.refusals], ["CHECK", undefined, []]);
     assert.match(beside.changes.join(), /subjects are left out because they overlap with those of "ORDERS"/);
     const taken = [original, stream("ORDERS_restored", ["other"])];
     assert.equal(
-      plan({ wishes: { ifExists: "side-by-side" }, target: { streams: taken } }).stream,
+      plan({ options: { ifExists: "side-by-side" }, target: { streams: taken } }).stream,
       "ORDERS_restored_2",
     );
-    assert.equal(plan({ wishes: { ifExists: "side-by-side" } }).stream, "ORDERS");
+    assert.equal(plan({ options: { ifExists: "side-by-side" } }).stream, "ORDERS");
     const both = { as: "ORDERS", ifExists: "side-by-side" } as const;
-    assert.deepEqual(refused({ wishes: both, target: { streams: [original] } }), ["exists"]);
+    assert.deepEqual(refused({ options: both, target: { streams: [original] } }), ["exists"]);
   });
 
   it("leaves out consumers with invalid names, and fields that this server does not know", () => {
@@ -177,7 +177,7 @@ describe("the plan of a restore", () => {
   it("refuses several replicas on a standalone server, unless --replicas 1 is set", () => {
     assert.deepEqual(refused({ config: { num_replicas: 3 } }), ["replicas"]);
     assert.deepEqual(refused({ config: { num_replicas: 3 }, target: { clustered: true } }), []);
-    const made = plan({ config: { num_replicas: 3 }, wishes: { replicas: 1 } });
+    const made = plan({ config: { num_replicas: 3 }, options: { replicas: 1 } });
     assert.equal(made.action, "create");
     assert.deepEqual(made.changes, ["num_replicas: 3 → 1"]);
   });
@@ -192,7 +192,7 @@ describe("the plan of a restore", () => {
     const used = { ...account, storage: 500_000, streams: 1, limits };
     assert.deepEqual(refused({ target: { account: used } }), ["account-storage", "account-streams"]);
     const streams = [stream("ORDERS", ["orders.>"])];
-    assert.deepEqual(refused({ target: { account: used, streams }, wishes: { ifExists: "replace" } }), []);
+    assert.deepEqual(refused({ target: { account: used, streams }, options: { ifExists: "replace" } }), []);
   });
 
   it("warns how many messages max_age would remove, and refuses if it would remove all", () => {
@@ -202,7 +202,7 @@ describe("the plan of a restore", () => {
     assert.equal(some.action, "create");
     assert.match(some.warnings.join(), /remove 40 of 100 messages/);
     assert.equal(some.expected.atLeast, 60);
-    const lifted = plan({ config: old, source: { expired: 0 }, wishes: { liftMaxAge: true } });
+    const lifted = plan({ config: old, source: { expired: 0 }, options: { liftMaxAge: true } });
     assert.equal(lifted.config.max_age, 0);
   });
 
@@ -248,7 +248,7 @@ describe("the plan of a restore", () => {
     );
     assert.match(on29.refusals[0]?.text ?? "", /sources\.subject_transforms/);
     assert.deepEqual(plan({ config: sourced, version: "2.10.26" }).refusals, []);
-    assert.deepEqual(plan({ wishes: { config }, config: sourced, version: "2.9.25" }).refusals, []);
+    assert.deepEqual(plan({ options: { config }, config: sourced, version: "2.9.25" }).refusals, []);
   });
 
   it("warns about consumers that would receive other messages, and sources that are copied again", () => {
@@ -281,6 +281,6 @@ describe("the plan of a restore", () => {
     assert.equal(plan({ facts: { ttlMessages: 5 } }).expected.atLeast, 95);
     assert.equal(plan({ config: { max_msgs: 10 } }).expected.atLeast, 10);
     const tighter = { ...config, max_bytes: 100 };
-    assert.equal(plan({ wishes: { config: tighter } }).expected.atLeast, 0);
+    assert.equal(plan({ options: { config: tighter } }).expected.atLeast, 0);
   });
 });

@@ -1,3 +1,4 @@
+import { factsOfState } from "../../formats/directory/archive-facts.ts";
 import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { filterStreamConfig } from "../../jetstream/config-fields.ts";
@@ -6,7 +7,6 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import { chooseRoute } from "./choose-route.ts";
 import { withRoomForConsumers } from "./consumer-fit.ts";
 import { consumerNames } from "./consumer-names.ts";
-import { factsOfState } from "./foresee-facts.ts";
 import { messagesAtLeast } from "./messages-at-least.ts";
 import { messageRoute } from "./plan-by-message.ts";
 import { runChecks } from "./plan-checks.ts";
@@ -15,7 +15,7 @@ import { planConsumers } from "./plan-consumers.ts";
 import { planLifetimes } from "./plan-lifetimes.ts";
 import { planPushCopies } from "./plan-push-copies.ts";
 import { restoreChecks } from "./restore-checks.ts";
-import type { RestorePlan, RestoreSource, RestoreTarget, RestoreWishes } from "./restore-plan.ts";
+import type { RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
 import { targetStreams } from "./target-streams.ts";
 import { wayBackRefusals } from "./way-back-refusals.ts";
 
@@ -23,11 +23,11 @@ import { wayBackRefusals } from "./way-back-refusals.ts";
  * Plans the restore of one stream, and finds every reason why it would fail or lose something. It replaces a stream
  * only if that could be put back. Pure.
  */
-export function planRestore(source: RestoreSource, target: RestoreTarget, wishes: RestoreWishes): RestorePlan {
-  const plan = planOneWay(source, target, wishes);
+export function planRestore(source: RestoreSource, target: RestoreTarget, options: RestoreOptions): RestorePlan {
+  const plan = planOneWay(source, target, options);
   const existing = targetStreams(target).byName.get(plan.stream);
   if (plan.action !== "replace" || existing === undefined) return plan;
-  const facts = { ...factsOfState({ ...existing.state }, []), decodedBytes: existing.state.bytes };
+  const facts = factsOfState({ ...existing.state });
   const { refusals } = planWayBack({ config: existing.config, facts, expired: 0 }, target);
   return refusals.length === 0 ? plan : { ...plan, action: "refuse", refusals };
 }
@@ -38,25 +38,25 @@ export function planWayBack(source: RestoreSource, target: RestoreTarget): Resto
   return { ...plan, refusals: wayBackRefusals(plan, target) };
 }
 
-function planOneWay(source: RestoreSource, target: RestoreTarget, wishes: RestoreWishes): RestorePlan {
+function planOneWay(source: RestoreSource, target: RestoreTarget, options: RestoreOptions): RestorePlan {
   const { facts, now = 0 } = source;
   const rules = versionRules(target.version);
   const changes: string[] = [];
   const adapted: string[] = [];
-  const wanted = planConfig(source, target, wishes, { changes, warnings: adapted });
+  const wanted = planConfig(source, target, options, { changes, warnings: adapted });
   const config = withRoomForConsumers(wanted, facts.consumers, target, changes);
   const stream = config.name;
   const existing = targetStreams(target).byName.get(stream);
 
   const oneByOne = messageRoute(facts, config, target);
-  const quickest = chooseRoute(facts, config, target, now);
+  const quickest = chooseRoute(facts, config, target, now, source.isStreamed);
   const consumers = planConsumers(facts, config, target, oneByOne === undefined && quickest === "as-v1");
   const restored = facts.consumers.filter(
     ({ name, config: own }) => !isOwnConsumer(own) && !consumers.leaveOut.some((left) => left.name === name),
   );
-  const lift = wishes.liftInactiveThreshold ?? false;
+  const lift = options.liftInactiveThreshold ?? false;
   const lifetimes = planLifetimes({ ...facts, consumers: restored }, stream, { lift, now });
-  const original = (wishes.config ?? source.config).name;
+  const original = (options.config ?? source.config).name;
   const besideOriginal = stream !== original && target.streams.some((info) => info.config.name === original);
   const copies = planPushCopies(besideOriginal ? restored : [], { original, copy: stream });
   changes.push(...lifetimes.changes, ...copies.changes);
@@ -73,18 +73,18 @@ function planOneWay(source: RestoreSource, target: RestoreTarget, wishes: Restor
 
   const exists = existing !== undefined || target.missing.includes(stream);
   // For side-by-side, the plan already has a free name. A name requested with --as may be taken.
-  const ifExists = wishes.ifExists === "side-by-side" ? "fail" : wishes.ifExists;
-  const wish = exists ? ifExists : "create";
+  const ifExists = options.ifExists === "side-by-side" ? "fail" : options.ifExists;
+  const outcome = exists ? ifExists : "create";
   const halfMade =
     existing && (restoreLeftover(existing.config) ?? target.halfMade?.find(({ name }) => name === stream));
   const found = runChecks(restoreChecks, {
-    ...{ source, target, wishes, rules, config, route, existing, halfMade, wish, now },
+    ...{ source, target, options, rules, config, route, existing, halfMade, outcome, now },
     consumers: [...consumers.warnings, ...lifetimes.warnings],
   });
   const { refusals } = found;
   return {
     stream,
-    action: wish === "skip" && !halfMade ? "skip" : wish === "fail" || refusals.length > 0 ? "refuse" : wish,
+    action: outcome === "skip" && !halfMade ? "skip" : outcome === "fail" || refusals.length > 0 ? "refuse" : outcome,
     config,
     format: facts.format,
     route,

@@ -1,53 +1,173 @@
-import { noConfiguration, type ProvenArchive, proveArchive } from "../../archive/prove-archive.ts";
-import type { StoredStream } from "../../archive/read-backup.ts";
-import { unarchivedConsumers, withUnarchived } from "../../archive/unarchived-consumers.ts";
-import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
+import { bucketRules, type EditPlan, planEdit } from "../../archive/edit/edit-plan.ts";
+import { RelightError } from "../../errors.ts";
+import { type ArchiveFacts, type ConsumerFacts, factsOfSequences } from "../../formats/directory/archive-facts.ts";
 import type { EditReport } from "../../formats/edit/archive-edit.ts";
+import { renameConsumerFilters } from "../../formats/edit/edit-consumers.ts";
+import type { EditedStream } from "../../formats/edit/stream-editor.ts";
+import { SubjectMap } from "../../formats/subjects/subject-map.ts";
 import { withFields } from "../../jetstream/adapt-consumer.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
 import { consumersAhead, withoutConsumersAhead } from "./consumers-ahead.ts";
-import { countAcknowledged } from "./count-acknowledged.ts";
-import type { EarlyTransfer } from "./early-transfer.ts";
-import type { RunningProof } from "./end-gate.ts";
-import { findUnpublishable } from "./find-unpublishable.ts";
-import { foreseeFacts } from "./foresee-facts.ts";
-import type { ForeseenRestore } from "./foreseen-restore.ts";
 import { setsMaxBytesLast } from "./max-bytes-last.ts";
+import { restoreName } from "./plan-config.ts";
 import { planRestore } from "./plan-restore.ts";
-import type { StreamRestoreEvent } from "./restore-events.ts";
-import type { RestorePlan, RestoreSource, RestoreTarget, RestoreWishes } from "./restore-plan.ts";
+import type { RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
 
-/** A planned restore whose archive is verified. Nothing has been changed yet. */
-export interface PreparedRestore extends ForeseenRestore {
-  /** The transfer that {@link PrepareOptions.begin} started. */
-  readonly early?: EarlyTransfer | undefined;
-  /** See {@link setsMaxBytesLast}. */
-  readonly isMaxBytesLast?: boolean | undefined;
+/** What a restore is planned from, besides the messages. */
+interface RestoreBasis {
+  readonly source: BackupSource;
+  readonly backup: BackupDescription;
+  readonly target: RestoreTarget;
+  readonly options: RestoreOptions;
+  /** Set if the stream gets other messages, subjects or consumer positions than the backup has. */
+  readonly edit: EditPlan | undefined;
 }
 
-export interface PrepareOptions {
-  /** Starts a transfer while the archive is being verified. The caller has to close it. */
-  readonly begin?: ((foreseen: ForeseenRestore, proof: RunningProof) => EarlyTransfer | undefined) | undefined;
-  readonly wishes: RestoreWishes;
-  /** How the archive already differs from the backup, as sentences. */
+/** What is known of the stream that is to be restored, after the edit. */
+export interface Content extends Pick<RestoreSource, "facts" | "expired" | "acknowledged" | "unpublishable"> {
+  /**
+   * `verified`: from reading all of the backup. `described`: from its description, which is enough for a plan.
+   * `rough`: the description does not show what the edit leaves.
+   */
+  readonly basis: "verified" | "described" | "rough";
   readonly changes?: readonly string[];
-  /** Consumers that are already set back in the archive. */
-  readonly setBack?: EditReport["setBack"] | undefined;
-  readonly signal?: AbortSignal | undefined;
-  readonly onEvent?: ((event: StreamRestoreEvent) => void) | undefined;
+  readonly warnings?: readonly string[];
+  readonly setBack?: EditReport["setBack"];
+  /** What a v2 archive begins with. */
+  readonly edited?: EditedStream | undefined;
+}
+
+/** A planned restore. Nothing has been changed yet. */
+export interface PreparedRestore extends RestoreBasis {
+  readonly content: Content;
+  /** The facts of the stream as it is sent, with the changed consumers. */
+  readonly facts: ArchiveFacts;
+  readonly plan: RestorePlan;
+  /** See {@link setsMaxBytesLast}. */
+  readonly isMaxBytesLast: boolean;
 }
 
 /** Messages get older during the restore. */
 const ageMarginNs = 60_000_000_000n;
 
 /** Messages that are older, in ns since 1970, would be removed by the server. Undefined: none. */
-export function expiredBefore(config: StreamConfig | undefined, wishes: RestoreWishes): bigint | undefined {
-  const maxAge = wishes.liftMaxAge ? 0 : Number(config?.max_age ?? 0);
+export function expiredBefore({
+  backup,
+  options,
+}: {
+  readonly backup: { readonly config: StreamConfig };
+  readonly options: RestoreOptions;
+}): bigint | undefined {
+  const maxAge = options.liftMaxAge ? 0 : Number((options.config ?? backup.config).max_age ?? 0);
   return maxAge > 0 ? BigInt(Date.now()) * 1_000_000n + ageMarginNs - BigInt(maxAge) : undefined;
 }
 
-/** The facts of the archive as it is sent, with the changed consumers. */
-function asSent(facts: ArchiveFacts, { consumerEdit }: RestorePlan, setBack: EditReport["setBack"] = []): ArchiveFacts {
+/** Plans a restore from the description of its backup. Throws USAGE. */
+export function prepareRestore(
+  source: BackupSource,
+  backup: BackupDescription,
+  target: RestoreTarget,
+  options: RestoreOptions,
+): PreparedRestore {
+  const basis = { source, backup, target, options, edit: plannedEdit(backup, target, options) };
+  return withContent(basis, estimate(basis));
+}
+
+/** Plans the restore again, with what is known of its content now. */
+export function withContent(basis: RestoreBasis, content: Content): PreparedRestore {
+  const { source, backup, target, options, edit } = basis;
+  const { facts } = content;
+  const planned = planRestore(
+    {
+      ...content,
+      config: edit?.config ?? backup.config,
+      isStreamed: backup.archive === undefined || edit !== undefined,
+      unarchived: edit ? [] : backup.archive?.unarchived,
+      serverVersion: backup.serverVersion,
+      now: Date.now(),
+    },
+    target,
+    options,
+  );
+  const plan = {
+    ...planned,
+    changes: [...editChanges(basis, content), ...planned.changes],
+    warnings: [...backup.warnings, ...(content.warnings ?? []), ...planned.warnings],
+  };
+  const isMaxBytesLast = plan.action === "replace" && setsMaxBytesLast(plan, facts, target);
+  return { source, backup, target, options, edit, content, facts: asSent(content, plan), plan, isMaxBytesLast };
+}
+
+/**
+ * An edit is needed for a part of the messages, a renamed bucket, a v1 archive that goes into memory, and consumers that
+ * are ahead of their stream in a v2 archive.
+ */
+function plannedEdit(
+  { config, facts, archive }: BackupDescription,
+  target: RestoreTarget,
+  options: RestoreOptions,
+): EditPlan | undefined {
+  const original = (options.config ?? config).name;
+  const name = restoreName(original, target, options);
+  const renamesBucket = bucketRules(original, name).length > 0;
+  if (options.config && renamesBucket) {
+    throw new RelightError("USAGE", "--config cannot be combined with a new name for a bucket");
+  }
+  const intoMemory =
+    facts.format === "v1" && (options.storage ?? options.config?.storage ?? config.storage) === "memory";
+  const cuts = Object.keys(options.cut ?? {}).length > 0;
+  const isAhead = archive !== undefined && facts.format === "v2" && consumersAhead(facts).length > 0;
+  if (!cuts && !renamesBucket && !intoMemory && !isAhead) return undefined;
+  const rename = renamesBucket ? name : undefined;
+  return planEdit(
+    { config, format: "v2" },
+    { spec: options.cut ?? {}, rename, storage: intoMemory ? "memory" : undefined },
+  );
+}
+
+function estimate(basis: RestoreBasis): Content {
+  const { config, facts, live: all, lastBefore } = basis.backup;
+  const { select = {}, subjectRules = [] } = basis.edit?.spec ?? {};
+  const { firstSequence = 1, lastSequence = Number.POSITIVE_INFINITY, ...byContent } = select;
+  // An end must not lie inside an atomic batch, which only the messages show.
+  const needsMessages =
+    Object.values(byContent).some((value) => value !== undefined) ||
+    (config.allow_atomic === true && select.lastSequence !== undefined);
+  if (!all || needsMessages) return { facts, expired: 0, basis: basis.edit ? "rough" : "described" };
+  const last = Math.min(facts.streamLastSequence, lastSequence);
+  const live = basis.edit ? all.above(firstSequence - 1).upTo(last) : all;
+  const said = {
+    ...{ last_seq: last, first_ts: facts.firstTime, last_ts: facts.lastTime },
+    bytes: Math.round((facts.decodedBytes * live.count) / Math.max(1, all.count)),
+  };
+  const subjects = new SubjectMap(subjectRules);
+  const consumers = facts.consumers.flatMap((one): ConsumerFacts | [] => {
+    const renamed = renameConsumerFilters({ name: one.name, config: one.config }, (text) =>
+      subjects.renameFilter(text),
+    );
+    return renamed ? { ...one, config: renamed.config } : [];
+  });
+  const before = expiredBefore(basis);
+  return {
+    facts: withoutConsumersAhead(factsOfSequences(live, said, consumers)),
+    expired: before === undefined ? 0 : live.countUpTo(lastBefore?.(before) ?? 0),
+    warnings: config.allow_msg_ttl === true ? ["messages whose own time to live is over are dropped"] : [],
+    basis: "described",
+  };
+}
+
+function editChanges({ backup, edit }: RestoreBasis, { facts, changes }: Content): readonly string[] {
+  if (!edit) return [];
+  const [from, to, all] = [backup.config.name, edit.config.name, backup.facts.messages];
+  return [
+    ...(from === to ? [] : [`renamed from ${from} to ${to}`]),
+    ...(facts.messages < all ? [`${all - facts.messages} of ${all} messages are left out, as requested`] : []),
+    ...(changes ?? edit.notes),
+  ];
+}
+
+function asSent({ facts, setBack = [] }: Content, { consumerEdit }: RestorePlan): ArchiveFacts {
   const within = withoutConsumersAhead(facts);
   const from = new Map(setBack.map((one) => [one.name, one.from]));
   for (const { name, state } of consumersAhead(facts)) if (state) from.set(name, state.delivered.stream_seq);
@@ -57,62 +177,4 @@ function asSent(facts: ArchiveFacts, { consumerEdit }: RestorePlan, setBack: Edi
     config: withFields(consumer.config, consumerEdit.change.find(({ name }) => name === consumer.name)?.fields ?? {}),
   }));
   return { ...within, consumers };
-}
-
-/** Verifies the archive and makes the plan. Throws ARCHIVE_DAMAGED, BACKUP_INVALID, CANCELLED. */
-export async function prepareRestore(
-  stored: StoredStream,
-  target: RestoreTarget,
-  options: PrepareOptions,
-): Promise<PreparedRestore> {
-  const { wishes } = options;
-  type Scanned = Pick<RestoreSource, "acknowledged" | "unpublishable">;
-  const planFor = (config: StreamConfig, { facts, expired }: ProvenArchive, scanned?: Scanned): RestorePlan =>
-    planRestore(
-      {
-        config,
-        facts: withUnarchived(facts, stored.manifest),
-        unarchived: unarchivedConsumers(stored.manifest).map(({ name }) => name),
-        expired,
-        now: Date.now(),
-        ...scanned,
-        serverVersion: stored.manifest?.server?.version,
-      },
-      target,
-      wishes,
-    );
-  const foreseen = options.begin && stored.config && foreseeFacts(stored);
-  let early: EarlyTransfer | undefined;
-  const proven = await proveArchive(stored, {
-    expiredBefore: expiredBefore(wishes.config ?? stored.config, wishes),
-    signal: options.signal,
-    onEvent: options.onEvent,
-    onStart: (proof) => {
-      if (!stored.config || !foreseen) return;
-      const plan = planFor(stored.config, { facts: foreseen, expired: 0 });
-      early = options.begin?.({ stored, config: stored.config, facts: foreseen, plan }, proof);
-    },
-  });
-  // A configuration inside the archive was read when the archive was opened.
-  const { config } = stored;
-  if (!config) throw noConfiguration(stored);
-  const first = planFor(config, proven);
-  const refused = first.action === "refuse" || first.action === "skip";
-  const planned = refused
-    ? first
-    : planFor(config, proven, {
-        acknowledged: await countAcknowledged(stored, first, options.signal),
-        unpublishable: await findUnpublishable(stored, first, target),
-      });
-  const plan = { ...planned, changes: [...(options.changes ?? []), ...planned.changes] };
-  options.onEvent?.({ kind: "planned", plan });
-  const isMaxBytesLast = plan.action === "replace" && setsMaxBytesLast(plan, proven.facts, target);
-  return {
-    stored,
-    config,
-    facts: asSent(withUnarchived(proven.facts, stored.manifest), plan, options.setBack),
-    plan,
-    early,
-    isMaxBytesLast,
-  };
 }

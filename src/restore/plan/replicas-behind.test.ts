@@ -46,12 +46,12 @@ describe("replicas that are behind after a restore", () => {
   it("are waited for only within the time limit of the whole run", async () => {
     const behind = led(replica("n2", { current: false, lag: 8_000 }));
     const api = { streamInfo: async () => behind, consumers: async () => ({ consumers: [] }) };
-    const patience = { leftMs: 300 };
+    const wait = { leftMs: 300 };
     let waits = 0;
-    const text = await replicasBehind(api as unknown as JetStreamApi, "S", patience, { onWait: () => waits++ });
+    const text = await replicasBehind(api as unknown as JetStreamApi, "S", wait, { onWait: () => waits++ });
     assert.match(text ?? "", /n2 have not caught up/);
-    assert.ok(patience.leftMs <= 0);
-    await replicasBehind(api as unknown as JetStreamApi, "T", patience, { onWait: () => waits++ });
+    assert.ok(wait.leftMs <= 0);
+    await replicasBehind(api as unknown as JetStreamApi, "T", wait, { onWait: () => waits++ });
     assert.equal(waits, 1, "the second stream of the run is looked at once");
   });
 });

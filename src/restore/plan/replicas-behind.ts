@@ -6,12 +6,14 @@ import { nameList } from "../../text.ts";
 import { consumerNames } from "./consumer-names.ts";
 
 /** How long to wait for replicas, in ms. All streams of a run share it, so that hundreds of waits do not add up. */
-export interface Patience {
+export interface WaitBudget {
   leftMs: number;
+  /** Streams that wait at the same time use it up only once. Ms since 1970. */
+  countedUntil?: number;
 }
 
 /** Enough to copy a few GB from one server to another. */
-export const replicaPatience = (): Patience => ({ leftMs: 15_000 });
+export const replicaWait = (): WaitBudget => ({ leftMs: 15_000 });
 
 const pauseMs = 250;
 
@@ -26,7 +28,7 @@ const pauseMs = 250;
 export async function replicasBehind(
   api: JetStreamApi,
   stream: string,
-  patience: Patience,
+  wait: WaitBudget,
   { signal, onWait }: { readonly signal?: AbortSignal | undefined; readonly onWait?: (() => unknown) | undefined } = {},
 ): Promise<string | undefined> {
   // After a wait, check twice: a replica receives an entry shortly before it applies it.
@@ -38,11 +40,12 @@ export async function replicasBehind(
     const { text, worthWaiting } = replicaLag(info, consumers);
     right = text === undefined ? right + 1 : 0;
     if (right > (waited ? 1 : 0)) return undefined;
-    const over = patience.leftMs <= 0 || signal?.aborted === true;
+    const over = wait.leftMs <= 0 || signal?.aborted === true;
     if (over || (text !== undefined && !worthWaiting)) return text;
     if (!waited) onWait?.();
     await sleep(pauseMs);
-    patience.leftMs -= Date.now() - started;
+    wait.leftMs -= Date.now() - Math.max(started, wait.countedUntil ?? 0);
+    wait.countedUntil = Date.now();
   }
 }
 

@@ -8,14 +8,14 @@ import { configRefusals, sourceRefusals } from "./config-refusals.ts";
 import { ConsumerFit } from "./consumer-fit.ts";
 import { gapBytes, messageRefusals, messageWarnings } from "./plan-by-message.ts";
 import { checkAges, checkCopying, checkTtl, type Finding, type PlanCheck } from "./plan-checks.ts";
-import type { RestorePlan, RestoreSource, RestoreTarget, RestoreWishes } from "./restore-plan.ts";
+import type { RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
 import { targetStreams } from "./target-streams.ts";
 
 /** What the checks of a restore look at. */
 export interface RestoreCase {
   readonly source: RestoreSource;
   readonly target: RestoreTarget;
-  readonly wishes: RestoreWishes;
+  readonly options: RestoreOptions;
   readonly rules: VersionRules;
   /** As it would be restored. */
   readonly config: StreamConfig;
@@ -25,7 +25,7 @@ export interface RestoreCase {
   /** What a killed restore left of it. */
   readonly halfMade: RestoreLeftover | undefined;
   /** What would become of the stream that has the name; "create" if there is none. */
-  readonly wish: "create" | "fail" | "skip" | "replace";
+  readonly outcome: "create" | "fail" | "skip" | "replace";
   /** Warnings about consumers. */
   readonly consumers: readonly string[];
   /** Ms since 1970. */
@@ -38,18 +38,18 @@ type Check = PlanCheck<RestoreCase>;
 const oneByOne = ({ route }: RestoreCase): "by-message" | "through-mirror" | undefined =>
   route === "by-message" || route === "through-mirror" ? route : undefined;
 
-const checkName: Check = ({ config, wish, halfMade, wishes, existing }) => {
+const checkName: Check = ({ config, outcome, halfMade, options, existing }) => {
   const { name } = config;
-  if (wish === "skip" && halfMade) {
+  if (outcome === "skip" && halfMade) {
     return [
       { code: "half-made", text: leftoverText(halfMade), cure: "Pass --if-exists replace, once no restore runs." },
     ];
   }
-  if (wish === "replace" && wishes.ifExists === "replace" && existing === undefined) {
+  if (outcome === "replace" && options.ifExists === "replace" && existing === undefined) {
     const text = `"${name}" exists but does not answer, so no safety backup of it can be made`;
     return [{ code: "offline", text, cure: "Bring the stream online, or delete it yourself." }];
   }
-  if (wish !== "fail") return [];
+  if (outcome !== "fail") return [];
   const text = `Stream "${name}" already exists`;
   return halfMade
     ? [
@@ -113,11 +113,11 @@ const checkNewQueue: Check = ({ source, config, target }) => {
 };
 
 const checkLimits: Check = (one) => {
-  const { config, source, target, wish, existing, route } = one;
+  const { config, source, target, outcome, existing, route } = one;
   const { facts } = source;
   const way = oneByOne(one);
   const size = { ...facts, decodedBytes: facts.decodedBytes + (way ? gapBytes(way, facts) : 0) };
-  const replaced = wish === "replace" ? existing : undefined;
+  const replaced = outcome === "replace" ? existing : undefined;
   return limitRefusals(config, size, target.account, replaced, unpackedBytes(route, facts, target.version));
 };
 
@@ -177,8 +177,8 @@ const checkCopies: Check = ({ source, target, config, route, rules }) => {
   ];
 };
 
-const checkLeftovers: Check = ({ source, target, wishes, config }) => {
-  const backedUp = wishes.config ? undefined : restoreLeftover(source.config);
+const checkLeftovers: Check = ({ source, target, options, config }) => {
+  const backedUp = options.config ? undefined : restoreLeftover(source.config);
   const incomplete =
     backedUp &&
     `this backup is incomplete, because it was taken after a restore of "${backedUp.of}" was killed: restore an older one, or ` +
@@ -190,7 +190,7 @@ const checkLeftovers: Check = ({ source, target, wishes, config }) => {
 /** All checks, in the order in which a person reads what they find. */
 export const restoreChecks: readonly Check[] = [
   checkName,
-  ({ source, target, wishes }) => sourceRefusals(wishes.config ?? source.config, target.version),
+  ({ source, target, options }) => sourceRefusals(options.config ?? source.config, target.version),
   checkMemory,
   checkSequences,
   checkConfig,

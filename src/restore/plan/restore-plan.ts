@@ -1,14 +1,14 @@
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
-import type { EditSpec } from "../../formats/edit/run-edit.ts";
 import type { AccountInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { RestoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
+import type { Cut } from "../../source/read-edited.ts";
 
 export type IfExists = "fail" | "skip" | "replace" | "side-by-side";
 
 /** Options of the user. */
-export interface RestoreWishes {
+export interface RestoreOptions {
   /** Use this configuration instead of the backup's. */
   readonly config?: StreamConfig | undefined;
   readonly replicas?: number | undefined;
@@ -19,7 +19,7 @@ export interface RestoreWishes {
   readonly as?: string | undefined;
   readonly storage?: "file" | "memory" | undefined;
   /** Restore only some of the messages. */
-  readonly cut?: EditSpec | undefined;
+  readonly cut?: Cut | undefined;
   /** Set `max_age` to "never" so that an old backup is not emptied at once. */
   readonly liftMaxAge?: boolean | undefined;
   /** Remove the `inactive_threshold` of durable consumers, so that the server keeps them while they are idle. */
@@ -46,15 +46,17 @@ export interface RestoreTarget {
 export interface RestoreSource {
   readonly config: StreamConfig;
   readonly facts: ArchiveFacts;
+  /** No archive is sent unchanged, so the restore may choose its format. */
+  readonly isStreamed?: boolean | undefined;
   /** Consumers in `facts` that the restore has to add to the archive, because only the manifest has them. */
   readonly unarchived?: readonly string[] | undefined;
   /** Messages older than the planned `max_age`, now or within a minute. */
   readonly expired: number;
   /** Ms since 1970. */
   readonly now?: number;
-  /** Messages that the stream drops because its consumers have acknowledged them: see {@link countAcknowledged}. */
+  /** Messages that the stream drops because its consumers have acknowledged them. */
   readonly acknowledged?: number | undefined;
-  /** Why the messages cannot be published again: see {@link findUnpublishable}. */
+  /** Why the messages cannot be published again. */
   readonly unpublishable?: Refusal | undefined;
   /** The version of the server that made the backup, if the manifest says it. */
   readonly serverVersion?: string | undefined;
@@ -75,7 +77,7 @@ export interface RestorePlan {
   readonly config: StreamConfig;
   readonly format: "v1" | "v2";
   /**
-   * `as-is`: send the archive unchanged.
+   * `as-is`: send the archive in its format. Messages of a repository count as v2.
    * `as-v1`: convert the archive to v1 while it is sent. The server stores v1 many times faster than v2, and keeps the
    * creation time. A v1 archive is rewritten without its deleted messages, which a server could bring back after a
    * restart.

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 
-const patienceMs = 15_000;
+const timeoutMs = 15_000;
 const pauseMs = 300;
 
 /**
@@ -9,7 +9,7 @@ const pauseMs = 300;
  * shortly before it applies it. A consumer that starts on a replica with a deleted message counts that message forever.
  */
 export async function awaitReplicas(api: JetStreamApi, stream: string): Promise<void> {
-  const until = Date.now() + patienceMs;
+  const until = Date.now() + timeoutMs;
   for (let right = 0; right < 2 && Date.now() < until; ) {
     const { cluster } = await api.streamInfo(stream);
     const others = cluster?.replicas ?? [];

@@ -1,25 +1,23 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { ConvertedArchive } from "../../archive/convert/converted-archive.ts";
 import { RelightError } from "../../errors.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
-import { isWireNear } from "../../jetstream/is-near.ts";
-import { restoreStream } from "../../jetstream/restore.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
+import { type EncodeOptions, encodeArchive } from "../../source/encode-archive.ts";
+import { type Link, sendArchive } from "../send/send-archive.ts";
 import { mirrorConfig } from "./interim-config.ts";
 
 /** Without progress for this time, the mirror has met a message that the server refuses. */
 const stuckMs = 30_000;
-const inFlight = 16;
 
-export interface CopyOptions {
-  readonly archive: string;
+export interface CopyOptions extends Pick<EncodeOptions, "cut" | "watch"> {
+  readonly source: BackupSource;
   /** Configuration of the new stream. */
   readonly config: StreamConfig;
   readonly id: string;
   readonly messages: number;
   readonly lastSequence: number;
-  readonly streamLastSequence: number;
   readonly signal?: AbortSignal | undefined;
   readonly onProgress: (messages: number) => void;
 }
@@ -72,31 +70,12 @@ export async function copyByMirror(session: Session, options: CopyOptions): Prom
   }
 }
 
-async function restoreFiles(session: Session, config: StreamConfig, options: CopyOptions): Promise<void> {
-  const connection = await session.dedicate();
-  const converted = ConvertedArchive.start(
-    {
-      path: options.archive,
-      spec: {},
-      config,
-      created: new Date().toISOString(),
-      lastSequence: options.streamLastSequence,
-      compress: !(await isWireNear(connection)),
-    },
-    { inUse: inFlight + 1 },
-  );
-  try {
-    await converted.ready;
-    await restoreStream(connection, {
-      ...session.apiOptions,
-      config,
-      archive: converted,
-      inFlight,
-      onProgress: ({ bytes }) => converted.free(bytes),
-      signal: options.signal,
-    });
-  } finally {
-    await connection.close();
-    await converted.close();
-  }
+function restoreFiles(
+  session: Session,
+  config: StreamConfig,
+  { source, cut, watch, signal }: CopyOptions,
+): Promise<void> {
+  const encoding = { format: "v1", config, created: new Date().toISOString(), cut, watch, signal } as const;
+  const archive = ({ isNear, inUse }: Link) => encodeArchive(source, { ...encoding, inUse, compress: !isNear });
+  return sendArchive(session, { config, archive, isInChunks: true }, { signal });
 }

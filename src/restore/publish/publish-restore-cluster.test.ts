@@ -16,6 +16,7 @@ import { createConsumer, createStream, deleteMessage } from "../../../test/suppo
 import { readBackup } from "../../archive/read-backup.ts";
 import { backupStream } from "../../backup/stream/backup-stream.ts";
 import { LocalCluster } from "../../drill/servers/local-cluster.ts";
+import { directorySources } from "../../source/directory-source.ts";
 import { restoreStreams } from "../restore-streams.ts";
 
 const tool = "relight test";
@@ -47,7 +48,7 @@ for (const version of ["2.10", "2.14"]) {
         await backupStream(session, { stream: name, directory: path, tool });
         await session.api.deleteStream(name);
         const stored = await readBackup(path);
-        const [result] = await restoreStreams(session, { stored, wishes: { ifExists: "fail" }, tool });
+        const [result] = await restoreStreams(session, { sources: directorySources(stored), ifExists: "fail", tool });
         assert.ok(result?.status === "restored", JSON.stringify(result));
         const anew = version === "2.10" ? { messageTimes: true, streamState: ["first_ts", "last_ts"] } : {};
         const tolerate = {

@@ -14,7 +14,8 @@ import { createConsumer, createStream, deleteMessage, purgeStream } from "../../
 import { isLong, testedVersions } from "../../../test/support/tested-versions.ts";
 import { readBackup } from "../../archive/read-backup.ts";
 import { backupStream } from "../../backup/stream/backup-stream.ts";
-import type { RestoreWishes } from "../plan/restore-plan.ts";
+import { directorySources } from "../../source/directory-source.ts";
+import type { RestoreOptions } from "../plan/restore-plan.ts";
 import { restoreStreams, type StreamRestoreResult } from "../restore-streams.ts";
 
 const tool = "relight test";
@@ -53,11 +54,17 @@ for (const version of testedVersions(["2.10", "2.14"], "2.9", "2.11", "2.12")) {
       await story?.[Symbol.asyncDispose]();
     });
 
-    async function restore(stream: string, wishes: Partial<RestoreWishes> = {}): Promise<StreamRestoreResult> {
+    async function restore(stream: string, chosen: Partial<RestoreOptions> = {}): Promise<StreamRestoreResult> {
       const stored = await readBackup(story.path(stream));
       const safetyDirectory = story.path(`safety-${++safety}`);
       await mkdir(safetyDirectory);
-      const options = { stored, wishes: { ifExists: "fail" as const, ...wishes }, tool, safetyDirectory };
+      const options = {
+        sources: directorySources(stored),
+        ifExists: "fail" as const,
+        ...chosen,
+        tool,
+        safetyDirectory,
+      };
       const [result] = await restoreStreams(story.session, options);
       assert.ok(result);
       return result;

@@ -1,12 +1,12 @@
 import { nuid } from "@nats-io/nats-core";
 import { isRelightError, RelightError } from "../../errors.ts";
+import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import { type Message, messagesOf } from "../../formats/message-batches.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { findUnpublishable } from "../plan/find-unpublishable.ts";
-import { liveMessages } from "../plan/live-messages.ts";
-import { serverOf } from "../plan/observe-target.ts";
+import { readEdited } from "../../source/read-edited.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import type { StreamRestoreEvent } from "../plan/restore-events.ts";
 import { leftOutByMirrors, withoutActedUpon } from "./acted-upon-headers.ts";
@@ -44,11 +44,10 @@ export async function publishRestore(
   const { plan, facts } = prepared;
   const { config } = plan;
   const id = nuid.next();
-  const removed = new RemovedHeaders();
   const interim = interimConfig(config, api.serverVersion, id);
   try {
     const wantsMirror = plan.route === "through-mirror" && facts.messages > 0;
-    const refused = wantsMirror ? await copy(session, prepared, options, { id, removed }) : undefined;
+    const { refused, removed = new RemovedHeaders() } = wantsMirror ? await copy(session, prepared, options, id) : {};
     const mirror = wantsMirror && refused === undefined;
     if (!mirror) await api.createStream(interim.config);
     await fill(session, prepared, options, { interim, removed, mirror });
@@ -83,28 +82,45 @@ async function copy(
   session: Session,
   prepared: PreparedRestore,
   { signal, onEvent }: PublishOptions,
-  { id, removed }: { readonly id: string; readonly removed: RemovedHeaders },
-): Promise<string | undefined> {
-  const { plan, facts, stored } = prepared;
+  id: string,
+): Promise<{ readonly refused?: string; readonly removed: RemovedHeaders }> {
+  const { plan, facts, source, edit, content } = prepared;
+  const left = new RemovedHeaders();
   const refusal = await copyByMirror(session, {
-    archive: stored.archive,
+    source,
+    cut: edit?.spec,
+    watch: () => (batch) => {
+      for (const { headers } of messagesOf(batch)) left.add(leftOutByMirrors(headers));
+    },
     config: plan.config,
     id,
     messages: facts.messages,
     lastSequence: facts.lastSequence,
-    streamLastSequence: facts.streamLastSequence,
     signal,
     onProgress: (messages) => onEvent?.(sending(prepared, messages)),
   }).catch(async (error: unknown) => {
     if (!isRelightError(error) || !noRoom.has(error.context.errCode)) throw error;
-    if (await findUnpublishable(stored, { route: "by-message" }, serverOf(session.api))) throw error;
+    if (content.unpublishable) throw error;
     return error;
   });
-  if (refusal) return `there was no room for a temporary file stream (${refusal.message})`;
-  for await (const messages of liveMessages(stored.archive)) {
-    for (const { headers } of messages) removed.add(leftOutByMirrors(headers));
+  if (!refusal) return { removed: left };
+  return {
+    refused: `there was no room for a temporary file stream (${refusal.message})`,
+    removed: new RemovedHeaders(),
+  };
+}
+
+/** Copies of the messages, a part at a time. */
+async function* messagesToPublish(
+  { source, plan, edit }: PreparedRestore,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<Message[]> {
+  const found: Message[] = [];
+  const begin = () => (batch: EntryBatch) => void found.push(...messagesOf(batch));
+  for await (const _part of readEdited(source, { format: "v2", config: plan.config, cut: edit?.spec, signal, begin })) {
+    yield found.splice(0);
   }
-  return undefined;
+  yield found;
 }
 
 /** Publishes the missing messages: all of them, or after a mirror only the gap after the last message. */
@@ -115,7 +131,7 @@ async function fill(
   { interim, removed, mirror }: FillOptions,
 ): Promise<void> {
   const { api } = session;
-  const { plan, facts, stored } = prepared;
+  const { plan, facts } = prepared;
   const { name } = plan.config;
   const last = facts.streamLastSequence;
   if (mirror && facts.lastSequence === last) return;
@@ -145,7 +161,7 @@ async function fill(
       for (; publisher.next < sequence; gaps++) await publisher.publish(gapTo, nothing, nothing);
     };
     let published = 0;
-    for await (const messages of mirror ? [] : liveMessages(stored.archive)) {
+    for await (const messages of mirror ? [] : messagesToPublish(prepared, signal)) {
       for (const message of messages) {
         await fillUpTo(message.sequence);
         const { block, removed: names } = withoutActedUpon(message.headers, message.sequence, rules);
@@ -179,8 +195,8 @@ async function settle({ api }: Session, config: StreamConfig, consumers: () => P
   if (interest || sealed) await api.updateStream(config);
 }
 
-function sending({ plan, stored, facts }: PreparedRestore, messages: number): StreamRestoreEvent {
-  const { archiveBytes } = stored;
+function sending({ plan, backup, facts }: PreparedRestore, messages: number): StreamRestoreEvent {
+  const { storedBytes: archiveBytes } = backup;
   const bytes = Math.round((archiveBytes * messages) / Math.max(1, facts.messages));
   return { kind: "sending", stream: plan.stream, bytes, totalBytes: archiveBytes };
 }

@@ -1,8 +1,7 @@
 import { nuid } from "@nats-io/nats-core";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { lateConsumers } from "../plan/edited-copy.ts";
-import { configToSend } from "../plan/interest-last.ts";
+import { configToSend, lateConsumers } from "../plan/interest-last.ts";
 import { gapBytes } from "../plan/plan-by-message.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { interimConfig } from "../publish/interim-config.ts";

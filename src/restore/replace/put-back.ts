@@ -1,9 +1,11 @@
 import { readBackup } from "../../archive/read-backup.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { DirectorySource } from "../../source/directory-source.ts";
 import { setsMaxBytesLast } from "../plan/max-bytes-last.ts";
 import { observeTarget } from "../plan/observe-target.ts";
 import { type PreparedRestore, prepareRestore } from "../plan/prepare-restore.ts";
-import type { Patience } from "../plan/replicas-behind.ts";
+import { verifyRestore } from "../plan/read-content.ts";
+import type { WaitBudget } from "../plan/replicas-behind.ts";
 import { refusal } from "../plan/restore-refusal.ts";
 
 /** Carries out a restore: `executeRestore`, passed in to avoid an import cycle. */
@@ -12,9 +14,9 @@ export type RestoreAgain = (
   prepared: PreparedRestore,
   options: {
     readonly tool: string;
-    readonly debts: undefined;
+    readonly pending: undefined;
     readonly restored: ReadonlyMap<string, number>;
-    readonly patience: Patience;
+    readonly wait: WaitBudget;
   },
 ) => Promise<unknown>;
 
@@ -34,12 +36,16 @@ export async function putBackStream(
   const [stored] = await readBackup(directory);
   if (!stored) return;
   const target = await observeTarget(session);
-  const prepared = await prepareRestore(stored, target, { wishes: { ifExists: "fail" } });
+  const source = new DirectorySource(stored);
+  const prepared = await verifyRestore(
+    prepareRestore(source, await source.describe(), target, { ifExists: "fail" }),
+    {},
+  );
   // The stream is gone, so an estimate must not stop its return. Expired messages would be gone in any case.
   const refusals = prepared.plan.refusals.filter(({ code }) => code !== "max-age" && !code.startsWith("account-"));
   const plan = { ...prepared.plan, refusals, action: "create" as const };
   if (refusals.length > 0) throw refusal({ ...prepared, plan });
-  const options = { tool, debts: undefined, restored: origins, patience: { leftMs: 0 } };
+  const options = { tool, pending: undefined, restored: origins, wait: { leftMs: 0 } };
   await restore(
     session,
     { ...prepared, plan, isMaxBytesLast: setsMaxBytesLast(plan, prepared.facts, target) },

@@ -2,9 +2,9 @@ import { resolve } from "node:path";
 import { backupStream } from "../../backup/stream/backup-stream.ts";
 import { RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
-import type { RestoredInstead } from "../pending/debt.ts";
-import type { DebtNotes, Owed } from "../pending/debt-notes.ts";
-import { isAsBefore } from "../pending/judge-debt.ts";
+import type { RestoredInstead } from "../pending/pending-restore.ts";
+import type { OpenNote, PendingRestores } from "../pending/pending-restores.ts";
+import { isAsBefore } from "../pending/stream-progress.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import type { StreamRestoreEvent } from "../plan/restore-events.ts";
 import { RestoredOrigins } from "../send/restored-origins.ts";
@@ -16,7 +16,7 @@ import type { SafetyPlace } from "./safety-place.ts";
 export interface ReplaceOptions {
   readonly safety: SafetyPlace;
   readonly tool: string;
-  readonly debts: DebtNotes;
+  readonly pending: PendingRestores;
   /** Restores the safety backup if the stream must be put back. */
   readonly restore: RestoreAgain;
   readonly signal?: AbortSignal | undefined;
@@ -24,7 +24,7 @@ export interface ReplaceOptions {
 }
 
 /**
- * Makes a verified safety backup of an existing stream and deletes the stream, unless something was published in
+ * `prepared` must be verified. Makes a verified safety backup of an existing stream and deletes the stream, unless something was published in
  * between. Before the deletion it writes a note with the command that brings the stream back.
  *
  * Throws what the backup throws, SOURCE_CHANGED and FILE_SYSTEM, and PERMISSION_DENIED or RESTORE_REFUSED if either
@@ -39,7 +39,7 @@ export async function replaceStream(
   const { stream } = prepared.plan;
   const { signal, tool, safety } = options;
   await requireRestorable(session, prepared);
-  const directory = await safety.take(stream, prepared.stored);
+  const directory = await safety.take(stream, { path: prepared.source.location });
   options.onEvent?.({ kind: "safety-backup", stream, directory });
   const { manifest } = await backupStream(session, { stream, directory, tool, signal }).catch(
     async (error: unknown) => {
@@ -48,7 +48,9 @@ export async function replaceStream(
     },
   );
   const { streamLastSequence, lastSequence, lastTime, messages } = manifest.content;
-  const isHalfMade = options.debts.found.some(({ debt, state }) => state === "half-made" && debt.stream === stream);
+  const isHalfMade = options.pending.found.some(
+    ({ restore, state }) => state === "half-made" && restore.stream === stream,
+  );
   if (!isHalfMade) await requireWayBack(session, directory);
   const now = await session.api.streamInfo(stream);
   if (now.created !== manifest.created || now.state.last_seq > streamLastSequence) {
@@ -63,15 +65,15 @@ export async function replaceStream(
     ...{ created: now.created, messages, backup: directory },
     ...{ lastSequence, lastTime: messages === 0 ? null : lastTime, streamLastSequence },
   };
-  const owed = await options.debts.owe(stream, before, restoredInstead(prepared));
+  const note = await options.pending.note(stream, before, restoredInstead(prepared));
   if (signal?.aborted) {
-    await owed.paid();
+    await note.remove();
     signal.throwIfAborted();
   }
   const replaced: ReplacedStream = {
     directory,
     created: manifest.created,
-    paid: owed.paid,
+    remove: note.remove,
     putBack: async (error, origins) => {
       const base =
         error instanceof RelightError ? error : new RelightError("RESTORE_FAILED", String(error), { cause: error });
@@ -85,18 +87,18 @@ export async function replaceStream(
         // If the answer to the deletion was lost, the stream may still exist.
         const found = await session.api.findStream(stream);
         if (found && (await isAsBefore(session.api, found, before))) {
-          await owed.paid();
+          await note.remove();
           return told("the original stream was not touched");
         }
         options.onEvent?.({ kind: "put-back", stream, directory });
         await putBackStream(session, directory, { tool, origins: origins.originals, restore: options.restore });
         origins.putBack(stream, manifest);
-        await owed.paid();
+        await note.remove();
         return told("the original stream was put back");
       } catch (second) {
         const why = second instanceof Error ? second.message : String(second);
-        owed.told();
-        return told(`and the original stream could NOT be put back (${why})`, hintOf(owed));
+        note.told();
+        return told(`and the original stream could NOT be put back (${why})`, hintOf(note));
       }
     },
   };
@@ -109,9 +111,9 @@ export async function replaceStream(
 }
 
 /** What the note says about the new content of the stream. Pure. */
-export function restoredInstead({ plan, facts, stored }: PreparedRestore): RestoredInstead {
+export function restoredInstead({ plan, facts, source, backup }: PreparedRestore): RestoredInstead {
   return {
-    backup: resolve(stored.path),
+    backup: backup.archive ? resolve(source.location) : source.location,
     lastSequence: facts.lastSequence,
     // Published messages get new times. While the stream is half-made, its description says so.
     lastTime: plan.route === "by-message" || facts.messages === 0 ? null : facts.lastTime,
@@ -119,6 +121,6 @@ export function restoredInstead({ plan, facts, stored }: PreparedRestore): Resto
   };
 }
 
-function hintOf({ debt: { before, command } }: Owed): string {
+function hintOf({ restore: { before, command } }: OpenNote): string {
   return `Its safety backup is in ${before?.backup}. Bring it back with: ${command}`;
 }

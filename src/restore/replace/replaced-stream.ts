@@ -6,7 +6,7 @@ export interface ReplacedStream {
   /** RFC 3339. */
   readonly created: string | undefined;
   /** The new stream is complete: removes the note. */
-  paid(): Promise<void>;
+  remove(): Promise<void>;
   /** Restores the original stream. Returns the error to throw, which also says whether that worked. */
   putBack(error: unknown, origins: RestoredOrigins): Promise<unknown>;
 }

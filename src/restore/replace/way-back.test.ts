@@ -9,14 +9,15 @@ import { testedVersions } from "../../../test/support/tested-versions.ts";
 import { readBackup, type StoredStream } from "../../archive/read-backup.ts";
 import { backupStream } from "../../backup/stream/backup-stream.ts";
 import type { AccountConfig } from "../../drill/servers/server-config.ts";
+import { factsOfState } from "../../formats/directory/archive-facts.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { parseServerVersion } from "../../jetstream/server-version.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { directorySources } from "../../source/directory-source.ts";
 import { unlimitedAccount } from "../plan/account-limits.ts";
-import { factsOfState } from "../plan/foresee-facts.ts";
 import { observeTarget } from "../plan/observe-target.ts";
 import { planRestore } from "../plan/plan-restore.ts";
-import type { RestorePlan, RestoreTarget, RestoreWishes } from "../plan/restore-plan.ts";
+import type { RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { restoreStreams, type StreamRestoreResult } from "../restore-streams.ts";
 
 const tool = "relight test";
@@ -52,7 +53,7 @@ for (const version of testedVersions(["2.12"], "2.14")) {
       session: Session,
       config: object,
       [first, second]: readonly [Outgoing[], Outgoing[]],
-      { losesArchive, ...wishes }: Partial<RestoreWishes> & { readonly losesArchive?: boolean } = {},
+      { losesArchive, ...options }: Partial<RestoreOptions> & { readonly losesArchive?: boolean } = {},
     ): Promise<{ readonly result: StreamRestoreResult; readonly left: number }> {
       const { api } = session;
       await createStream(api.connection, { name: "S", ...config });
@@ -63,7 +64,7 @@ for (const version of testedVersions(["2.12"], "2.14")) {
       await publishAll(api.connection, second);
       const stored = await readBackup(directory);
       const [result] = await restoreStreams(session, {
-        ...{ stored, tool, wishes: { ifExists: "replace", ...wishes } },
+        ...{ sources: directorySources(stored), tool, ifExists: "replace", ...options },
         onEvent: ({ kind }) => {
           if (losesArchive && kind === "safety-backup") rmSync(directory, { recursive: true });
         },
@@ -143,11 +144,11 @@ for (const version of testedVersions(["2.12"], "2.14")) {
       const refusalsWith = async (maxPayload: number): Promise<readonly unknown[]> => {
         const target = { ...(await observeTarget(session)), maxPayload };
         const results = await restoreStreams(session, {
-          stored,
+          sources: directorySources(stored),
           target,
           tool,
           dryRun: true,
-          wishes: { ifExists: "fail" },
+          ifExists: "fail",
         });
         return results.map(({ plan }) => plan?.refusals[0]?.code);
       };

@@ -10,6 +10,7 @@ import { createStream } from "../../../test/support/stream-setup.ts";
 import { readBackup } from "../../archive/read-backup.ts";
 import { backupStream } from "../../backup/stream/backup-stream.ts";
 import { LocalCluster } from "../../drill/servers/local-cluster.ts";
+import { directorySources } from "../../source/directory-source.ts";
 import { restoreStreams } from "../restore-streams.ts";
 
 const tool = "relight test";
@@ -28,7 +29,7 @@ describe("a stream whose max_bytes takes nearly all room on the servers of a clu
     const stored = await readBackup(directory);
     for (const losesArchive of [false, true]) {
       const [result] = await restoreStreams(session, {
-        ...{ stored, tool, wishes: { ifExists: "replace" } },
+        ...{ sources: directorySources(stored), tool, ifExists: "replace" },
         onEvent: ({ kind }) => {
           if (losesArchive && kind === "safety-backup") rmSync(directory, { recursive: true });
         },

@@ -25,7 +25,8 @@ export async function proveRestored(session: Session, prepared: PreparedRestore)
 async function readBack(session: Session, { plan, facts }: PreparedRestore): Promise<ReadBack> {
   const { api } = session;
   const look = async (): Promise<ReadBack> => {
-    const [{ consumers }, info] = await Promise.all([api.consumers(plan.stream), api.streamInfo(plan.stream)]);
+    const listing = plan.expected.consumers.length > 0 ? api.consumers(plan.stream) : { consumers: [] };
+    const [{ consumers }, info] = await Promise.all([listing, api.streamInfo(plan.stream)]);
     return { info, outcome: verifyRestored(plan, facts, info, consumers) };
   };
   let { info, outcome } = await look();

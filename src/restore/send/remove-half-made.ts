@@ -20,6 +20,9 @@ export async function removeHalfMade(
 ): Promise<string | undefined> {
   const { plan } = prepared;
   if (isRelightError(error, "STREAM_EXISTS")) return undefined;
+  // The end of an unverified backup was held back. So a stream is somebody else's, and only a cluster has a leftover.
+  const isHeldBack = prepared.content.basis !== "verified";
+  if (isHeldBack && !session.api.connection.info?.cluster) return undefined;
   const unknown = ["CONNECTION_LOST", "TIMEOUT", "CANCELLED"].some(
     (code) => isRelightError(error) && error.code === code,
   );
@@ -31,7 +34,7 @@ export async function removeHalfMade(
     try {
       const found = await session.api.findStream(plan.stream);
       looked = true;
-      if (found && !isOurs(found, prepared, startedMs)) {
+      if (found && (isHeldBack || !isOurs(found, prepared, startedMs))) {
         return `a stream "${plan.stream}" exists that this run did not create; it was not touched`;
       }
       const stub = found === undefined && (await isStub(session, plan.stream));
@@ -65,7 +68,7 @@ export async function removeHalfMade(
  * A restore that is cut off can leave a name without a stream in a cluster up to 2.14: the name is assigned, but the
  * server answers "stream not found". The name was free when this run started, so this run caused it.
  */
-async function isStub({ api }: Session, stream: string): Promise<boolean> {
+export async function isStub({ api }: Session, stream: string): Promise<boolean> {
   if (!api.connection.info?.cluster) return false;
   return (await api.streamNames()).includes(stream) && !(await api.findStream(stream));
 }
@@ -74,10 +77,8 @@ async function isStub({ api }: Session, stream: string): Promise<boolean> {
  * True for the stream that this run created: it has the creation time from the archive (v1 on a standalone server), or
  * it was created after this run started and has nothing that is not in the archive.
  */
-function isOurs(found: StreamInfo, { plan, facts, stored }: PreparedRestore, startedMs: number): boolean {
-  // For a v2 archive that was sent as v1, the creation time comes from the manifest.
-  const sent = [facts.inside?.created, stored.manifest?.created ?? stored.created];
-  if (sent.some((created) => created !== undefined && Date.parse(found.created) === Date.parse(created))) return true;
+function isOurs(found: StreamInfo, { plan, facts, backup }: PreparedRestore, startedMs: number): boolean {
+  if (Date.parse(found.created) === Date.parse(backup.created ?? "")) return true;
   const skewMs = found.ts ? Date.parse(found.ts) - Date.now() : 0;
   const since = Date.parse(found.created) >= startedMs + skewMs - 2_000;
   // With this route, gaps are temporarily filled with messages.

@@ -14,6 +14,7 @@ import { backupStream } from "../../backup/stream/backup-stream.ts";
 import { LocalServer } from "../../drill/servers/local-server.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { directorySources } from "../../source/directory-source.ts";
 import { restoreStreams } from "../restore-streams.ts";
 import { restoreConfiguration } from "../update/restore-configuration.ts";
 
@@ -78,7 +79,11 @@ describe("a stream that is restored together with its origins, on nats-server 2.
 
   const restore = async (session: Session, directory: string): Promise<void> => {
     const stored = await readBackup(directory);
-    for (const result of await restoreStreams(session, { stored, wishes: { ifExists: "fail" }, tool: "test" }))
+    for (const result of await restoreStreams(session, {
+      sources: directorySources(stored),
+      ifExists: "fail",
+      tool: "test",
+    }))
       assert.equal(result.status, "restored", JSON.stringify(result));
   };
 
@@ -108,7 +113,7 @@ describe("a stream that is restored together with its origins, on nats-server 2.
     const { streams } = await readConfiguration(join(home, "account"));
     for (const { status, error } of await restoreConfiguration(session, {
       streams,
-      wishes: { ifExists: "fail" },
+      ifExists: "fail",
       tool: "test",
     }))
       assert.equal(status, "restored", error?.message);
@@ -142,8 +147,8 @@ describe("a stream that is restored together with its origins, on nats-server 2.
     await reaches(session, "COPY", 4);
     const events: string[] = [];
     const results = await restoreStreams(session, {
-      stored: await readBackup(ahead),
-      wishes: { ifExists: "replace" },
+      sources: directorySources(await readBackup(ahead)),
+      ifExists: "replace",
       tool: "test",
       safetyDirectory,
       ...(signal ? { signal: signal.signal } : {}),

@@ -20,6 +20,7 @@ export class RestoredOrigins {
   /** Last sequences of origins, for copies that come from the backup. */
   readonly restored: Map<string, number>;
   readonly #originals = new Map<string, number>();
+  readonly #putBack = new Map<string, Created>();
 
   /** `restored`: origins that are restored already. This class adds to it. */
   constructor(restored = new Map<string, number>()) {
@@ -43,22 +44,23 @@ export class RestoredOrigins {
   }
 
   /** The original stream was put back. */
-  putBack(stream: string, { content }: OriginalStream): void {
+  putBack(stream: string, { content, created }: OriginalStream): void {
+    this.#putBack.set(stream, { created });
     this.#originals.set(stream, content.streamLastSequence);
   }
 
   /** The restore failed. If the original stream was put back, copies may use that one. */
-  failed(prepared: PreparedRestore, replaced: Created | undefined): void {
+  failed(prepared: PreparedRestore): void {
     const { plan } = prepared;
     const last = this.#originals.get(plan.stream);
-    if (last !== undefined && isSameStream(prepared, replaced)) this.restored.set(plan.stream, last);
+    if (last !== undefined && isSameStream(prepared, this.#putBack.get(plan.stream)))
+      this.restored.set(plan.stream, last);
     else this.restored.delete(plan.stream);
   }
 }
 
 /** Whether the backup is of the replaced stream: both have the same creation time. */
-function isSameStream({ facts, stored }: PreparedRestore, replaced: Created | undefined): boolean {
-  const created = facts.inside?.created ?? stored.manifest?.created ?? stored.created;
+function isSameStream({ backup: { created } }: PreparedRestore, replaced: Created | undefined): boolean {
   const before = replaced?.created;
   return created !== undefined && before !== undefined && Date.parse(created) === Date.parse(before);
 }

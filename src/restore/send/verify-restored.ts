@@ -1,6 +1,6 @@
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
-import type { ConsumerOutcome } from "../../source/consumers-of-moment.ts";
+import type { ConsumerOutcome } from "../../source/backup-source.ts";
 import { idleLimit } from "../plan/plan-lifetimes.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 

@@ -11,7 +11,7 @@ import { lostPositions } from "./lost-positions.ts";
 import type { MeasuredLosses } from "./measure-losses.ts";
 import { planConsumerUpdates } from "./plan-consumer-updates.ts";
 import { planStreamLosses } from "./plan-losses.ts";
-import type { LiveStream, UpdatePlan, UpdateWishes, WantedStream } from "./update-plan.ts";
+import type { LiveStream, UpdateOptions, UpdatePlan, WantedStream } from "./update-plan.ts";
 
 export interface PlannedConfig {
   readonly config: StreamConfig;
@@ -24,7 +24,7 @@ export function planLiveConfig(
   backup: StreamConfig,
   info: StreamInfo,
   target: RestoreTarget,
-  wishes: UpdateWishes,
+  options: UpdateOptions,
 ): PlannedConfig {
   const notes: string[] = [];
   const { first_seq: first = 0, ...rest } = backup;
@@ -35,7 +35,7 @@ export function planLiveConfig(
   const config = planConfig(
     { config: same ? rest : backup, facts },
     target,
-    { ...wishes, ifExists: "fail" },
+    { ...options, ifExists: "fail" },
     { changes: notes, warnings: [] },
   );
   return { config: same && first > 0 ? { ...config, first_seq: first } : config, notes };

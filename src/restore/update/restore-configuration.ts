@@ -4,29 +4,29 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { shellCommand } from "../../shell-command.ts";
-import type { DebtNotes } from "../pending/debt-notes.ts";
+import { directorySources } from "../../source/directory-source.ts";
+import type { PendingRestores } from "../pending/pending-restores.ts";
 import { configRefusals, sourceRefusals } from "../plan/config-refusals.ts";
 import { withRoomForConsumers } from "../plan/consumer-fit.ts";
 import { observeAllowed } from "../plan/observe-target.ts";
 import { planConfig } from "../plan/plan-config.ts";
 import type { StreamRestoreEvent } from "../plan/restore-events.ts";
 import { restoreOrder } from "../plan/restore-order.ts";
-import type { RestoreTarget, RestoreWishes } from "../plan/restore-plan.ts";
+import type { RestoreOptions, RestoreTarget } from "../plan/restore-plan.ts";
 import { startNote, startWithin } from "../publish/start-within.ts";
 import { SafetyPlace } from "../replace/safety-place.ts";
 import { restoreStreams } from "../restore-streams.ts";
 import { consumerToSend } from "./plan-consumer-updates.ts";
 
-export interface ConfigurationRestoreOptions {
+export interface ConfigurationRestoreOptions extends RestoreOptions {
   readonly streams: readonly StoredConfiguration[];
   readonly dryRun?: boolean | undefined;
-  readonly wishes: RestoreWishes;
   /** Directory for safety backups of replaced streams. Default: next to the backup. */
   readonly safetyDirectory?: string | undefined;
   /** The directory of the backup. */
   readonly from?: string;
   /** See {@link restoreStreams}. */
-  readonly debts?: DebtNotes | undefined;
+  readonly pending?: PendingRestores | undefined;
   readonly tool: string;
   readonly signal?: AbortSignal | undefined;
   readonly onEvent?: ((event: StreamRestoreEvent) => void) | undefined;
@@ -82,10 +82,12 @@ async function restoreOne(
   options: RestoreOneOptions,
 ): Promise<ConfigurationRestoreResult> {
   const { stream } = stored;
-  const { ifExists } = options.wishes;
+  const { ifExists } = options;
   const existing = await session.api.findStream(stream);
   // Do not skip a half-made stream: the restore plan decides about it.
-  const halfMade = options.debts?.found.some(({ debt, state }) => debt.stream === stream && state === "half-made");
+  const halfMade = options.pending?.found.some(
+    ({ restore, state }) => restore.stream === stream && state === "half-made",
+  );
   if (existing && ifExists === "skip" && !(halfMade && stored.data)) {
     return { stream, status: "skipped", changes: [], messages: existing.state.messages };
   }
@@ -123,15 +125,10 @@ async function restoreData(
 ): Promise<ConfigurationRestoreResult> {
   const { stream, data } = stored;
   const [result] = await restoreStreams(session, {
-    stored: data ? [data] : [],
-    wishes: options.wishes,
-    safety: options.safety,
-    debts: options.debts,
-    tool: options.tool,
-    restored: options.restored,
-    dryRun: options.dryRun,
-    signal: options.signal,
-    onEvent: options.onEvent,
+    ...options,
+    sources: directorySources(data ? [data] : []),
+    target: undefined,
+    onResult: () => {},
   });
   switch (result?.status) {
     case "restored": {
@@ -195,12 +192,12 @@ const consumerNames = (stored: StoredConfiguration): string[] =>
 /** The configuration of a stream without messages. Throws RESTORE_REFUSED if the server would refuse it. */
 function plannedConfig(
   { config: backup, consumers }: StoredConfiguration,
-  { target, wishes }: RestoreOneOptions,
+  { target, ...options }: RestoreOneOptions,
 ): { readonly config: StreamConfig; readonly changes: readonly string[] } {
   const changes: string[] = [];
   const nothing = { messages: 0, firstSequence: 0, streamLastSequence: 0 };
   const { first_seq: first, ...rest } = backup;
-  const planned = planConfig({ config: rest, facts: nothing }, target, wishes, { changes, warnings: [] });
+  const planned = planConfig({ config: rest, facts: nothing }, target, options, { changes, warnings: [] });
   // first_seq is safe here, because the stream is empty.
   const begins = first && versionRules(target.version).firstSequence ? { first_seq: first } : {};
   const config = withRoomForConsumers({ ...planned, ...begins }, consumers, target, changes);

@@ -28,7 +28,7 @@ async function settings({ api }: Session): Promise<UpdateSource[]> {
 }
 
 async function changes(session: Session, sources: readonly UpdateSource[]): Promise<string[]> {
-  const results = await updateStreams(session, sources, { wishes: {}, dryRun: false });
+  const results = await updateStreams(session, sources, { dryRun: false });
   assert.ok(results.length > 0);
   return results
     .filter(({ status }) => status !== "unchanged")

@@ -8,7 +8,7 @@ import { createConsumer, createStream } from "../../../test/support/stream-setup
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import { isAtLeast } from "../../jetstream/server-version.ts";
 import type { Session } from "../../jetstream/session.ts";
-import type { UpdateWishes } from "./update-plan.ts";
+import type { UpdateOptions } from "./update-plan.ts";
 import { type UpdateResult, updateStreams } from "./update-streams.ts";
 
 const versions = process.env.RELIGHT_LONG === "1" ? ["2.9", "2.10", "2.12", "2.14", "2.15"] : ["2.12"];
@@ -48,16 +48,16 @@ for (const version of versions) {
       }
       const { config } = await api.streamInfo("A");
       const consumers = (await api.consumers("A")).consumers;
-      const update = async (more: object, wishes: UpdateWishes = {}): Promise<UpdateResult> => {
+      const update = async (more: object, options: UpdateOptions = {}): Promise<UpdateResult> => {
         const source = { config: { ...config, ...more } as StreamConfig, consumers: () => consumers };
-        const [result] = await updateStreams(session, [source], { wishes, dryRun: false, agree: () => true });
+        const [result] = await updateStreams(session, [source], { ...options, dryRun: false, agree: () => true });
         assert.ok(result);
         return result;
       };
-      const succeeds = async (more: object, wishes?: UpdateWishes): Promise<void> => {
-        const updated = await update(more, wishes);
+      const succeeds = async (more: object, options?: UpdateOptions): Promise<void> => {
+        const updated = await update(more, options);
         assert.equal(updated.status, "updated", updated.error?.message);
-        const again = await update(more, wishes);
+        const again = await update(more, options);
         assert.equal(again.status, "unchanged", again.error?.message ?? again.changes.join("; "));
       };
       assert.equal((await update({})).status, "unchanged");

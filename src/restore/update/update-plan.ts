@@ -1,5 +1,5 @@
 import type { ConsumerConfig, ConsumerInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
-import type { PlacementWishes } from "../plan/apply-placement.ts";
+import type { PlacementOptions } from "../plan/apply-placement.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 
 /** The wanted configuration of a stream and its consumers. */
@@ -9,7 +9,7 @@ export interface WantedStream {
 }
 
 /** Options of the user that override the backup. */
-export interface UpdateWishes extends PlacementWishes {
+export interface UpdateOptions extends PlacementOptions {
   readonly storage?: "file" | "memory" | undefined;
   readonly liftMaxAge?: boolean | undefined;
 }

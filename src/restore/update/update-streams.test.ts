@@ -156,7 +156,7 @@ describe("an update of an existing stream", () => {
       { name: "C", subjects: ["d"], storage: "memory" },
     ] as const;
     const sources = wanted.map((config) => ({ config, consumers: () => [] }));
-    const results = await updateStreams(session, sources, { wishes: {}, dryRun: false, agree: () => true });
+    const results = await updateStreams(session, sources, { dryRun: false, agree: () => true });
     const fates = Object.fromEntries(results.map(({ stream, status }) => [stream, status]));
     assert.deepEqual(fates, { A: "updated", B: "updated", C: "failed" });
     assert.match(results.find(({ stream }) => stream === "C")?.error?.hint ?? "", /--if-exists replace/);

@@ -6,7 +6,7 @@ import type { Refusal, RestoreTarget } from "../plan/restore-plan.ts";
 import { executeUpdate } from "./execute-update.ts";
 import { measureLosses } from "./measure-losses.ts";
 import { planLiveConfig, planUpdate } from "./plan-update.ts";
-import type { Loss, UpdatePlan, UpdateWishes, WantedStream } from "./update-plan.ts";
+import type { Loss, UpdateOptions, UpdatePlan, WantedStream } from "./update-plan.ts";
 
 /** The settings of one stream in a backup. Its consumers are read only if the stream exists. */
 export interface UpdateSource {
@@ -16,8 +16,7 @@ export interface UpdateSource {
   readonly note?: string | undefined;
 }
 
-export interface UpdateOptions {
-  readonly wishes: UpdateWishes;
+export interface UpdateStreamsOptions extends UpdateOptions {
   /** Plan only. */
   readonly dryRun: boolean;
   /** Called before an update that loses something. Without it, such updates are refused. */
@@ -46,7 +45,7 @@ export interface UpdateResult {
 export async function updateStreams(
   session: Session,
   sources: readonly UpdateSource[],
-  options: UpdateOptions,
+  options: UpdateStreamsOptions,
 ): Promise<UpdateResult[]> {
   const results: UpdateResult[] = [];
   const settle = (result: UpdateResult): void => {
@@ -90,7 +89,7 @@ async function updateOne(
   session: Session,
   source: UpdateSource,
   target: RestoreTarget,
-  options: UpdateOptions,
+  options: UpdateStreamsOptions,
 ): Promise<Updated | undefined> {
   const { api } = session;
   const stream = source.config.name;
@@ -100,7 +99,7 @@ async function updateOne(
     if (!info) return undefined;
     const live = { info, ...(await api.consumers(stream)) };
     const wanted = { config: source.config, consumers: await source.consumers() };
-    const planned = planLiveConfig(wanted.config, info, target, options.wishes);
+    const planned = planLiveConfig(wanted.config, info, target, options);
     const measured = await measureLosses(api, info, planned.config, options.signal);
     plan = planUpdate(wanted, live, target, { planned, measured });
     const { messages } = info.state;

@@ -4,7 +4,9 @@ import { readBackup } from "../../../src/archive/read-backup.ts";
 import type { SnapshotName } from "../../../src/repository/catalogue.ts";
 import type { Repository } from "../../../src/repository/repository.ts";
 import { restoreStreams } from "../../../src/restore/restore-streams.ts";
+import { directorySources } from "../../../src/source/directory-source.ts";
 import { exportStream } from "../../../src/source/export-stream.ts";
+import { RepositorySource } from "../../../src/source/repository-source.ts";
 import { selectStreams } from "../../../src/source/select-streams.ts";
 import { assertSameStream } from "../compare-streams.ts";
 import { eventually } from "../eventually.ts";
@@ -55,10 +57,14 @@ export async function judgeMoments(
         const [state = assert.fail("it is not there")] = await selectStreams(repository, {
           ...{ snapshot: snapshot.id, streams: [name] },
         });
-        await exportStream(repository, state, `${directory}/${name}`);
+        await exportStream(new RepositorySource(repository, state), `${directory}/${name}`);
         const stored = await readBackup(`${directory}/${name}`);
-        const wishes = { ifExists: "fail" } as const;
-        const [result] = await restoreStreams(judge.session, { stored, wishes, tool: "relight test" });
+        const options = { ifExists: "fail" } as const;
+        const [result] = await restoreStreams(judge.session, {
+          sources: directorySources(stored),
+          ...options,
+          tool: "relight test",
+        });
         assert.equal(result?.status, "restored", result && "error" in result ? String(result.error) : "");
         assertSameStream(before, await readStream(judge.nc, name, noConsumers), { noConsumers: true });
         await judge.session.api.deleteStream(name);

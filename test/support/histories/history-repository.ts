@@ -7,9 +7,10 @@ import { newKeyPair } from "../../../src/repository/keys.ts";
 import { Repository } from "../../../src/repository/repository.ts";
 import { DiskStore } from "../../../src/repository/store/disk-store.ts";
 import { verifyAndReport } from "../../../src/repository/verify-and-report.ts";
-import type { RestoreWishes } from "../../../src/restore/plan/restore-plan.ts";
-import { restoreStates } from "../../../src/restore/restore-states.ts";
+import type { RestoreOptions } from "../../../src/restore/plan/restore-plan.ts";
+import { restoreStreams } from "../../../src/restore/restore-streams.ts";
 import { exitCodeOfRun } from "../../../src/results/exit-code-of.ts";
+import { repositorySources } from "../../../src/source/repository-source.ts";
 import { selectStreams } from "../../../src/source/select-streams.ts";
 
 const tool = "relight test";
@@ -45,12 +46,15 @@ export class HistoryRepository {
     return { snapshot: id, said: [`exit ${exitCode}`, ...how, ...unexpected.map(({ code }) => code)].join(", ") };
   }
 
-  async restore(url: string, snapshot: string, wishes: RestoreWishes): Promise<void> {
+  async restore(url: string, snapshot: string, chosen: RestoreOptions): Promise<void> {
     await using session = await this.#connect(url);
     const repository = await this.#open();
     const states = await selectStreams(repository, { snapshot, streams: [] });
-    const options = { wishes, tool, safetyDirectory: this.#directory, signal: AbortSignal.timeout(180_000) };
-    for (const result of await restoreStates(repository, session, states, options)) {
+    const options = { ...chosen, tool, safetyDirectory: this.#directory, signal: AbortSignal.timeout(180_000) };
+    for (const result of await restoreStreams(session, {
+      sources: repositorySources(repository, states),
+      ...options,
+    })) {
       if ("error" in result) throw result.error;
     }
   }

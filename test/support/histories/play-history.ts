@@ -162,9 +162,9 @@ class Player {
     // Older servers change what is restored into memory, and Relight says so: the times, or the headers of batches.
     const exactSince = evidence.kind === "batches" ? "2.15.0" : "2.12.0";
     const storage = versionAtLeast(this.#props.stage.target.version, exactSince) ? undefined : "file";
-    const wishes = { ifExists: "fail", replicas: 1, storage } as const;
+    const options = { ifExists: "fail", replicas: 1, storage } as const;
     await repository
-      .restore(this.#props.stage.target.url, snapshot, wishes)
+      .restore(this.#props.stage.target.url, snapshot, options)
       .catch(blame("the backup does not restore"));
     const faults = judgeBackup(evidence, seen(await askLeader(target, app.stream)));
     this.#played.judged++;

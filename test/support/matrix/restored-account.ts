@@ -2,6 +2,7 @@ import type { NatsConnection } from "@nats-io/nats-core";
 import { readBackup } from "../../../src/archive/read-backup.ts";
 import type { Session } from "../../../src/jetstream/session.ts";
 import { restoreStreams, type StreamRestoreResult } from "../../../src/restore/restore-streams.ts";
+import { directorySources } from "../../../src/source/directory-source.ts";
 import { compareStreams } from "../compare-streams.ts";
 import { describeDifferences } from "../difference.ts";
 import { readStream } from "../read-stream.ts";
@@ -19,8 +20,9 @@ export async function restoreAccount(
   replicas?: number,
 ): Promise<RestoredAccount> {
   const results = await restoreStreams(session, {
-    stored: await readBackup(account.directory),
-    wishes: { ifExists: "fail", ...(replicas === undefined ? {} : { replicas }) },
+    sources: directorySources(await readBackup(account.directory)),
+    ifExists: "fail",
+    ...(replicas === undefined ? {} : { replicas }),
     tool: "relight test",
   });
   return new Map(results.map((result) => [result.stream, result]));

@@ -13,6 +13,7 @@ import { createConsumer } from "../../../../test/support/stream-setup.ts";
 import { readBackup } from "../../../archive/read-backup.ts";
 import type { StreamConfig } from "../../../jetstream/api-types.ts";
 import { restoreStreams } from "../../../restore/restore-streams.ts";
+import { directorySources } from "../../../source/directory-source.ts";
 import { recoveryPlaces } from "../../ledger/recovery-places.ts";
 
 interface ConsumerFacts {
@@ -29,8 +30,9 @@ async function restoreFrom(scene: RecoveryScene, stream: string, sources?: reado
   await using connections = await scene.open();
   const config = { ...(await connections.session.api.streamInfo(stream)).config, sources } as unknown as StreamConfig;
   const [result] = await restoreStreams(connections.session, {
-    stored: await readBackup(join(newBackups, made[0] ?? "")),
-    wishes: { ifExists: "replace", ...(sources === undefined ? {} : { config }) },
+    sources: directorySources(await readBackup(join(newBackups, made[0] ?? ""))),
+    ifExists: "replace",
+    ...(sources === undefined ? {} : { config }),
     tool: "relight test",
     safetyDirectory: join(scene.directory, "safety"),
   });

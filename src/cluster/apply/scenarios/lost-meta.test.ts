@@ -8,6 +8,7 @@ import { scenarioVersions } from "../../../../test/support/cluster-harness/scena
 import { readStream } from "../../../../test/support/read-stream.ts";
 import { readBackup } from "../../../archive/read-backup.ts";
 import { restoreStreams } from "../../../restore/restore-streams.ts";
+import { directorySources } from "../../../source/directory-source.ts";
 import { recoveryPlaces } from "../../ledger/recovery-places.ts";
 
 /** Loses the server of the R1, and another one that only has R3 replicas. */
@@ -95,8 +96,8 @@ for (const version of scenarioVersions(["2.14"], [])) {
       await using connections = await fresh.open();
       const stored = await readBackup(newBackups);
       const results = await restoreStreams(connections.session, {
-        stored,
-        wishes: { ifExists: "fail" },
+        sources: directorySources(stored),
+        ifExists: "fail",
         tool: "relight test",
       });
       assert.deepEqual(

@@ -6,6 +6,7 @@ import { RecoveryCluster } from "../../../../test/support/recovery-cluster.ts";
 import { readBackup } from "../../../archive/read-backup.ts";
 import { backupAccount } from "../../../backup/account/backup-account.ts";
 import { restoreStreams } from "../../../restore/restore-streams.ts";
+import { directorySources } from "../../../source/directory-source.ts";
 import type { ClusterState } from "../../state/cluster-state.ts";
 import { emptyLedger } from "../../state/ledger.ts";
 import { mergeLedger } from "../../state/merge-ledger.ts";
@@ -20,7 +21,11 @@ for (const version of clusterVersions("2.10")) {
       await backupAccount(on.session, { directory: on.at("all"), tool: "test" });
       await on.session.api.deleteStream("ORDERS");
       const stored = await readBackup(on.at("all"));
-      const [result] = await restoreStreams(on.session, { stored, wishes: { ifExists: "fail" }, tool: "test" });
+      const [result] = await restoreStreams(on.session, {
+        sources: directorySources(stored),
+        ifExists: "fail",
+        tool: "test",
+      });
       assert.equal(result?.status, "restored");
 
       const stateNow = async (): Promise<ClusterState> => {

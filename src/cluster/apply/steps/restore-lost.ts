@@ -1,13 +1,12 @@
-import { rm } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import { joinBackups } from "../../../archive/edit/join-backups.ts";
-import { readBackup, type StoredStream } from "../../../archive/read-backup.ts";
+import { readBackup } from "../../../archive/read-backup.ts";
 import { isRelightError, RelightError } from "../../../errors.ts";
 import { allowsReplicas } from "../../../restore/plan/account-limits.ts";
 import { observeTarget } from "../../../restore/plan/observe-target.ts";
 import type { RestoreTarget } from "../../../restore/plan/restore-plan.ts";
 import { restoreStreams } from "../../../restore/restore-streams.ts";
-import { scratchDirectory } from "../../../system/files/scratch-directory.ts";
+import { directorySources } from "../../../source/directory-source.ts";
+import { joinedSource } from "../../../source/joined-source.ts";
 import { warningMark } from "../recovery-request.ts";
 import {
   accountOf,
@@ -26,26 +25,27 @@ import {
 export async function restoreLost(context: StepContext): Promise<CarriedOut> {
   const session = accountOf(context);
   const stream = streamOf(context);
-  const { backup, replicas: wished } = context.step.arguments;
+  const { backup, replicas: wanted } = context.step.arguments;
   if (backup === null) throw new RelightError("INTERNAL", `${context.step.id} names no backup`);
   const target = await context.target?.();
   // If the account only has limits for three replicas, the stream must be created with three.
-  const replicas = wished !== null && target && !allowsReplicas(target.account, wished) ? null : wished;
-  const found = (await readBackup(backup)).filter((one) => one.stream === stream);
-  await using joined = await withMeanwhile(found, context);
-  const { stored, added } = joined;
+  const replicas = wanted !== null && target && !allowsReplicas(target.account, wanted) ? null : wanted;
+  const found = (await context.sourcesAt?.(backup, stream)) ?? directorySources(await readBackup(backup));
+  // The messages that were published to the stream's replacement follow, since their publishers got an acknowledgement.
+  const meanwhile = pendingRestoreOf(context)?.meanwhile ?? [];
+  const later = directorySources((await Promise.all(meanwhile.map((one) => readBackup(one.backup)))).flat());
+  const sources = found.filter((one) => one.stream === stream).map((one) => later.reduce(joinedSource, one));
+  const added = meanwhile.reduce((sum, one) => sum + one.messages, 0);
   const restore = async (
     into?: RestoreTarget,
   ): Promise<Awaited<ReturnType<typeof restoreStreams>>[number] | undefined> =>
     (
       await restoreStreams(session, {
-        stored,
+        sources,
         target: into,
-        wishes: {
-          ifExists: "fail",
-          replicas: replicas ?? undefined,
-          liftInactiveThreshold: context.liftInactiveThreshold ?? false,
-        },
+        ifExists: "fail",
+        replicas: replicas ?? undefined,
+        liftInactiveThreshold: context.liftInactiveThreshold ?? false,
         tool: context.tool,
         restored: context.restored,
         signal: context.signal,
@@ -101,37 +101,4 @@ async function freeOrphanedName(context: StepContext): Promise<boolean> {
   // The server answers before the deletion has reached all servers.
   await sleep(2_000, undefined, { signal: context.signal });
   return true;
-}
-
-interface JoinedBackup extends AsyncDisposable {
-  readonly stored: readonly StoredStream[];
-  /** Messages that are not in the backup. */
-  readonly added: number;
-}
-
-/**
- * Joins the backup with the messages that were published to the stream's replacement, since their publishers got an
- * acknowledgement.
- */
-async function withMeanwhile(found: readonly StoredStream[], context: StepContext): Promise<JoinedBackup> {
-  const meanwhile = pendingRestoreOf(context)?.meanwhile ?? [];
-  const [first] = found;
-  if (first === undefined || meanwhile.length === 0) {
-    return { stored: found, added: 0, [Symbol.asyncDispose]: async () => {} };
-  }
-  const directory = await scratchDirectory();
-  const dispose = (): Promise<void> => rm(directory, { recursive: true, force: true });
-  try {
-    const others = (await Promise.all(meanwhile.map((one) => readBackup(one.backup)))).flat();
-    const { tool, signal } = context;
-    const stored = await joinBackups([first, ...others], { directory, tool, signal });
-    return {
-      stored: [stored],
-      added: meanwhile.reduce((sum, one) => sum + one.messages, 0),
-      [Symbol.asyncDispose]: dispose,
-    };
-  } catch (error) {
-    await dispose();
-    throw error;
-  }
 }

@@ -4,6 +4,7 @@ import { RelightError } from "../../../errors.ts";
 import { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import type { Session } from "../../../jetstream/session.ts";
 import type { RestoreTarget } from "../../../restore/plan/restore-plan.ts";
+import type { BackupSource } from "../../../source/backup-source.ts";
 import type { PlanStep } from "../../plan/cluster-plan.ts";
 import type { UsableBackup } from "../../plan/plan-request.ts";
 import type { View } from "../../plan/view.ts";
@@ -18,6 +19,8 @@ export interface StepContext {
   readonly account: Session | undefined;
   /** The directory for backups that the step makes. */
   readonly newBackups: string;
+  /** Finds the backup that a step names. Default: it is a directory. */
+  readonly sourcesAt?: ((path: string, stream: string) => Promise<BackupSource[]>) | undefined;
   readonly tool: string;
   /** Restore durable consumers without their `inactive_threshold`. */
   readonly liftInactiveThreshold?: boolean | undefined;

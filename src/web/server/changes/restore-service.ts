@@ -2,16 +2,14 @@ import { randomBytes } from "node:crypto";
 import { dirname, join } from "node:path";
 import { isRelightError, RelightError } from "../../../errors.ts";
 import type { Repository } from "../../../repository/repository.ts";
-import { exportTemporarily } from "../../../restore/export-streams.ts";
-import { foreseeSource } from "../../../restore/foresee-source.ts";
-import { defaultDebtsDirectory } from "../../../restore/pending/debt-files.ts";
-import { DebtNotes } from "../../../restore/pending/debt-notes.ts";
+import { defaultNotesDirectory } from "../../../restore/pending/note-files.ts";
+import { PendingRestores } from "../../../restore/pending/pending-restores.ts";
 import type { StreamRestoreEvent } from "../../../restore/plan/restore-events.ts";
-import type { RestorePlan, RestoreWishes } from "../../../restore/plan/restore-plan.ts";
-import { restoreStates } from "../../../restore/restore-states.ts";
-import { foreseeRestore, restoreStreams, type StreamRestoreResult } from "../../../restore/restore-streams.ts";
+import type { RestoreOptions, RestorePlan } from "../../../restore/plan/restore-plan.ts";
+import { restoreStreams, type StreamRestoreResult } from "../../../restore/restore-streams.ts";
 import { shellCommand } from "../../../shell-command.ts";
 import type { StreamState } from "../../../source/choose-state.ts";
+import { repositorySources } from "../../../source/repository-source.ts";
 import { findStreams } from "../../../source/select-streams.ts";
 import { countText } from "../../../text.ts";
 import type { JobDocument, RestoreOrder, RestorePlanDocument, RestoreRequest } from "../api.ts";
@@ -98,25 +96,14 @@ export class RestoreService implements AsyncDisposable {
       plan: randomBytes(8).toString("hex"),
       confirm: request.as ?? stream,
     };
-    const wishes = wishesOf(request);
-    const foreseen = await foreseeSource(this.#repository, states[0] as StreamState, wishes);
-    const doubts = [...(foreseen?.warnings ?? [])];
-    await using exported = foreseen
-      ? undefined
-      : await exportTemporarily(this.#repository, states, {
-          signal,
-          onExported: (one) => doubts.push(...one.warnings),
-        });
+    const sources = repositorySources(this.#repository, states);
+    // A damaged record is an error, also if no server can be asked.
+    await sources[0]?.describe(signal);
     let result: StreamRestoreResult | undefined;
-    let plan: RestorePlan | undefined;
     try {
       await using session = await this.#servers.openAccount(account, signal);
-      if (foreseen) plan = await foreseeRestore(session, foreseen.source, wishes);
-      else {
-        const options = { stored: exported?.stored ?? [], wishes, dryRun: true, tool: this.#servers.tool, signal };
-        [result] = await restoreStreams(session, options);
-        plan = result?.plan;
-      }
+      const options = { ...optionsOf(request), sources, dryRun: true, tool: this.#servers.tool, signal };
+      [result] = await restoreStreams(session, options);
     } catch (error) {
       if (!isRelightError(error) || signal.aborted) throw error;
       const warnings = [`No server was asked whether this is possible: ${error.message}. The command will check it.`];
@@ -128,13 +115,14 @@ export class RestoreService implements AsyncDisposable {
         steps: [`Restore ${key} as it was at ${at ?? "its newest backup"}`],
       };
     }
+    const plan = result?.plan;
     if (!plan)
       throw result && "error" in result ? result.error : new RelightError("INTERNAL", `there is no plan for ${key}`);
     const refusals = plan.refusals.map(({ text, cure }) => ({ text, hint: cure }));
-    const changes = [...(foreseen?.changes ?? []), ...plan.changes]
+    const changes = plan.changes
       .filter((change) => !change.startsWith("renamed "))
       .map((text) => `Not as in the backup: ${text}.`);
-    const warnings = [...doubts, ...plan.warnings, ...changes];
+    const warnings = [...plan.warnings, ...changes];
     const document = { ...about, refusals, warnings, steps: stepsOf(plan, account) };
     if (refusals.length === 0) {
       this.#open = { request, document, states, until: performance.now() + planMs };
@@ -147,16 +135,20 @@ export class RestoreService implements AsyncDisposable {
     { job, signal }: { readonly job: RunningJob; readonly signal: AbortSignal },
   ): Promise<string> {
     const { account } = request;
-    const safetyDirectory = join(dirname(defaultDebtsDirectory()), "replaced");
+    const safetyDirectory = join(dirname(defaultNotesDirectory()), "replaced");
     await using session = await this.#servers.openAccount(account, signal);
     const command = (directory: string, ifExists: string, anew: boolean): string =>
       anew
         ? document.command
         : shellCommand`relight stream restore ${directory} --if-exists ${ifExists} ${{ typed: this.#servers.connectionOptions({ account }) }}`;
-    const [result] = await restoreStates(this.#repository, session, states, {
-      onBytes: (_stream, done, total) => job.step(0, percent(done, total)),
-      ...{ wishes: wishesOf(request), safetyDirectory, tool: this.#servers.tool, signal },
-      debts: await DebtNotes.open(session.api, { registry: defaultDebtsDirectory(), near: [safetyDirectory], command }),
+    const [result] = await restoreStreams(session, {
+      sources: repositorySources(this.#repository, states),
+      ...{ ...optionsOf(request), safetyDirectory, tool: this.#servers.tool, signal },
+      pending: await PendingRestores.open(session.api, {
+        registry: defaultNotesDirectory(),
+        near: [safetyDirectory],
+        command,
+      }),
       onEvent: (event) => tell(event, job),
     });
     if (result?.status !== "restored") {
@@ -177,7 +169,7 @@ export class RestoreService implements AsyncDisposable {
   }
 }
 
-const wishesOf = ({ as, replace }: RestoreRequest): RestoreWishes => ({
+const optionsOf = ({ as, replace }: RestoreRequest): RestoreOptions => ({
   ifExists: replace ? "replace" : "fail",
   ...(as === null ? {} : { as }),
 });

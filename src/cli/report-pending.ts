@@ -1,0 +1,30 @@
+import type { JetStreamApi } from "../jetstream/jetstream-api.ts";
+import type { PendingRestore } from "../restore/pending/pending-restore.ts";
+import type { FoundNote, PendingRestores, PendingRestoresOptions } from "../restore/pending/pending-restores.ts";
+import { printMessage } from "./output/print-text.ts";
+import { terminalText } from "./output/terminal-text.ts";
+
+/** Looks for streams that killed restores have not brought back to an account, and reports them on stderr. */
+export async function reportPending(api: JetStreamApi, options: PendingRestoresOptions = {}): Promise<PendingRestores> {
+  const { PendingRestores } = await import("../restore/pending/pending-restores.ts");
+  const { defaultNotesDirectory } = await import("../restore/pending/note-files.ts");
+  const notes = await PendingRestores.open(api, { registry: defaultNotesDirectory(), onNote: announce, ...options });
+  for (const text of new Set(notes.found.map(foundText))) printMessage(text);
+  return notes;
+}
+
+/** A process that gets SIGKILL can say nothing afterwards, so the terminal is told before a stream is deleted. */
+function announce({ stream, before, command }: PendingRestore): void {
+  if (before === null || !process.stderr.isTTY) return;
+  // A progress bar may be on the line. The command stays on one line, so that it can be copied.
+  const text = `${stream} is deleted now. If this restore is killed, get it back with:\n  ${command}\n`;
+  process.stderr.write(`\r\x1b[K${terminalText(text)}`);
+}
+
+function foundText({ restore, files, state, running }: FoundNote): string {
+  const { stream, since, before, command, note } = restore;
+  const how = running ? "was killed or failed, or still runs elsewhere" : "was killed or failed";
+  const what = `relight: "${stream}" is ${state}: a restore that ${before ? "replaced" : "made"} it ${how} (begun ${since})\n`;
+  const hint = before ? `bring back the earlier stream, ${before.messages} messages` : "restore it again";
+  return `${what}   hint: ${hint}: ${command}\n         if the stream is right as it is, remove ${note ?? files.join(" ")}\n`;
+}

@@ -1,0 +1,81 @@
+import { dirname, join } from "node:path";
+import { RelightError } from "../errors.ts";
+import { streamMatcher } from "../repository/targets.ts";
+import { defaultNotesDirectory } from "../restore/pending/note-files.ts";
+import { RestoreJournal } from "../restore/pending/restore-journal.ts";
+import { type RestoreStreamsOptions, restoreStreams, type StreamRestoreResult } from "../restore/restore-streams.ts";
+import { restoreResultJson } from "../results/restore-result-json.ts";
+import { countText, formatBytes } from "../text.ts";
+import { type RestoreFlags, restoreOptionsOf } from "./options/restore-options.ts";
+import { printMessage } from "./output/print-text.ts";
+import { ProgressLine } from "./output/progress-line.ts";
+import { printRestoreResult, restoreReporter } from "./output/restore-report.ts";
+import { printJson } from "./run-command.ts";
+import type { SessionContext } from "./run-with-session.ts";
+import { tool } from "./version.ts";
+
+/** Finds what a killed run of the same restore has done. `what`: its source and its streams. */
+export async function openJournal(
+  { session }: SessionContext,
+  what: readonly string[],
+  flags: RestoreFlags & { readonly as?: string | undefined },
+): Promise<RestoreJournal> {
+  const { ifExists, replicas, cluster, tag, storage, subject, subjectMap, fromSeq, untilSeq, as, liftMaxAge } = flags;
+  // As typed, because "2h" is another time in each run.
+  const times = process.argv.filter((word, at, all) =>
+    [word, all[at - 1]].some((one) => /^--(?:at|until-time)(?:=|$)/.test(one ?? "")),
+  );
+  const restored = [ifExists, replicas, cluster, tag, storage, subject, subjectMap, fromSeq, untilSeq, as, liftMaxAge];
+  const command = JSON.stringify([what, times, restored]);
+  const journal = await RestoreJournal.open(session.api, join(dirname(defaultNotesDirectory()), "restores"), command);
+  if (journal.continues) {
+    printMessage(
+      `Continuing the restore of ${journal.continues}, which finished ${countText(journal.finished.size, "stream")}.\n`,
+    );
+  }
+  return journal;
+}
+
+export interface RunRestore extends Omit<RestoreStreamsOptions, "tool" | "ifExists"> {
+  /** Print the configuration and state of each restored stream. */
+  readonly details: boolean;
+  /** What `--first` calls the account of the streams. */
+  readonly account?: string | undefined;
+}
+
+/** Restores as the flags say, and prints the progress and each stream's result. Throws USAGE. */
+export async function runRestore(
+  { session, signal, pending }: SessionContext,
+  flags: RestoreFlags,
+  { details, account = "", priority = () => 0, ...options }: RunRestore,
+): Promise<StreamRestoreResult[]> {
+  const { json = false, dryRun, parallel, first = [] } = flags;
+  const matchers = first.map((pattern) => {
+    const fits = streamMatcher([pattern]);
+    if (options.sources.some(({ stream }) => fits({ account, stream }))) return fits;
+    throw new RelightError("USAGE", `--first ${pattern} fits none of the streams to restore`, {
+      hint: "Give the name of a stream, or a pattern such as 'KV_*'.",
+    });
+  });
+  using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
+  const isJob = options.sources.length > 1 && !dryRun;
+  return await restoreStreams(session, {
+    ...{ safetyDirectory: flags.safetyDir, ...restoreOptionsOf(flags), ...options },
+    ...{ pending, tool, signal, dryRun, parallel },
+    priority: (source) => {
+      const place = matchers.findIndex((fits) => fits({ account, stream: source.stream }));
+      return place < 0 ? priority(source) : Number.MAX_SAFE_INTEGER - place;
+    },
+    onEvent: restoreReporter(progress, json, isJob),
+    onProgress: ({ streams, totalStreams, bytes, totalBytes }) => {
+      if (!isJob || json) return;
+      const note = `${streams}/${totalStreams} streams, ${formatBytes(bytes)} of ${formatBytes(totalBytes)}`;
+      progress.update({ label: "", phase: "restoring", done: bytes, total: totalBytes, note });
+    },
+    onResult: (result) => {
+      progress.clear();
+      if (json) printJson({ type: "result", ...restoreResultJson(result) });
+      else printRestoreResult(result, { details });
+    },
+  });
+}

@@ -1,0 +1,183 @@
+import { randomBytes } from "node:crypto";
+import { access, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { type ConnectedAs, connectedAs, isSameServer } from "../../jetstream/connected-as.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { shellCommand } from "../../shell-command.ts";
+import { hostMark, isAlive } from "../../system/files/dead-leftovers.ts";
+import { fileNameOf } from "../../system/files/file-name-of.ts";
+import { makeDirectory } from "../../system/files/make-directory.ts";
+import { placeFile } from "../../system/files/place-file.ts";
+import { findNotes, notePath, type StoredNote } from "./note-files.ts";
+import {
+  formatNote,
+  type OriginalStream,
+  type PendingRestore,
+  type RestoredInstead,
+  unfinished,
+} from "./pending-restore.ts";
+import { type StreamProgress, streamProgress } from "./stream-progress.ts";
+
+export interface PendingRestoresOptions {
+  /** A second place for the notes, for runs that do not see the backup's directory. Undefined: none. */
+  readonly registry?: string | undefined;
+  /** Paths that this run reads or writes. Notes in them or next to them are read too. */
+  readonly near?: readonly string[];
+  /** The command that restores a directory to the same account. `anew`: with all options of this run. */
+  readonly command?: (directory: string, ifExists: "skip" | "replace", anew: boolean) => string;
+  /** Called once a note is written, before its stream is touched. */
+  readonly onNote?: (restore: PendingRestore) => void;
+}
+
+/** A restore of an earlier run, and the current state of its stream. */
+export interface FoundNote extends StoredNote {
+  readonly state: Exclude<StreamProgress, "stands">;
+  /** The restore that wrote the note may still be running. */
+  readonly running: boolean;
+}
+
+export interface OpenNote {
+  readonly restore: PendingRestore;
+  /** The stream is complete: removes the note. Never throws: the next run checks a note that stays. */
+  remove(): Promise<void>;
+  /** The user was told how to bring the stream back, so the process need not repeat it when it ends. */
+  told(): void;
+}
+
+/** A restore on another machine cannot be checked: it counts as ended after this time. */
+const longestMs = 24 * 3_600_000;
+
+const plainCommand = (directory: string, ifExists: string): string =>
+  shellCommand`relight stream restore ${directory} --if-exists ${ifExists}`;
+
+/** The pending of one account: those of earlier runs, and new ones, which are written before a stream is deleted. */
+export class PendingRestores {
+  /** Streams that earlier runs have noted, whatever their state is now. */
+  readonly noted = new Set<string>();
+  readonly #api: JetStreamApi;
+  readonly #options: PendingRestoresOptions;
+  #found: readonly FoundNote[] = [];
+  #as: Promise<ConnectedAs> | undefined;
+
+  private constructor(api: JetStreamApi, options: PendingRestoresOptions) {
+    this.#api = api;
+    this.#options = options;
+  }
+
+  /** Finds the pending of earlier runs to this account, and removes the notes of streams that are complete again. */
+  static async open(api: JetStreamApi, options: PendingRestoresOptions = {}): Promise<PendingRestores> {
+    const notes = new PendingRestores(api, options);
+    const noted = await findNotes(options.registry, options.near ?? []);
+    if (noted.length > 0) notes.#found = await notes.#judge(noted);
+    return notes;
+  }
+
+  /** Debts of earlier runs whose streams are missing or half-made now. */
+  get found(): readonly FoundNote[] {
+    return this.#found;
+  }
+
+  /**
+   * Writes a durable note that a stream is about to be deleted or created. Throws FILE_SYSTEM if the note cannot be
+   * written next to the safety backup: then the caller must not delete anything.
+   */
+  async note(stream: string, before: OriginalStream | null, after: RestoredInstead): Promise<OpenNote> {
+    const { command = plainCommand, registry } = this.#options;
+    const { server, account } = await this.#connectedAs();
+    // If the stream is a leftover of a killed restore, the original stream is still note.
+    const stood =
+      before &&
+      (this.#found.find((one) => one.restore.stream === stream && one.restore.before)?.restore.before ?? before);
+    const restore: PendingRestore = {
+      id: randomBytes(8).toString("hex"),
+      note: before ? notePath(before.backup) : null,
+      stream,
+      server,
+      account: account ?? null,
+      since: new Date().toISOString(),
+      before: stood,
+      after,
+      command: stood ? command(stood.backup, "skip", false) : command(after.backup, "replace", true),
+      process: { host: await hostMark(), pid: process.pid },
+    };
+    const text = formatNote(restore);
+    const files: string[] = [];
+    if (restore.note !== null) {
+      await placeFile(restore.note, text);
+      files.push(restore.note);
+    }
+    if (registry !== undefined) {
+      const copy = join(registry, `${fileNameOf(stream, 160)}-${restore.id}.bring-back.txt`);
+      try {
+        await makeDirectory(registry);
+        await placeFile(copy, text);
+        files.push(copy);
+      } catch {
+        // Best effort: the home directory may be read-only, and the note next to the safety backup is the one that
+        // counts.
+      }
+    }
+    unfinished.add(restore);
+    this.#options.onNote?.(restore);
+    return {
+      restore,
+      told: () => void unfinished.delete(restore),
+      remove: async () => {
+        unfinished.delete(restore);
+        await removeAll(files);
+      },
+    };
+  }
+
+  /** The stream was restored: removes all notes of earlier runs about it. */
+  async settle(stream: string): Promise<void> {
+    for (const { restore, files, running } of this.#found) {
+      if (restore.stream === stream && !(running && restore.process.host === (await hostMark())))
+        await removeAll(files);
+    }
+    this.#found = this.#found.filter(({ restore }) => restore.stream !== stream);
+  }
+
+  async #judge(noted: readonly StoredNote[]): Promise<FoundNote[]> {
+    const as = await this.#connectedAs();
+    const found: FoundNote[] = [];
+    for (const { restore, files } of noted) {
+      const account = restore.account === null || as.account === undefined || restore.account === as.account;
+      if (!account || !isSameServer(restore.server, as.server)) continue;
+      const running = await mayRun(restore);
+      if (!running) this.noted.add(restore.stream);
+      // Another run restored the stream, or a person removed the note because the stream should stay deleted.
+      const settled =
+        restore.note !== null && !(await exists(restore.note)) && (await exists(restore.before?.backup ?? ""));
+      const state = settled ? "stands" : await streamProgress(this.#api, restore);
+      if (state === "missing" || state === "half-made") found.push({ restore, files, state, running });
+      else if (state === "stands" && !running) await removeAll(files);
+    }
+    return found;
+  }
+
+  #connectedAs(): Promise<ConnectedAs> {
+    this.#as ??= connectedAs(this.#api);
+    return this.#as;
+  }
+}
+
+/** Whether the restore that wrote a note may still be running. */
+export async function mayRun({
+  process: { host, pid },
+  since,
+}: Pick<PendingRestore, "process" | "since">): Promise<boolean> {
+  if (pid === process.pid) return false;
+  return host === (await hostMark()) ? isAlive(pid) : Date.now() - Date.parse(since) < longestMs;
+}
+
+async function exists(path: string): Promise<boolean> {
+  return access(path).then(
+    () => true,
+    () => false,
+  );
+}
+
+async function removeAll(files: readonly string[]): Promise<void> {
+  for (const file of files) await rm(file, { force: true }).catch(() => {});
+}

@@ -1,0 +1,81 @@
+import { basename, resolve } from "node:path";
+import { readAhead } from "../in-parallel.ts";
+import type { BackupSource } from "../source/backup-source.ts";
+import type { PendingRestores } from "./pending/pending-restores.ts";
+import type { RestoreJournal } from "./pending/restore-journal.ts";
+import { withStream } from "./plan/account-limits.ts";
+import { type PreparedRestore, prepareRestore } from "./plan/prepare-restore.ts";
+import { type VerifyOptions, verifyRestore } from "./plan/read-content.ts";
+import type { RestoreOptions, RestorePlan, RestoreTarget } from "./plan/restore-plan.ts";
+import { targetStreams } from "./plan/target-streams.ts";
+
+export interface PlanJobOptions extends RestoreOptions, Pick<VerifyOptions, "signal" | "onEvent"> {
+  readonly pending: PendingRestores;
+  readonly dryRun?: boolean | undefined;
+  readonly journal?: RestoreJournal | undefined;
+  /** Called for a backup that cannot be planned. The others are planned unless this throws. */
+  readonly onFailure: (stream: string, error: unknown) => void;
+}
+
+/** Descriptions that are fetched at once. */
+const ahead = 16;
+
+/** Whether the name decides the restore, so that no message need be read. Pure. */
+export const isNameTaken = ({ action, refusals }: RestorePlan): boolean =>
+  action === "skip" || refusals.some(({ code }) => code === "exists" || code === "half-made");
+
+/** Plans the restores of a run from their descriptions. All streams must fit into the account together. */
+export async function planJob(
+  sources: readonly BackupSource[],
+  seen: RestoreTarget,
+  options: PlanJobOptions,
+): Promise<PreparedRestore[]> {
+  const { pending, journal, signal, onFailure } = options;
+  const describe = async (source: BackupSource) => {
+    try {
+      signal?.throwIfAborted();
+      return [{ source, backup: await source.describe(signal) }];
+    } catch (error) {
+      onFailure(source.stream || basename(source.location), error);
+      return [];
+    }
+  };
+  const described = (await Array.fromAsync(readAhead(sources, ahead, describe))).flat();
+  const { byName } = targetStreams(seen);
+  const configs = described.map(({ backup }) => backup.config);
+  const coming = configs.filter(({ name }) => options.ifExists === "replace" || !byName.has(name));
+  const halfMade = pending.found.filter(({ state }) => state === "half-made").map(({ restore }) => restore);
+  let target: RestoreTarget = {
+    ...seen,
+    coming: new Map(coming.map((config) => [config.name, config])),
+    halfMade: halfMade.map(({ stream }) => ({ name: stream, of: stream, kind: "half-made" })),
+  };
+  const optionsFor = ({ stream, location }: BackupSource): RestoreOptions => {
+    const as = journal?.finished.get(stream);
+    if (as !== undefined) return { ...options, ifExists: "skip", as };
+    // "skip" only skips complete streams, so a safety backup replaces what a killed restore left.
+    const isWayBack =
+      options.ifExists === "skip" && halfMade.some(({ before }) => before?.backup === resolve(location));
+    return isWayBack ? { ...options, ifExists: "replace" } : options;
+  };
+  const planned: PreparedRestore[] = [];
+  for (const { source, backup } of described) {
+    try {
+      let prepared = prepareRestore(source, backup, target, optionsFor(source));
+      // Messages that have to be published may refuse the restore, and the stream then takes no room.
+      const isPublished = prepared.plan.route === "by-message" && (prepared.backup.archive || !options.dryRun);
+      if ((prepared.content.basis === "rough" || isPublished) && !isNameTaken(prepared.plan)) {
+        prepared = await verifyRestore(prepared, options);
+      }
+      planned.push(prepared);
+      const { plan, facts } = prepared;
+      if (plan.action !== "create" && plan.action !== "replace") continue;
+      // One stream must not take the room of another that is deleted already.
+      const bytes = facts.bytes ?? facts.decodedBytes;
+      target = { ...target, account: withStream(target.account, plan.config, bytes, byName.get(plan.stream)) };
+    } catch (error) {
+      onFailure(source.stream || backup.config.name, error);
+    }
+  }
+  return planned;
+}

@@ -1,0 +1,42 @@
+import type { Wire } from "../../jetstream/wire/wire.ts";
+
+/** A connection holds on to a little of each restore until it is closed. */
+const mostUses = 64;
+
+/** What the transfers of a run share: idle connections, as connecting takes as long as a small stream, and turns. */
+export class Connections implements AsyncDisposable {
+  readonly #idle: Wire[] = [];
+  readonly #uses = new WeakMap<Wire, number>();
+
+  #lastTurn: Promise<void> = Promise.resolve();
+
+  /**
+   * Waits for the turn to begin or end a transfer, and returns what passes it on. A server outside a cluster crashes if
+   * one restore begins while another creates its stream: it walks its streams without a lock (seen on 2.15.3).
+   * Source: nats-server server/stream.go (`RestoreStream`, `tieredReservation`).
+   */
+  async turn(): Promise<() => void> {
+    const before = this.#lastTurn;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#lastTurn = promise;
+    await before;
+    return resolve;
+  }
+
+  take(): Wire | undefined {
+    const connection = this.#idle.pop();
+    return connection?.isClosed() ? this.take() : connection;
+  }
+
+  /** False if the caller is to close it. */
+  keep(connection: Wire): boolean {
+    const uses = (this.#uses.get(connection) ?? 0) + 1;
+    this.#uses.set(connection, uses);
+    if (uses < mostUses) this.#idle.push(connection);
+    return uses < mostUses;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.#idle.splice(0).map((connection) => connection.close()));
+  }
+}

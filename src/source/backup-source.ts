@@ -1,0 +1,72 @@
+import type { ProvenArchive, ProveOptions } from "../archive/prove-archive.ts";
+import type { ReadOptions } from "../archive/read/message-source.ts";
+import type { ArchivedConsumer } from "../formats/archive/archive-report.ts";
+import type { EntryBatch } from "../formats/archive/archive-sink.ts";
+import type { ArchiveFacts } from "../formats/directory/archive-facts.ts";
+import type { StreamEnd } from "../formats/edit/stream-editor.ts";
+import type { SequenceRanges } from "../formats/sequence-ranges.ts";
+import type { StreamConfig } from "../jetstream/api-types.ts";
+
+/**
+ * The backup of one stream, wherever it is kept. Every method may be called again, and gives the same stream. No
+ * method writes a message of a repository to disk.
+ */
+export interface BackupSource {
+  /** Empty if only the description tells. */
+  readonly stream: string;
+  /** For people: a path, or a repository's address with the stream and the time. */
+  readonly location: string;
+
+  /** Describes the stream. It reads only the messages that it cannot do without, and may not notice damage. */
+  describe(signal?: AbortSignal): Promise<BackupDescription>;
+
+  /** The consumers with their whole state. */
+  consumers(signal?: AbortSignal): Promise<readonly ArchivedConsumer[]>;
+
+  /**
+   * Passes the selected messages to `take` in ascending order, and yields after each part. A batch is valid only during
+   * the call, and `take` may change its rows. Throws at the first damage: what was passed before is then useless.
+   */
+  read(take: (batch: EntryBatch) => void, options: ReadOptions): AsyncGenerator<void, StreamEnd>;
+
+  /** Frees memory and temporary files. The source can still be used afterwards. */
+  close(): Promise<void>;
+}
+
+/** All that a restore is planned from. */
+export interface BackupDescription {
+  readonly config: StreamConfig;
+  /** When the stream was created; RFC 3339. */
+  readonly created: string | undefined;
+  /** The version of the server that was backed up. */
+  readonly serverVersion?: string | undefined;
+  /** What the backup says of itself. Only reading it shows whether that is true. */
+  readonly facts: ArchiveFacts;
+  /** The sequences of the messages, if they are known. */
+  readonly live?: SequenceRanges | undefined;
+  /** How many bytes `read` reports for all messages. */
+  readonly storedBytes: number;
+  /** The last sequence that is certainly older than a time in nanoseconds since 1970, or 0. */
+  readonly lastBefore?: ((time: bigint) => number) | undefined;
+  /** How the stream may differ from what the server had, as sentences. */
+  readonly warnings: readonly string[];
+  /** Consumers that the backup does not have exactly where they were. */
+  readonly inexact: readonly ConsumerOutcome[];
+  /** Set if the backup is an archive that a server may get unchanged. */
+  readonly archive?: WholeArchive | undefined;
+}
+
+export interface WholeArchive {
+  readonly path: string;
+  /** Consumers of the description that the file lacks. */
+  readonly unarchived: readonly string[];
+  /** Verifies every byte, and returns the true facts. Throws ARCHIVE_DAMAGED, BACKUP_INVALID, CANCELLED. */
+  verify(options: ProveOptions): Promise<ProvenArchive>;
+}
+
+/** Where a consumer is after a restore, compared with where it was. */
+export interface ConsumerOutcome {
+  readonly name: string;
+  readonly outcome: "exact" | "behind" | "ahead" | "missing" | "no-state";
+  readonly text: string;
+}

@@ -1,0 +1,139 @@
+import { archivedConsumers, rolledBackNotes } from "../archive/captured-state.ts";
+import type { ReadOptions } from "../archive/read/message-source.ts";
+import { RelightError } from "../errors.ts";
+import type { ArchivedConsumer } from "../formats/archive/archive-report.ts";
+import type { EntryBatch } from "../formats/archive/archive-sink.ts";
+import { consumerFacts, factsOfSequences } from "../formats/directory/archive-facts.ts";
+import type { StreamEnd } from "../formats/edit/stream-editor.ts";
+import { decodeConsumerState } from "../formats/filestore/consumer-state.ts";
+import { parseRfc3339 } from "../formats/rfc3339.ts";
+import type { SequenceRanges } from "../formats/sequence-ranges.ts";
+import { keyOf } from "../repository/latest-entries.ts";
+import { isDamage } from "../repository/read-snapshots.ts";
+import type { Repository } from "../repository/repository.ts";
+import { slicesOf } from "../repository/segment-outline.ts";
+import type { BackupDescription, BackupSource, ConsumerOutcome } from "./backup-source.ts";
+import type { StreamState } from "./choose-state.ts";
+import { consumersOfMoment } from "./consumers-of-moment.ts";
+import { restoreWarnings } from "./moment-warnings.ts";
+import { type LostMessages, StreamReader } from "./stream-reader.ts";
+
+/** If set, damaged messages are left out, and reported here once. */
+type OnLost = ((lost: LostMessages) => void) | undefined;
+
+export const repositorySources = (
+  repository: Repository,
+  states: readonly StreamState[],
+  onLost?: OnLost,
+): BackupSource[] => states.map((state) => new RepositorySource(repository, state, onLost));
+
+/**
+ * A stream of a repository at some moment. Its description comes from its record. Only a moment between two backups
+ * needs messages for that. Throws the repository's read errors.
+ */
+export class RepositorySource implements BackupSource {
+  readonly stream: string;
+  readonly location: string;
+  readonly #repository: Repository;
+  readonly #state: StreamState;
+  readonly #onLost: OnLost;
+  /** The first sequence of each loss that was reported. */
+  readonly #lost: number[] = [];
+  #opened: StreamReader | undefined;
+
+  constructor(repository: Repository, state: StreamState, onLost?: OnLost) {
+    const { entry, until } = state;
+    this.stream = entry.stream;
+    this.location = `${repository.store.address} (${keyOf(entry)} of ${until?.toISOString() ?? entry.takenAt})`;
+    this.#repository = repository;
+    this.#state = state;
+    this.#onLost = onLost;
+  }
+
+  async describe(): Promise<BackupDescription> {
+    const reader = await this.#open();
+    const { record } = reader;
+    const { state } = record;
+    const live = await reader.sequences().catch((error: unknown) => {
+      // Reading the messages reports the damage, and can go on after it.
+      if (isDamage(error)) return record.live;
+      throw error;
+    });
+    const said = {
+      last_seq: Math.max(live.last, this.#end(reader).lastSequence),
+      bytes: Math.round(state.bytes * (state.messages > 0 ? live.count / state.messages : 1)),
+      first_ts: live.count > 0 ? state.first_ts : null,
+      last_ts: live.count > 0 ? (this.#state.until?.toISOString() ?? state.last_ts) : null,
+    };
+    return {
+      config: record.config,
+      created: record.created || undefined,
+      facts: factsOfSequences(live, said, (await this.consumers()).map(consumerFacts)),
+      live,
+      storedBytes: reader.storedBytes,
+      lastBefore: (time) => lastBefore(reader, live, Number(time / 1_000_000n)),
+      warnings: restoreWarnings(this.#state, reader),
+      inexact: [...consumersOfMoment(this.#state, reader), ...rolledBack(reader)],
+    };
+  }
+
+  async consumers(): Promise<readonly ArchivedConsumer[]> {
+    const { record, lastSequence } = await this.#open();
+    return archivedConsumers(record.consumers, Math.max(record.through, lastSequence)).map((consumer, index) => {
+      const exact = record.consumers[index]?.exactState;
+      return exact === undefined ? consumer : { ...consumer, state: decodeConsumerState(Buffer.from(exact, "base64")) };
+    });
+  }
+
+  async *read(take: (batch: EntryBatch) => void, options: ReadOptions): AsyncGenerator<void, StreamEnd> {
+    const reader = await this.#open();
+    yield* reader.read(take, { ...options, onLost: (lost) => this.#lose(lost) });
+    return this.#end(reader);
+  }
+
+  async close(): Promise<void> {
+    this.#opened = undefined;
+  }
+
+  async #open(): Promise<StreamReader> {
+    this.#opened ??= await StreamReader.open(this.#repository, this.#state);
+    return this.#opened;
+  }
+
+  /** Messages of a later backup may follow it. */
+  #end({ record: { through, state } }: StreamReader): StreamEnd {
+    const lastSequence = this.#state.until ? Math.min(through, state.last_seq) : through;
+    return { lastSequence, lastTime: parseRfc3339(state.last_ts) ?? 0n };
+  }
+
+  #lose(lost: LostMessages): void {
+    const { stream, first, last, error } = lost;
+    if (!this.#onLost) {
+      throw new RelightError(
+        error.code,
+        `messages ${first} to ${last} of "${stream}" cannot be read: ${error.message}`,
+        {
+          ...{ context: { ...error.context, stream, first, last }, cause: error },
+          hint: "Pass --salvage to get all messages that can be read. See which snapshots are affected with: relight verify --read-data",
+        },
+      );
+    }
+    if (this.#lost.includes(first)) return;
+    this.#lost.push(first);
+    this.#onLost(lost);
+  }
+}
+
+/** Times ascend, and a record has the second in which each slice of a segment begins. `time`: ms since 1970. */
+function lastBefore({ record, segments }: StreamReader, live: SequenceRanges, time: number): number {
+  const { first_ts, last_ts, last_seq } = record.state;
+  if (Date.parse(last_ts) < time && live.last <= last_seq) return live.last;
+  const older = segments.flatMap(slicesOf).findLast((slice) => slice.time + 1_000 <= time);
+  return Math.max(older?.first ?? 0, Date.parse(first_ts) < time ? record.live.first : 0);
+}
+
+/** Consumers whose unacknowledged messages the server did not name. */
+const rolledBack = ({ record }: StreamReader): readonly ConsumerOutcome[] =>
+  record.consumers
+    .filter(({ exactState }) => exactState === undefined)
+    .flatMap((one) => rolledBackNotes([one]).map((text) => ({ name: one.name, outcome: "behind" as const, text })));
