@@ -68,18 +68,11 @@ function report({ file, seconds, passed, skipped, failed, output }: TestFileResu
 const indent = (text: string): string => text.replace(/^/gm, "         ");
 
 /** These take longest. They start first, so that no core is idle at the end. */
-const longFiles = [
-  "install",
-  "cluster-apply",
-  "archive-commands",
-  "trials",
-  "first-meeting",
-  "killed-recovery",
-  "verify-cluster",
-  "archive-damage",
-  "plan-property",
-  "histories",
-];
+const longFiles =
+  `install cluster-apply extracted-streams killed-recovery first-meeting verify-cluster from-2-15 from-2-10
+  crashed-repositories send-backup repository-transfer killed-replacements drill-cluster trials archive-commands histories
+  interrupted-snapshots many-small-streams moving-streams killed-restores killed-backups stream-kinds archive-damage
+  plan-property`.split(/\s+/);
 const ofClusters = (file: string): boolean => /Cluster\.start\(|RecoveryScene/.test(readFileSync(file, "utf8"));
 const rankOf = (file: string): number =>
   longFiles.includes(basename(file, ".test.ts")) ? 0 : ofClusters(file) ? 1 : 2;

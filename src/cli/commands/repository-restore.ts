@@ -9,6 +9,7 @@ import { type LostJson, summaryJson } from "../../results/summary-json.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import { fileNameOf } from "../../system/files/file-name-of.ts";
 import { countText, nameList } from "../../text.ts";
+import { keepHeapSmall } from "../keep-heap-small.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { salvageHelp } from "../options/edit-options.ts";
 import { parseMoment, snapshotName, streamInRepository } from "../options/names.ts";
@@ -58,6 +59,9 @@ export function registerRepositoryRestore(parent: Command): void {
         "\nExit codes: as relight stream restore, and 10 no repository, 12 wrong password.\n",
     );
   addConnectionOptions(command).action(async (snapshot: string, streams: readonly string[], flags: Flags) => {
+    // The key from a password takes as long as connecting. A question for it waits until the server has answered.
+    const opening = flags.passwordFile || process.env.RELIGHT_PASSWORD ? openRepository(flags) : undefined;
+    opening?.catch(() => {});
     const safetyDirectory = flags.safetyDir ?? besideRepository(flags);
     const repeated = restoreCommand(command, undefined, undefined, [snapshot, ...streams]);
     await runWithSession(command, { pending: { near: [safetyDirectory], command: repeated } }, async (context) => {
@@ -67,7 +71,10 @@ export function registerRepositoryRestore(parent: Command): void {
       const { readPriorities } = await import("../../repository/targets.ts");
       const { openJournal, runRestore } = await import("../run-restore.ts");
       const { json = false } = flags;
-      const [repository, account] = await Promise.all([openRepository(flags), accountName(context.session.api)]);
+      const [repository, account] = await Promise.all([
+        opening ?? openRepository(flags),
+        accountName(context.session.api),
+      ]);
       const journal = await openJournal(context, [repository.config.id, snapshot, ...streams], flags);
       // Backups go on meanwhile, and take the streams that are not back yet for deleted.
       const { times } = journal;
