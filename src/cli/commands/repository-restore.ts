@@ -83,6 +83,7 @@ export function registerRepositoryRestore(parent: Command): void {
       const [at, latestAt] = [times.at, times.latestAt].map((time) => (time ? new Date(time) : undefined));
       const states = await selectStreams(repository, { snapshot, at, latestAt, streams, onGone: printGone, account });
       const lost: LostMessages[] = [];
+      if (states.length > 100) keepHeapSmall();
       const sources = repositorySources(repository, states, flags.salvage ? (one) => lost.push(one) : undefined);
       const priorityOf = states.length > 1 ? await readPriorities(repository) : () => 0;
       const entries = new Map(states.map(({ entry }) => [entry.stream, entry]));
