@@ -9,7 +9,9 @@ const headBytes = 1024;
 /** How many pack headers are cached. */
 const keptHeads = 1000;
 /** How many bytes of packs are cached. */
-const keptBytes = 48 * 1024 * 1024;
+const keptBytes = 40 * 1024 * 1024;
+/** A pack is read again after this time, so that the agent's next drill sees what the store has then. */
+const keptMs = 60_000;
 /** After this many requests for single pieces, the whole pack is read. */
 const manyPieces = 3;
 /** Reading through a gap of this size is faster than making another request. */
@@ -47,7 +49,10 @@ export class PackReader {
   readonly #keys: readonly KeyPair[];
   readonly #known = new Map<string, KnownPack>();
   /** The cache of whole packs. `bytes` is 0 until the pack has arrived. */
-  readonly #contents = new Map<string, { readonly content: Promise<Uint8Array>; bytes: number }>();
+  readonly #contents = new Map<
+    string,
+    { readonly content: Promise<Uint8Array>; readonly until: number; bytes: number }
+  >();
 
   constructor(store: Store, keys: readonly KeyPair[]) {
     this.#store = store;
@@ -119,8 +124,9 @@ export class PackReader {
   }
 
   #content(pack: string): Promise<Uint8Array> {
+    if ((this.#contents.get(pack)?.until ?? 0) < performance.now()) this.#contents.delete(pack);
     return keep(this.#contents, pack, Number.POSITIVE_INFINITY, () => {
-      const kept = { content: this.#store.get(packPrefix + pack), bytes: 0 };
+      const kept = { content: this.#store.get(packPrefix + pack), until: performance.now() + keptMs, bytes: 0 };
       kept.content.then(
         ({ length }) => {
           kept.bytes = length;

@@ -1,6 +1,7 @@
 import { basename, resolve } from "node:path";
 import { readAhead } from "../in-parallel.ts";
 import type { BackupSource } from "../source/backup-source.ts";
+import { GarbageNudge } from "../system/files/garbage-nudge.ts";
 import type { PendingRestores } from "./pending/pending-restores.ts";
 import type { RestoreJournal } from "./pending/restore-journal.ts";
 import { withStream } from "./plan/account-limits.ts";
@@ -31,9 +32,12 @@ export async function planJob(
   options: PlanJobOptions,
 ): Promise<PreparedRestore[]> {
   const { pending, journal, signal, onFailure } = options;
+  // Counts streams. V8 would let the heap of thousands grow to several times what it holds.
+  const garbage = new GarbageNudge({ everyBytes: 200 });
   const describe = async (source: BackupSource) => {
     try {
       signal?.throwIfAborted();
+      garbage.used(1);
       return [{ source, backup: await source.describe(signal) }];
     } catch (error) {
       onFailure(source.stream || basename(source.location), error);
@@ -68,6 +72,7 @@ export async function planJob(
         prepared = await verifyRestore(prepared, options);
       }
       planned.push(prepared);
+      garbage.used(1);
       const { plan, facts } = prepared;
       if (plan.action !== "create" && plan.action !== "replace") continue;
       // One stream must not take the room of another that is deleted already.

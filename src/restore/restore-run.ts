@@ -1,6 +1,7 @@
 import { asRelightError, isRelightError, RelightError } from "../errors.ts";
 import type { Session } from "../jetstream/session.ts";
 import type { BackupSource } from "../source/backup-source.ts";
+import { GarbageNudge } from "../system/files/garbage-nudge.ts";
 import { type ExecutedRestore, type ExecuteOptions, executeRestore } from "./execute-restore.ts";
 import { JobMeter, type JobProgress } from "./job-meter.ts";
 import type { PendingRestores } from "./pending/pending-restores.ts";
@@ -75,6 +76,8 @@ export class RestoreRun {
   readonly #ordered: readonly PreparedRestore[];
   readonly #options: Shared & ExecuteOptions & { readonly safety: SafetyPlace; readonly origins: RestoredOrigins };
   readonly #meter: JobMeter;
+  /** Counts streams. V8 would let the heap of thousands grow to several times what it holds. */
+  readonly #garbage = new GarbageNudge({ everyBytes: 100 });
   readonly #results = new Map<BackupSource, StreamRestoreResult>();
   readonly #verified = new Map<BackupSource, PreparedRestore>();
   #replaced = new Map<string, ReplacedStream>();
@@ -179,5 +182,6 @@ export class RestoreRun {
     this.#results.set(prepared.source, result);
     this.#options.onResult?.(result);
     this.#meter.finish(stream);
+    this.#garbage.used(1);
   }
 }

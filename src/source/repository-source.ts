@@ -65,13 +65,16 @@ export class RepositorySource implements BackupSource {
       first_ts: live.count > 0 ? state.first_ts : null,
       last_ts: live.count > 0 ? (this.#state.until?.toISOString() ?? state.last_ts) : null,
     };
+    const consumers = (await this.consumers()).map(consumerFacts);
+    // A run may describe thousands of streams before it reads one. A small record is quickly read again.
+    if (!this.#state.until && record.segments.length <= 1) await this.close();
     return {
       config: record.config,
       created: record.created || undefined,
-      facts: factsOfSequences(live, said, (await this.consumers()).map(consumerFacts)),
+      facts: factsOfSequences(live, said, consumers),
       live,
       storedBytes: reader.storedBytes,
-      lastBefore: (time) => lastBefore(reader, live, Number(time / 1_000_000n)),
+      lastBefore: lastBeforeIn(reader, live),
       warnings: restoreWarnings(this.#state, reader),
       inexact: [...consumersOfMoment(this.#state, reader), ...rolledBack(reader)],
     };
@@ -124,13 +127,23 @@ export class RepositorySource implements BackupSource {
   }
 }
 
-/** Times ascend, and a record has the second in which each slice of a segment begins. `time`: ms since 1970. */
-function lastBefore({ record, segments }: StreamReader, live: SequenceRanges, time: number): number {
+/** Times ascend, and a record has the second in which each slice of a segment begins. The result keeps no record alive. */
+function lastBeforeIn({ record, segments }: StreamReader, live: SequenceRanges): (time: bigint) => number {
   const { first_ts, last_ts, last_seq } = record.state;
-  if (Date.parse(last_ts) < time && live.last <= last_seq) return live.last;
-  const older = segments.flatMap(slicesOf).findLast((slice) => slice.time + 1_000 <= time);
-  return Math.max(older?.first ?? 0, Date.parse(first_ts) < time ? record.live.first : 0);
+  // Times in ms, each with a sequence that is no younger.
+  const marks = segments.flatMap(slicesOf).map(({ time, first }) => [time + 999, first]);
+  marks.push([Date.parse(first_ts), record.live.first]);
+  if (live.last <= last_seq) marks.push([Date.parse(last_ts), live.last]);
+  return lastOlder(marks);
 }
+
+const lastOlder =
+  (marks: readonly (readonly number[])[]) =>
+  (time: bigint): number =>
+    marks.reduce(
+      (last, [at = 0, sequence = 0]) => (at < Number(time / 1_000_000n) ? Math.max(last, sequence) : last),
+      0,
+    );
 
 /** Consumers whose unacknowledged messages the server did not name. */
 const rolledBack = ({ record }: StreamReader): readonly ConsumerOutcome[] =>

@@ -59,6 +59,7 @@ export function registerRepositoryRestore(parent: Command): void {
         "\nExit codes: as relight stream restore, and 10 no repository, 12 wrong password.\n",
     );
   addConnectionOptions(command).action(async (snapshot: string, streams: readonly string[], flags: Flags) => {
+    keepHeapSmall();
     // The key from a password takes as long as connecting. A question for it waits until the server has answered.
     const opening = flags.passwordFile || process.env.RELIGHT_PASSWORD ? openRepository(flags) : undefined;
     opening?.catch(() => {});
@@ -83,7 +84,6 @@ export function registerRepositoryRestore(parent: Command): void {
       const [at, latestAt] = [times.at, times.latestAt].map((time) => (time ? new Date(time) : undefined));
       const states = await selectStreams(repository, { snapshot, at, latestAt, streams, onGone: printGone, account });
       const lost: LostMessages[] = [];
-      if (states.length > 100) keepHeapSmall();
       const sources = repositorySources(repository, states, flags.salvage ? (one) => lost.push(one) : undefined);
       const priorityOf = states.length > 1 ? await readPriorities(repository) : () => 0;
       const entries = new Map(states.map(({ entry }) => [entry.stream, entry]));
