@@ -143,12 +143,8 @@ export function registerExportDirectory(parent: Command): void {
         const { storedBytes: total, warnings: described } = await source.describe();
         const onRead = (done: number): void => progress.update({ label: source.stream, phase: "reading", done, total });
         if (dryRun) await refuseExport(path, { force });
-        warnings.push(
-          ...warningsOf(
-            source.stream,
-            dryRun ? described : await exportStream(source, path, { force, signal, onRead }),
-          ),
-        );
+        const found = dryRun ? described : await exportStream(source, path, { force, signal, onRead });
+        warnings.push(...warningsOf(source.stream, found));
         await source.close();
       }
       progress.clear();
