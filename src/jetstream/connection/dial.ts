@@ -108,6 +108,8 @@ function connectionOptions(
     ignoreClusterUpdates: dedicated,
     // Pings queue behind data, so a slow link needs time. A dead connection is noticed after two minutes.
     pingInterval: 30_000,
+    // The client would build two stack traces for each request, a twentieth of a restore of many streams.
+    noAsyncTraces: true,
     maxPingOut: 4,
   };
 }
