@@ -19,7 +19,8 @@ it("an agent whose repository is gone puts nothing in its place, and goes on whe
   // As when a volume is not mounted any more.
   renameSync(store.address, `${store.address}-away`);
   await story.publish("ORDERS", 5);
-  await agent.says("trouble", /is not a repository any more/);
+  // If a write was under way, the trouble is its error, and only the alarm names the cause.
+  await eventually(() => assert.ok(agent.lines.some(({ text }) => /is not a repository any more/.test(text))));
   const written = existsSync(store.address) ? readdirSync(store.address, { recursive: true, encoding: "utf8" }) : [];
   assert.deepEqual(
     written.filter((name) => /^(?:packs|snapshots)./.test(name)),
