@@ -67,7 +67,7 @@ export class Site implements AsyncDisposable {
     return this.#nats(["backup", ...what]);
   }
 
-  /** Deletes all streams, and measures their restore. Throws if a message, a consumer or a setting differs afterwards. */
+  /** Deletes all streams, and measures their restore. Throws if they differ afterwards. */
   async restore(repository: readonly string[]): Promise<Run> {
     await this.deleteStreams();
     const run = await this.#relight(["restore", "latest", ...repository]);

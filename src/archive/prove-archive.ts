@@ -34,7 +34,7 @@ export interface ProveOptions {
 }
 
 /** Smaller files are hashed faster than a thread can start. */
-const smallBytes = 8 * 1024 * 1024;
+export const smallArchiveBytes = 8 * 1024 * 1024;
 
 /**
  * Verifies that an archive is complete, before anything is sent. If a manifest says that it was verified before,
@@ -46,7 +46,7 @@ export async function proveArchive(stored: StoredStream, options: ProveOptions):
   const { manifest, archive, archiveBytes, stream } = stored;
   const facts = factsOfManifest(stored, options.expiredBefore);
   const expected = manifest?.archive.sha256;
-  if (facts && archiveBytes <= smallBytes) {
+  if (facts && archiveBytes <= smallArchiveBytes) {
     const found = createHash("sha256").update(await readWhole(archive));
     if (found.digest("hex") !== expected) throw wrongHash(stored);
     return { facts, expired: 0 };
@@ -68,7 +68,7 @@ export async function proveArchive(stored: StoredStream, options: ProveOptions):
     options.onEvent?.({ kind: "checking", stream, bytes, totalBytes: archiveBytes });
   }, 100);
   try {
-    if (archiveBytes > smallBytes) options.onStart?.(check);
+    if (archiveBytes > smallArchiveBytes) options.onStart?.(check);
     if (facts) {
       if ((await check.hashed()) !== expected) throw wrongHash(stored);
       return { facts, expired: 0 };

@@ -1,7 +1,13 @@
 import { archiveHead } from "../archive/archive-head.ts";
 import { formatOf } from "../archive/format-of.ts";
 import { type OpenedArchive, openArchive } from "../archive/open-archive.ts";
-import { noConfiguration, type ProvenArchive, type ProveOptions, proveArchive } from "../archive/prove-archive.ts";
+import {
+  noConfiguration,
+  type ProvenArchive,
+  type ProveOptions,
+  proveArchive,
+  smallArchiveBytes,
+} from "../archive/prove-archive.ts";
 import type { ReadOptions } from "../archive/read/message-source.ts";
 import { readBatches, wholeReport } from "../archive/read/read-messages.ts";
 import type { StoredStream } from "../archive/stored-stream.ts";
@@ -85,12 +91,11 @@ export class DirectorySource implements BackupSource {
   }
 }
 
-const smallBytes = 8 * 1024 * 1024;
 let lastTurn: Promise<unknown> = Promise.resolve();
 
 /** Small archives are decoded one after another, because each that is decoded at the same time takes a thread. */
 function inTurn<Result>({ archiveBytes }: StoredStream, work: () => Promise<Result>): Promise<Result> {
-  if (archiveBytes > smallBytes) return work();
+  if (archiveBytes > smallArchiveBytes) return work();
   const result = lastTurn.then(work);
   lastTurn = result.catch(() => {});
   return result;

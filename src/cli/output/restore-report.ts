@@ -9,7 +9,7 @@ import { printMessage, printText } from "./print-text.ts";
 import type { ProgressLine } from "./progress-line.ts";
 import { renderStreamInfo } from "./stream-details.ts";
 
-/** Reports a restore while it runs: as a progress line and messages, or as JSON lines. `isJob`: the line shows the whole job. */
+/** Reports the events of a restore, as text or as JSON lines. With `isJob`, the caller shows the progress itself. */
 export function restoreReporter(
   progress: ProgressLine,
   json: boolean,

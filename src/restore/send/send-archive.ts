@@ -48,7 +48,6 @@ export async function sendArchive(session: Session, toSend: ToSend, options: Sen
   const { connections, signal } = options;
   const connection = connections?.take() ?? (await session.dedicate());
   let failure: { readonly error: unknown } | undefined;
-  let isReusable = false;
   const { info } = session.api.connection;
   const isCluster = info?.jetstream === true && Boolean(info.cluster) && session.api.prefix === "$JS.API";
   let turn: Promise<() => void> | undefined;
@@ -111,13 +110,12 @@ export async function sendArchive(session: Session, toSend: ToSend, options: Sen
       coming.catch(() => {});
       pieces.return?.().catch(() => {});
     }
-    isReusable = failure === undefined;
   } catch (error) {
     failure ??= { error };
   }
   isOver = true;
   passTurn();
-  if (!isReusable || !connections?.keep(connection)) await connection.close();
+  if (failure || !connections?.keep(connection)) await connection.close();
   if (failure) throw failure.error;
 }
 

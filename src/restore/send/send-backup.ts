@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { smallArchiveBytes } from "../../archive/prove-archive.ts";
 import type { EditedStream } from "../../formats/edit/stream-editor.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -28,8 +29,6 @@ export class PlanChanged extends Error {
   }
 }
 
-/** A smaller archive is verified faster than a transfer begins. */
-const smallBytes = 8 * 1024 * 1024;
 const pieceBytes = 512 * 1024;
 
 /**
@@ -42,7 +41,7 @@ export function verifiesWhileSending({ api }: Session, { plan, backup, content }
   // Behind a leaf node or in another domain there may be a cluster.
   const isStandalone =
     api.connection.info?.jetstream === true && !api.connection.info.cluster && api.prefix === "$JS.API";
-  return backup.archive === undefined || (isStandalone && backup.storedBytes > smallBytes);
+  return backup.archive === undefined || (isStandalone && backup.storedBytes > smallArchiveBytes);
 }
 
 /**
