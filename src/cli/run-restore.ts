@@ -6,6 +6,7 @@ import { RestoreJournal } from "../restore/pending/restore-journal.ts";
 import { type RestoreStreamsOptions, restoreStreams, type StreamRestoreResult } from "../restore/restore-streams.ts";
 import { restoreResultJson } from "../results/restore-result-json.ts";
 import { countText, formatBytes } from "../text.ts";
+import { typedOptions } from "./options/restore-command.ts";
 import { type RestoreFlags, restoreOptionsOf } from "./options/restore-options.ts";
 import { printMessage } from "./output/print-text.ts";
 import { ProgressLine } from "./output/progress-line.ts";
@@ -16,18 +17,18 @@ import { tool } from "./version.ts";
 
 /** Finds what a killed run of the same restore has done. `what`: its source and its streams. */
 export async function openJournal(
-  { session }: SessionContext,
+  { session, command }: SessionContext,
   what: readonly string[],
   flags: RestoreFlags & { readonly as?: string | undefined },
 ): Promise<RestoreJournal> {
   const { ifExists, replicas, cluster, tag, storage, subject, subjectMap, fromSeq, untilSeq, as, liftMaxAge } = flags;
   // As typed, because "2h" is another time in each run.
-  const times = process.argv.filter((word, at, all) =>
-    [word, all[at - 1]].some((one) => /^--(?:at|until-time)(?:=|$)/.test(one ?? "")),
+  const times = typedOptions(command).flatMap(({ option: { long }, value }) =>
+    long === "--at" || long === "--until-time" ? [long, value] : [],
   );
   const restored = [ifExists, replicas, cluster, tag, storage, subject, subjectMap, fromSeq, untilSeq, as, liftMaxAge];
-  const command = JSON.stringify([what, times, restored]);
-  const journal = await RestoreJournal.open(session.api, join(dirname(defaultNotesDirectory()), "restores"), command);
+  const key = JSON.stringify([what, times, restored]);
+  const journal = await RestoreJournal.open(session.api, join(dirname(defaultNotesDirectory()), "restores"), key);
   if (journal.continues) {
     printMessage(
       `Continuing the restore of ${journal.continues}, which finished ${countText(journal.finished.size, "stream")}.\n`,

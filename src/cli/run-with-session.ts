@@ -7,6 +7,7 @@ import { type CommandSettings, runCommand } from "./run-command.ts";
 
 /** What a command can use while it runs. */
 export interface SessionContext {
+  readonly command: Command;
   readonly session: Session;
   /** Aborted by Ctrl-C and SIGTERM. */
   readonly signal: AbortSignal;
@@ -32,6 +33,6 @@ export async function runWithSession(
     await using session = await openSession(connectionFlags(command), signal);
     const pending = await reportPending(session.api, settings.pending);
     // Awaited here: the session is closed when this returns.
-    return await work({ session, signal, pending });
+    return await work({ command, session, signal, pending });
   });
 }

@@ -74,6 +74,13 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
     return version;
   }
 
+  /** Where the streams of this API live. Behind a leaf node or in another domain, the connected server does not say. */
+  get topology(): "standalone" | "cluster" | "unknown" {
+    const { info } = this.connection;
+    if (info?.jetstream !== true || this.prefix !== "$JS.API") return "unknown";
+    return info.cluster ? "cluster" : "standalone";
+  }
+
   /** Sends a request to a subject below the prefix and returns the parsed answer. */
   async request<T>(subject: string, body?: unknown, options: { timeoutMs?: number } = {}): Promise<T> {
     const full = `${this.prefix}.${subject}`;

@@ -26,7 +26,7 @@ interface Typed {
  */
 export function restoreCommand(
   command: Command,
-  words: readonly string[] = process.argv.slice(2),
+  words?: readonly string[],
   environment: Environment = process.env,
   source?: readonly string[],
 ): (directory: string, ifExists: string, allFlags: boolean) => string {
@@ -49,7 +49,7 @@ export function restoreCommand(
 }
 
 /** The options that were typed, also those before the command's name. */
-function typedOptions(command: Command, words: readonly string[]): readonly Typed[] {
+export function typedOptions(command: Command, words: readonly string[] = process.argv.slice(2)): readonly Typed[] {
   const known: Option[] = [];
   for (let one: Command | null = command; one; one = one.parent) known.push(...one.options);
   const typed: Typed[] = [];

@@ -18,7 +18,7 @@ export interface WireMessage {
  * WireConnection}, which passes views of its receive buffer instead of new buffers.
  */
 export interface Wire {
-  readonly info?: Pick<ServerInfo, "cluster" | "server_name" | "version" | "max_payload"> | undefined;
+  readonly info?: Pick<ServerInfo, "cluster" | "server_name" | "version" | "max_payload" | "jetstream"> | undefined;
   /** True if a message's data is overwritten after its callback. */
   readonly transient?: boolean;
   /** True if the server runs on this machine: sending then costs less than compressing. */

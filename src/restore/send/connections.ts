@@ -40,3 +40,29 @@ export class Connections implements AsyncDisposable {
     await Promise.all(this.#idle.splice(0).map((connection) => connection.close()));
   }
 }
+
+/** One transfer's hold on {@link Connections.turn}. Without connections, it never waits. */
+export class Turn {
+  #connections: Connections | undefined;
+  #held: Promise<() => void> | undefined;
+
+  constructor(connections: Connections | undefined) {
+    this.#connections = connections;
+  }
+
+  async take(): Promise<void> {
+    this.#held ??= this.#connections?.turn();
+    await this.#held;
+  }
+
+  pass(): void {
+    void this.#held?.then((pass) => pass());
+    this.#held = undefined;
+  }
+
+  /** Passes the turn on for good: an archive may still reach its end after its transfer has failed. */
+  close(): void {
+    this.#connections = undefined;
+    this.pass();
+  }
+}

@@ -38,10 +38,7 @@ const pieceBytes = 512 * 1024;
 export function verifiesWhileSending({ api }: Session, { plan, backup, content }: PreparedRestore): boolean {
   const isV1 = plan.route === "as-v1" || (plan.route === "as-is" && plan.format === "v1");
   if (plan.action !== "create" || !isV1 || content.basis !== "described") return false;
-  // Behind a leaf node or in another domain there may be a cluster.
-  const isStandalone =
-    api.connection.info?.jetstream === true && !api.connection.info.cluster && api.prefix === "$JS.API";
-  return backup.archive === undefined || (isStandalone && backup.storedBytes > smallArchiveBytes);
+  return backup.archive === undefined || (api.topology === "standalone" && backup.storedBytes > smallArchiveBytes);
 }
 
 /**
