@@ -1,5 +1,5 @@
 import type { PreparedRestore } from "./plan/prepare-restore.ts";
-import type { StreamRestoreEvent } from "./plan/restore-events.ts";
+import type { StreamRestoreEvent } from "./plan/restore-plan.ts";
 
 /** How far a whole run is. It counts only the streams that it is to restore. Bytes are those of the backups. */
 export interface JobProgress {

@@ -2,11 +2,9 @@ import type { Session } from "../jetstream/session.ts";
 import { executeRestore } from "./execute-restore.ts";
 import type { PendingRestores } from "./pending/pending-restores.ts";
 import type { PreparedRestore } from "./plan/prepare-restore.ts";
-import type { StreamRestoreEvent } from "./plan/restore-events.ts";
-import { originNames } from "./plan/restore-order.ts";
-import type { RestoreTarget } from "./plan/restore-plan.ts";
-import { replaceStream } from "./replace/replace-stream.ts";
-import type { ReplacedStream } from "./replace/replaced-stream.ts";
+import type { RestoreTarget, StreamRestoreEvent } from "./plan/restore-plan.ts";
+import { originNames } from "./plan/schedule.ts";
+import { type ReplacedStream, replaceStream } from "./replace/replace-stream.ts";
 import type { SafetyPlace } from "./replace/safety-place.ts";
 
 export interface ReplaceCopiesOptions {

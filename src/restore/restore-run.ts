@@ -6,14 +6,12 @@ import { type ExecutedRestore, type ExecuteOptions, executeRestore } from "./exe
 import { JobMeter, type JobProgress } from "./job-meter.ts";
 import type { PendingRestores } from "./pending/pending-restores.ts";
 import type { RestoreJournal } from "./pending/restore-journal.ts";
-import type { PreparedRestore } from "./plan/prepare-restore.ts";
+import { type PreparedRestore, refusal } from "./plan/prepare-restore.ts";
 import { verifyRestore } from "./plan/read-content.ts";
 import { replicaWait } from "./plan/replicas-behind.ts";
-import type { StreamRestoreEvent } from "./plan/restore-events.ts";
-import type { RestoreOptions, RestorePlan, RestoreTarget } from "./plan/restore-plan.ts";
-import { refusal } from "./plan/restore-refusal.ts";
+import type { RestoreOptions, RestorePlan, RestoreTarget, StreamRestoreEvent } from "./plan/restore-plan.ts";
 import { isNameTaken } from "./plan-job.ts";
-import type { ReplacedStream } from "./replace/replaced-stream.ts";
+import type { ReplacedStream } from "./replace/replace-stream.ts";
 import { SafetyPlace, type SafetyPlaceOptions } from "./replace/safety-place.ts";
 import { replaceCopies } from "./replace-copies.ts";
 import type { Connections } from "./send/connections.ts";

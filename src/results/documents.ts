@@ -8,7 +8,7 @@ import type { ClusterState } from "../cluster/state/cluster-state.ts";
 import type { Manifest } from "../formats/directory/manifest.ts";
 import type { StreamInfo } from "../jetstream/api-types.ts";
 import type { StreamList } from "../jetstream/jetstream-api.ts";
-import type { StreamRestoreEvent } from "../restore/plan/restore-events.ts";
+import type { StreamRestoreEvent } from "../restore/plan/restore-plan.ts";
 import type { ArchiveOverviewJson, ArchiveVerdictJson } from "./archive-json.ts";
 import type { BackupResultJson } from "./backup-result-json.ts";
 import type { ClusterStatusJson, NotSeenJson } from "./cluster-status-json.ts";

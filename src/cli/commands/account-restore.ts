@@ -65,7 +65,7 @@ async function restoreDirectories(context: SessionContext, path: string, flags: 
   const { passedOverNotes, readAccountBackup } = await import("../../archive/read-backup.ts");
   const { directorySources } = await import("../../source/directory-source.ts");
   const { openJournal, runRestore } = await import("../run-restore.ts");
-  const { updateSources } = await import("../../restore/update/update-sources.ts");
+  const { updateSources } = await import("../../restore/update/update-streams.ts");
   const { json = false } = flags;
   const { streams, failures, passedOver } = await readAccountBackup(path);
   for (const note of passedOverNotes(passedOver)) printMessage(`${note}\n`);
@@ -101,7 +101,7 @@ async function restoreDirectories(context: SessionContext, path: string, flags: 
 
 async function restoreConfigurations(context: SessionContext, path: string, flags: Flags): Promise<ExitCode> {
   const { readConfiguration } = await import("../../archive/read-configuration.ts");
-  const { configurationSources } = await import("../../restore/update/update-sources.ts");
+  const { configurationSources } = await import("../../restore/update/update-streams.ts");
   const { restoreConfiguration } = await import("../../restore/update/restore-configuration.ts");
   const { json = false } = flags;
   const { streams, notes } = await readConfiguration(path);

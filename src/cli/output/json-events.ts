@@ -1,5 +1,5 @@
 import type { StreamBackupEvent } from "../../backup/stream/backup-events.ts";
-import type { StreamRestoreEvent } from "../../restore/plan/restore-events.ts";
+import type { StreamRestoreEvent } from "../../restore/plan/restore-plan.ts";
 import type { EventJson } from "../../results/documents.ts";
 import { printJson } from "../run-command.ts";
 

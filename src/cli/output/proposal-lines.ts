@@ -1,6 +1,5 @@
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
-import { isLasting } from "../../cluster/watch/proposal-signature.ts";
-import type { Proposal } from "../../cluster/watch/watch-request.ts";
+import { isLasting, type Proposal } from "../../cluster/watch/watch-request.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { shortTextList } from "../../text.ts";
 import { decisionFlags, readableTimes, stepName } from "./step-names.ts";

@@ -1,5 +1,5 @@
 import { type RecoveryOutcome, warningMark } from "../../cluster/apply/recovery-request.ts";
-import { recoveryPlaces } from "../../cluster/ledger/recovery-places.ts";
+import { recoveryPlaces } from "../../cluster/ledger/find-ledger-path.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { timeText } from "../../text.ts";

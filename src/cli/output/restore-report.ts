@@ -1,6 +1,5 @@
 import { formatSeconds } from "../../duration.ts";
-import type { StreamRestoreEvent } from "../../restore/plan/restore-events.ts";
-import type { RestorePlan } from "../../restore/plan/restore-plan.ts";
+import type { RestorePlan, StreamRestoreEvent } from "../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
 import { countText, groupDigits } from "../../text.ts";
 import { reportError } from "../report-error.ts";

@@ -3,8 +3,7 @@ import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { ObserveOptions } from "../observe/observe-cluster.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
-import { byAccount, nameless } from "../state/by-account.ts";
-import type { Probe } from "../state/cluster-state.ts";
+import { byAccount, nameless, type Probe } from "../state/cluster-state.ts";
 import type { RecoveryRequest } from "./recovery-request.ts";
 
 /** Connections to one cluster. At least one of `session` and `system` is present. */

@@ -1,8 +1,8 @@
 import { RelightError } from "../../errors.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { recoveryPlaces } from "../ledger/find-ledger-path.ts";
 import { mergeLedgerFile } from "../ledger/ledger-file.ts";
 import { checkLedger, type LedgerChoice, type OpenedLedger, openLedger } from "../ledger/open-ledger.ts";
-import { recoveryPlaces } from "../ledger/recovery-places.ts";
 import { readClusterState } from "../observe/read-cluster-state.ts";
 import type { ClusterPlan } from "../plan/cluster-plan.ts";
 import { lessThanBackups } from "../plan/less-than-backup.ts";
@@ -12,8 +12,7 @@ import { defaultThresholds, type OperatorWords, type PlanRequest } from "../plan
 import { ask } from "../plan/simple-steps.ts";
 import { viewOf } from "../plan/view.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
-import type { Ledger } from "../state/ledger.ts";
-import { emptyLedger } from "../state/ledger.ts";
+import { emptyLedger, type Ledger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
 import { unsettledStreams } from "../state/pending-restores.ts";
 import { checkNames } from "./check-names.ts";

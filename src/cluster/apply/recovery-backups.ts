@@ -1,17 +1,18 @@
+import { proveArchive } from "../../archive/prove-archive.ts";
 import { readBackup } from "../../archive/read-backup.ts";
-import { asRelightError, RelightError } from "../../errors.ts";
+import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
 import { shellCommand } from "../../shell-command.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { directorySources } from "../../source/directory-source.ts";
 import { drain, readEdited } from "../../source/read-edited.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
+import { coverageOf } from "../plan/coverage.ts";
 import { lessThanBackups } from "../plan/less-than-backup.ts";
 import type { MissingStream } from "../plan/missing-streams.ts";
 import type { PlanRequest, UsableBackup } from "../plan/plan-request.ts";
 import { type View, viewOf } from "../plan/view.ts";
 import type { Probe } from "../state/cluster-state.ts";
-import { type DamagedBackup, damagedBackups, reliedOn } from "./damaged-backups.ts";
 import { type FoundBackups, savedStreams } from "./find-backups.ts";
 import type { RepositoryBackup } from "./find-in-repository.ts";
 import { needsConfirmation } from "./next-step.ts";
@@ -145,4 +146,45 @@ async function verifyInRepository(
   ).refused;
   if (refusal !== undefined) throw new RelightError("RESTORE_REFUSED", refusal);
   await drain(readEdited(source, { format: "v2", config, signal, begin: () => () => {} }));
+}
+
+/**
+ * The backups that make a plan's risky steps safe: those it restores from, and those that replace lost replicas. Pure.
+ */
+function reliedOn({ steps }: ClusterPlan, view: View): readonly UsableBackup[] {
+  const restored = new Set(
+    steps.flatMap((step) => [step.arguments.backup, ...step.givesUp.map(({ backup }) => backup?.backup)]),
+  );
+  const standIns = view.streams
+    .filter(({ kind }) => kind === "lost" || kind === "unplaced" || kind === "below-quorum" || kind === "leaderless")
+    .map(({ account, name }) => coverageOf(view, account, name).backup);
+  return view.request.backups.filter((one) => restored.has(one.path) || standIns.includes(one));
+}
+
+interface DamagedBackup {
+  readonly backup: UsableBackup;
+  readonly error: RelightError;
+}
+
+/**
+ * Reads the archives of these backups and returns the damaged or missing ones. A listed backup may have become
+ * unreadable, and a removal may give up the disk with the only other copy. Throws CANCELLED.
+ */
+async function damagedBackups(
+  backups: readonly UsableBackup[],
+  signal: AbortSignal | undefined,
+): Promise<readonly DamagedBackup[]> {
+  const damaged: DamagedBackup[] = [];
+  for (const backup of backups) {
+    try {
+      const stored = (await readBackup(backup.path)).filter(({ stream }) => stream === backup.stream);
+      if (stored.length === 0)
+        throw new RelightError("BACKUP_NOT_FOUND", `${backup.path} no longer holds a backup of ${backup.stream}`);
+      for (const one of stored) await proveArchive(one, { signal });
+    } catch (error) {
+      if (signal?.aborted || !isRelightError(error)) throw error;
+      damaged.push({ backup, error });
+    }
+  }
+  return damaged;
 }

@@ -8,7 +8,7 @@ import { RecoveryCluster } from "../../../test/support/recovery-cluster.ts";
 import { ShippedSchemas } from "../../../test/support/shipped-schemas.ts";
 import { isRelightError } from "../../errors.ts";
 import { FileLock } from "../../system/files/file-lock.ts";
-import { recoveryPlaces } from "../ledger/recovery-places.ts";
+import { recoveryPlaces } from "../ledger/find-ledger-path.ts";
 import { clusterRules } from "../state/version-hazards.ts";
 import type { ChangeOutcome } from "./change-outcome.ts";
 import { type ChangeStreamRequest, changeStream } from "./change-stream.ts";

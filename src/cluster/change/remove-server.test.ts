@@ -7,7 +7,7 @@ import { patienceMs } from "../../../test/support/eventually.ts";
 import { RecoveryCluster } from "../../../test/support/recovery-cluster.ts";
 import { ShippedSchemas } from "../../../test/support/shipped-schemas.ts";
 import { isRelightError } from "../../errors.ts";
-import { recoveryPlaces } from "../ledger/recovery-places.ts";
+import { recoveryPlaces } from "../ledger/find-ledger-path.ts";
 import type { ChangeOutcome } from "./change-outcome.ts";
 import type { ChangeOptions } from "./change-stream.ts";
 import { type RemoveServerRequest, removeServer } from "./remove-server.ts";

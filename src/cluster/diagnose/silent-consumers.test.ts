@@ -4,7 +4,7 @@ import { sketchStream } from "../../../test/support/sketch-cluster.ts";
 import { consumer } from "../../../test/support/sketch-health.ts";
 import type { Known, UnknownReason } from "../state/known.ts";
 import type { ObservedStream } from "../state/observed-stream.ts";
-import { silentConsumers } from "./silent-consumers.ts";
+import { silentConsumers } from "./diagnose-stream.ts";
 
 const unknown = (reason: UnknownReason): Known<string | null> => ({ unseen: reason });
 const led = (leader: Known<string | null>): ObservedStream =>

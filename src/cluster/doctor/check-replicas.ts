@@ -1,5 +1,4 @@
-import { diagnoseStreams } from "../diagnose/diagnose-stream.ts";
-import { silentConsumers } from "../diagnose/silent-consumers.ts";
+import { diagnoseStreams, silentConsumers } from "../diagnose/diagnose-stream.ts";
 import { allStreams, type ClusterState } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { type Check, type Finding, finding, inEarlier, streamLabel } from "./finding.ts";

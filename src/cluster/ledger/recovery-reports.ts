@@ -5,8 +5,8 @@ import { listReports, readReport } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Ledger, LedgerStream, SharedMark } from "../state/ledger.ts";
 import { withSharedWork } from "../state/pending-work.ts";
+import { recoveryPlaces } from "./find-ledger-path.ts";
 import { changeLedgerFile, readLedgerFile } from "./ledger-file.ts";
-import { recoveryPlaces } from "./recovery-places.ts";
 
 export const recoveryKind = "cluster-recovery";
 

@@ -9,8 +9,8 @@ import { newKeyPair } from "../../repository/keys.ts";
 import { Repository } from "../../repository/repository.ts";
 import { DiskStore } from "../../repository/store/disk-store.ts";
 import { findStream, type Ledger, type LedgerStream, withStream } from "../state/ledger.ts";
+import { recoveryPlaces } from "./find-ledger-path.ts";
 import { changeLedgerFile, readLedgerFile } from "./ledger-file.ts";
-import { recoveryPlaces } from "./recovery-places.ts";
 import { SharedRecovery } from "./shared-recovery.ts";
 
 /** A directory whose clock goes back a year with every object, and that can refuse to be written. */

@@ -7,8 +7,8 @@ import { writeReport } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { emptyLedger, type Ledger, type SharedMark } from "../state/ledger.ts";
 import { pendingStreams, recordedWork } from "../state/pending-work.ts";
+import { recoveryPlaces } from "./find-ledger-path.ts";
 import { changeLedgerFile, readLedgerFile } from "./ledger-file.ts";
-import { recoveryPlaces } from "./recovery-places.ts";
 import {
   type FoundReport,
   type RecoveryReport,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { connect } from "@nats-io/transport-node";
 import { LocalServer } from "../../drill/servers/local-server.ts";
-import { accountOfConnection } from "./account-of-connection.ts";
+import { accountOfConnection } from "./account-view.ts";
 
 it("the server tells the account of a connection, even on 2.9; without an answer it is not known", async () => {
   await using server = await LocalServer.start({ version: "2.9", systemAccount: true });

@@ -7,7 +7,6 @@ import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { askEach } from "../../jetstream/read-list.ts";
 import { type Known, knownOr, type Unknown } from "../state/known.ts";
 import type { StreamAnswer } from "../state/observed-stream.ts";
-import { accountOfConnection } from "./account-of-connection.ts";
 import { whyUnknown } from "./ask-servers.ts";
 
 /** What one account reports of its streams. */
@@ -139,4 +138,25 @@ function apiUnknown(error: unknown): Unknown {
   const detail = error instanceof Error ? error.message : String(error);
   if (isRelightError(error, "TIMEOUT")) return { unseen: "no-answer", detail };
   return { unseen: isRelightError(error, "PERMISSION_DENIED") ? "forbidden" : "refused", detail };
+}
+
+/**
+ * The account of a connection, as its server tells the system account; undefined: not known. Needed before 2.10, where
+ * a user cannot ask for its own account.
+ */
+export async function accountOfConnection(
+  connection: Pick<NatsConnection, "info">,
+  system: NatsConnection,
+  timeoutMs: number,
+): Promise<string | undefined> {
+  const { server_id, client_id } = connection.info ?? {};
+  if (server_id === undefined || client_id === undefined) return undefined;
+  try {
+    const request = JSON.stringify({ cid: client_id, auth: true });
+    const reply = await system.request(`$SYS.REQ.SERVER.${server_id}.CONNZ`, request, { timeout: timeoutMs });
+    const { data } = reply.json<{ data?: { connections?: readonly { cid: number; account?: string }[] } }>();
+    return data?.connections?.find(({ cid }) => cid === client_id)?.account;
+  } catch {
+    return undefined;
+  }
 }

@@ -1,5 +1,6 @@
 import { shellCommand } from "../../shell-command.ts";
 import { shortNameList, timeText } from "../../text.ts";
+import type { Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr, type UnknownReason } from "../state/known.ts";
 import { versionHazards } from "../state/version-hazards.ts";
 import type { ClusterPlan, Outlook, PlanStep } from "./cluster-plan.ts";
@@ -7,9 +8,8 @@ import { memoryOfServer } from "./missing-servers.ts";
 import { planMetaDown } from "./plan-meta-down.ts";
 import { planWithMetaLeader } from "./plan-meta-up.ts";
 import type { PlanRequest } from "./plan-request.ts";
-import { planStandalone, standaloneServer } from "./plan-standalone.ts";
 import { isLeftToRepository } from "./saved-account.ts";
-import { fewerReplicas, holdStep } from "./simple-steps.ts";
+import { ask, fewerReplicas, holdStep } from "./simple-steps.ts";
 import { serversOfKind, type View, viewOf } from "./view.ts";
 
 /** What recovers a cluster, in order, for the versions that it runs. Pure. See docs/design/cluster-plan.md. */
@@ -186,4 +186,29 @@ function onlyInBackups({ backups, owners, inventoryComplete, request }: View): r
   const named = request.words.restore.map((key) => key.slice(key.indexOf("/") + 1));
   const strange = (name: string): boolean => !owners.has(name) && !named.includes(name);
   return inventoryComplete ? [...backups.keys()].filter(strange).sort() : [];
+}
+
+/** The name of a standalone server, which has no meta group; null: this is a cluster, or too little is seen to say. */
+function standaloneServer({ request: { clusterState } }: View): string | null {
+  const of = (probe: Probe | null): string | null => {
+    const [only] = probe?.servers ?? [];
+    const alone = probe?.servers.length === 1 && only?.answers === true && !isKnown(probe.meta);
+    return alone && isKnown(only.jetstream) && only.jetstream.enabled ? only.name : null;
+  };
+  const name = of(clusterState.later);
+  return name === of(clusterState.earlier) ? name : null;
+}
+
+/** A standalone server has no replicas to recover from. A person has to restore what it lost. */
+function planStandalone(view: View, server: string): readonly PlanStep[] {
+  return view.regressions
+    .filter(({ certain }) => certain)
+    .map(({ account, stream, consumer, text }) =>
+      ask(
+        `alone:${account}/${stream}${consumer === null ? "" : `/${consumer}`}`,
+        text,
+        `${server} is a standalone server. Bring its disk back, or restore the stream from a backup (relight stream restore).`,
+        { target: { account, stream } },
+      ),
+    );
 }

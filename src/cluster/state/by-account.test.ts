@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { sketchProbe } from "../../../test/support/sketch-cluster.ts";
-import { byAccount } from "./by-account.ts";
-import type { Sight } from "./cluster-state.ts";
+import { byAccount, type Sight } from "./cluster-state.ts";
 
 const seenBy = (sight: Partial<Sight>): { readonly sight: Sight } => {
   const probe = sketchProbe(["n1"], []);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { answeringServer, type MessageTrace } from "./answering-server.ts";
+import { answeringServer, type MessageTrace } from "./direct-get.ts";
 
 const trace = (name: string, types: readonly string[], hops?: number): MessageTrace => ({
   server: { name },

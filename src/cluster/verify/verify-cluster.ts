@@ -1,8 +1,7 @@
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { shellCommand } from "../../shell-command.ts";
-import { byAccount } from "../state/by-account.ts";
-import { allStreams, type ClusterState, type ObservedStream, type Probe } from "../state/cluster-state.ts";
+import { allStreams, byAccount, type ClusterState, type ObservedStream, type Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { compareCounters } from "./compare-counters.ts";
 import { Pace } from "./read-ranges.ts";

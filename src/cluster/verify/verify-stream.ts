@@ -11,9 +11,9 @@ import {
   type Verdict,
   type VerifiedReplica,
   type VerifiedStream,
+  withoutContent,
   worstOf,
 } from "./verified-stream.ts";
-import { withoutContent } from "./without-content.ts";
 
 export interface VerifyStreamOptions {
   readonly api: JetStreamApi;

@@ -3,8 +3,7 @@ import { describe, it } from "node:test";
 import { sketchClusterState, sketchProbe, sketchStream } from "../../../test/support/sketch-cluster.ts";
 import type { ObservedStream, StreamCounters } from "../state/cluster-state.ts";
 import { compareCounters } from "./compare-counters.ts";
-import type { VerifiedStream } from "./verified-stream.ts";
-import { withoutContent } from "./without-content.ts";
+import { type VerifiedStream, withoutContent } from "./verified-stream.ts";
 
 const reason = "a work queue does not allow another consumer";
 const three = ["n1", "n2", "n3"];

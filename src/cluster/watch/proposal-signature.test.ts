@@ -8,8 +8,8 @@ import {
   unanswered,
 } from "../../../test/support/sketch-situation.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
-import { proposalSignature } from "./proposal-signature.ts";
 import type { ReservationCode } from "./unattended.ts";
+import { proposalSignature } from "./watch-request.ts";
 
 const signature = (situation: Situation, ...codes: readonly ReservationCode[]): string => {
   const reasons = codes.map((code) => ({ code, text: code }));

@@ -11,16 +11,16 @@ import type { ClusterState, Probe } from "../state/cluster-state.ts";
 import { isKnown, isUnknown } from "../state/known.ts";
 import { emptyLedger, type Ledger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
-import { proposalSignature } from "./proposal-signature.ts";
 import { Replacements } from "./replacements.ts";
 import { noContacts, noteContacts } from "./server-contacts.ts";
-import type {
-  Proposal,
-  WatchConnections,
-  WatchEvent,
-  WatchOptions,
-  WatchRequest,
-  WatchSummary,
+import {
+  type Proposal,
+  proposalSignature,
+  type WatchConnections,
+  type WatchEvent,
+  type WatchOptions,
+  type WatchRequest,
+  type WatchSummary,
 } from "./watch-request.ts";
 import { WatchedBackups } from "./watched-backups.ts";
 import { type WatchedThing, watchedChanges, watchedThings } from "./watched-things.ts";

@@ -4,7 +4,7 @@ import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { RecoveryEvent, RecoveryOutcome } from "../apply/recovery-request.ts";
 import type { ClusterStatus } from "../diagnose/cluster-status.ts";
-import type { ClusterPlan } from "../plan/cluster-plan.ts";
+import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
 import type { Unattended } from "./unattended.ts";
 import type { WatchedChange } from "./watched-things.ts";
@@ -85,4 +85,23 @@ export interface WatchSummary {
   readonly recoveries: readonly RecoveryOutcome[];
   /** The watch was ended during a recovery. The last recovery says what is left. */
   readonly cutOff: boolean;
+}
+
+/**
+ * Identifies a proposal, to report only new ones. Ignores short waits, such as for a replica that is catching up,
+ * because they come and go in every healthy cluster. Also ignores elapsed time. Empty if nothing is proposed. Pure.
+ */
+export function proposalSignature({ plan, unasked }: Proposal): string {
+  const steps = plan.steps.filter(isLasting).map(({ id, state, until, blockers }) => {
+    return [id, state, until === null ? "" : "timed", ...blockers.map(({ code }) => code)].join(" ");
+  });
+  if (steps.length === 0) return "";
+  // Elapsed time is not reported, since the steps that follow it are.
+  const reasons = new Set(unasked.reasons.map(({ code }) => code).filter((code) => code !== "not-silent-enough"));
+  return JSON.stringify([steps, [...reasons]]);
+}
+
+/** Whether a step is worth reporting: all except waits that end by themselves. */
+export function isLasting({ kind, id, blockers }: PlanStep): boolean {
+  return kind !== "wait" || blockers.length > 0 || /^wait:(?:server|starting|returned):/.test(id);
 }

@@ -13,7 +13,7 @@ import {
 } from "../../maintenance/overview/restore-drill-report.ts";
 import { writeReport } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { originNames } from "../../restore/plan/restore-order.ts";
+import { originNames } from "../../restore/plan/schedule.ts";
 import { findStreams, type StreamSelection } from "../../source/select-streams.ts";
 import { secondsSince } from "../cluster/prepare-drill.ts";
 import { type FoundServer, findServer } from "../servers/find-server.ts";

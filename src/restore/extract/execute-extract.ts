@@ -1,7 +1,8 @@
-import { readFile, writeFile } from "node:fs/promises";
+import { readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { RelightError } from "../../errors.ts";
 import { ArchiveInspector, type ArchiveReport } from "../../formats/archive/archive-inspector.ts";
+import { emptyBlockIndex } from "../../formats/filestore/empty-block-index.ts";
 import { HighwayHash } from "../../formats/filestore/highway-hash.ts";
 import { checksumText, consumerKey } from "../../formats/filestore/highway-keys.ts";
 import { decodeConsumerMeta } from "../../formats/filestore/meta-inf.ts";
@@ -10,9 +11,7 @@ import type { ServerVersion } from "../../jetstream/server-version.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { encodeArchive } from "../../source/encode-archive.ts";
 import { fileSystemError } from "../../system/files/staged-directory.ts";
-import { emptyAsIn29 } from "./empty-as-in-29.ts";
-import type { ExtractPlan } from "./extract-plan.ts";
-import { extractRefusal } from "./extract-refusal.ts";
+import { type ExtractPlan, extractRefusal } from "./extract-plan.ts";
 import { findStoreUsers } from "./find-store-users.ts";
 import { settleConsumer } from "./settle-consumer.ts";
 import { StagedStream } from "./staged-stream.ts";
@@ -103,4 +102,11 @@ async function settle(directory: string, stream: string, version: ServerVersion 
   hash.update(bytes);
   await writeFile(path, bytes);
   await writeFile(join(directory, "meta.sum"), checksumText(hash.digest()));
+}
+
+/** Stores the last sequence of an empty stream as nats-server 2.9 does. Throws errors of the file system. */
+export async function emptyAsIn29(directory: string, lastSequence: number): Promise<void> {
+  for (const name of await readdir(directory)) await rm(join(directory, name));
+  await writeFile(join(directory, "1.idx"), emptyBlockIndex(lastSequence), { flag: "wx" });
+  await writeFile(join(directory, "1.blk"), new Uint8Array(), { flag: "wx" });
 }

@@ -1,6 +1,6 @@
 import type { StoredStream } from "../../archive/read-backup.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
-import { restoreOrder } from "../plan/restore-order.ts";
+import { restoreOrder } from "../plan/schedule.ts";
 import { type ExtractOptions, type ExtractReport, extractArchive } from "./extract-archive.ts";
 
 export type ExtractedStream = { readonly stream: string } & (

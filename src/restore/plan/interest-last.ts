@@ -6,7 +6,7 @@ import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { PreparedRestore } from "./prepare-restore.ts";
 import { replicasBehind } from "./replicas-behind.ts";
-import type { StreamRestoreEvent } from "./restore-events.ts";
+import type { StreamRestoreEvent } from "./restore-plan.ts";
 
 /** How long to wait for replicas before the retention changes. Offline servers are not waited for. */
 const timeoutMs = 10 * 60_000;

@@ -71,3 +71,24 @@ function isOrdered({ config }: ConsumerFacts): boolean {
     !config.durable_name && config.ack_policy === "none" && config.max_deliver === 1 && config.mem_storage === true
   );
 }
+
+/**
+ * Changes the delivery subjects of push consumers if a stream is restored next to its original. Otherwise the programs
+ * of the original would receive old messages again. Pure.
+ */
+export function planPushCopies(
+  consumers: readonly ConsumerFacts[],
+  { original, copy }: { readonly original: string; readonly copy: string },
+): { readonly change: readonly ConsumerChange[]; readonly changes: readonly string[] } {
+  const change: ConsumerChange[] = [];
+  const changes: string[] = [];
+  for (const { name, config } of consumers) {
+    if (!config.deliver_subject) continue;
+    const subject = `_RELIGHT.DELIVER.${copy}.${name}`;
+    change.push({ name, fields: { deliver_subject: subject } });
+    changes.push(
+      `consumer "${name}" delivers to ${subject} instead of ${config.deliver_subject}, where programs of "${original}" listen`,
+    );
+  }
+  return { change, changes };
+}

@@ -1,5 +1,6 @@
 import { factsOfState } from "../../formats/directory/archive-facts.ts";
 import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { filterStreamConfig } from "../../jetstream/config-fields.ts";
 import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
@@ -7,13 +8,11 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import { chooseRoute } from "./choose-route.ts";
 import { withRoomForConsumers } from "./consumer-fit.ts";
 import { consumerNames } from "./consumer-names.ts";
-import { messagesAtLeast } from "./messages-at-least.ts";
 import { messageRoute } from "./plan-by-message.ts";
 import { runChecks } from "./plan-checks.ts";
 import { planConfig } from "./plan-config.ts";
-import { planConsumers } from "./plan-consumers.ts";
+import { planConsumers, planPushCopies } from "./plan-consumers.ts";
 import { planLifetimes } from "./plan-lifetimes.ts";
-import { planPushCopies } from "./plan-push-copies.ts";
 import { restoreChecks } from "./restore-checks.ts";
 import type { RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
 import { targetStreams } from "./target-streams.ts";
@@ -121,4 +120,27 @@ function merged(changes: readonly ConsumerChange[]): ConsumerChange[] {
     byName.set(name, { name, fields: { ...byName.get(name)?.fields, ...fields } });
   }
   return [...byName.values()];
+}
+
+/** How many messages the restored stream must have at least. Pure. */
+function messagesAtLeast(source: RestoreSource, config: StreamConfig): number {
+  const { facts } = source;
+  let count = facts.messages - source.expired - facts.ttlMessages;
+  if (config.retention === "workqueue" || config.retention === "interest") {
+    count -= source.acknowledged ?? facts.acknowledged;
+  }
+  if ((config.max_msgs ?? -1) > 0) count = Math.min(count, config.max_msgs as number);
+  // With tighter limits than in the backup, the number of removed messages cannot be known in advance.
+  const tighter = (field: "max_bytes" | "max_msgs_per_subject"): boolean => {
+    const [now, then] = [config[field] ?? -1, source.config[field] ?? -1];
+    return now > 0 && (then <= 0 || now < then);
+  };
+  if (tighter("max_bytes") || tighter("max_msgs_per_subject")) count = 0;
+  // A snapshot may have more messages than the limits allow; a restore removes them at once.
+  if (facts.format === "v1" && !facts.indexMatches) {
+    const maxBytes = config.max_bytes ?? -1;
+    const overBytes = maxBytes > 0 && (facts.bytes === undefined || facts.bytes > maxBytes);
+    if (overBytes || (config.max_msgs_per_subject ?? -1) > 0) count = 0;
+  }
+  return Math.max(0, count);
 }

@@ -8,11 +8,23 @@ import { SubjectMap } from "../../formats/subjects/subject-map.ts";
 import { withFields } from "../../jetstream/adapt-consumer.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
+import { limitsFor } from "./account-limits.ts";
+import { unpackedBytes } from "./choose-route.ts";
 import { consumersAhead, withoutConsumersAhead } from "./consumers-ahead.ts";
-import { setsMaxBytesLast } from "./max-bytes-last.ts";
 import { restoreName } from "./plan-config.ts";
 import { planRestore } from "./plan-restore.ts";
 import type { RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
+
+/**
+ * Whether a stream that takes the place of a deleted one gets its `max_bytes` only after its messages. A server needs
+ * room for `max_bytes` and the archive together, and in a cluster no request shows whether it has that. Pure.
+ */
+export const setsMaxBytesLast = ({ config, route }: RestorePlan, facts: ArchiveFacts, target: RestoreTarget): boolean =>
+  target.clustered &&
+  (config.max_bytes ?? -1) > 0 &&
+  config.sealed !== true &&
+  unpackedBytes(route, facts, target.version) > 0 &&
+  !limitsFor(target.account, config).max_bytes_required;
 
 /** What a restore is planned from, besides the messages. */
 interface RestoreBasis {
@@ -177,4 +189,22 @@ function asSent({ facts, setBack = [] }: Content, { consumerEdit }: RestorePlan)
     config: withFields(consumer.config, consumerEdit.change.find(({ name }) => name === consumer.name)?.fields ?? {}),
   }));
   return { ...within, consumers };
+}
+
+/** The error for a plan that refuses the restore. */
+export function refusal({ plan }: PreparedRestore): RelightError {
+  const reasons = plan.refusals.map((reason) => reason.text);
+  const exists = plan.refusals.find((reason) => reason.code === "exists");
+  if (exists) {
+    // The error code is about the existing stream: that must be settled first.
+    const others = reasons.filter((text) => text !== exists.text);
+    return new RelightError("STREAM_EXISTS", [exists.text, ...others].join("; and "), {
+      context: { stream: plan.stream, refusals: plan.refusals },
+      hint: exists.cure,
+    });
+  }
+  return new RelightError("RESTORE_REFUSED", `"${plan.stream}" is not restored: ${reasons.join("; ")}`, {
+    context: { stream: plan.stream, refusals: plan.refusals },
+    hint: plan.refusals.map((reason) => reason.cure).join(" "),
+  });
 }

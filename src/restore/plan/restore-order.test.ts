@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { originNames, restoreOrder } from "./restore-order.ts";
+import { originNames, restoreOrder } from "./schedule.ts";
 
 const stream = (name: string, sources: readonly string[] = [], mirror?: string) => ({
   config: { name, sources: sources.map((from) => ({ name: from })), ...(mirror ? { mirror: { name: mirror } } : {}) },

@@ -1,21 +1,21 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { nuid } from "@nats-io/nats-core";
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { type Message, messagesOf } from "../../formats/message-batches.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { readEdited } from "../../source/read-edited.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
-import type { StreamRestoreEvent } from "../plan/restore-events.ts";
-import { leftOutByMirrors, withoutActedUpon } from "./acted-upon-headers.ts";
-import { awaitReplicas } from "./await-replicas.ts";
+import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
+import { leftOutByMirrors, RemovedHeaders, withoutActedUpon } from "./acted-upon-headers.ts";
 import { copyByMirror } from "./copy-by-mirror.ts";
 import { gapConfig, type Interim, interimConfig } from "./interim-config.ts";
 import { MessagePublisher } from "./message-publisher.ts";
 import { recreateConsumers } from "./recreate-consumers.ts";
-import { RemovedHeaders } from "./removed-headers.ts";
 
 export interface PublishOptions {
   readonly signal?: AbortSignal | undefined;
@@ -224,4 +224,22 @@ function failed(stream: string, error: unknown): unknown {
     cause: error,
     context: { ...error.context, stream },
   });
+}
+
+const timeoutMs = 15_000;
+const pauseMs = 300;
+
+/**
+ * Waits up to 15 s until the replicas of a stream have caught up, and checks twice, because a replica receives a change
+ * shortly before it applies it. A consumer that starts on a replica with a deleted message counts that message forever.
+ */
+export async function awaitReplicas(api: JetStreamApi, stream: string): Promise<void> {
+  const until = Date.now() + timeoutMs;
+  for (let right = 0; right < 2 && Date.now() < until; ) {
+    const { cluster } = await api.streamInfo(stream);
+    const others = cluster?.replicas ?? [];
+    if (others.length === 0) return;
+    right = others.every(({ current, lag }) => current && (lag ?? 0) === 0) ? right + 1 : 0;
+    await sleep(pauseMs);
+  }
 }

@@ -1,24 +1,24 @@
+import { nuid } from "@nats-io/nats-core";
 import { readBackup } from "../../archive/read-backup.ts";
 import { isRelightError } from "../../errors.ts";
 import { requestError } from "../../jetstream/api-error.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
+import { interimNames, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { DirectorySource } from "../../source/directory-source.ts";
 import { formatBytes } from "../../text.ts";
 import { unpackedBytes } from "../plan/choose-route.ts";
-import { setsMaxBytesLast } from "../plan/max-bytes-last.ts";
+import { configToSend, lateConsumers } from "../plan/interest-last.ts";
 import { serverOf } from "../plan/observe-target.ts";
+import { gapBytes } from "../plan/plan-by-message.ts";
 import { planWayBack } from "../plan/plan-restore.ts";
-import type { PreparedRestore } from "../plan/prepare-restore.ts";
-import { prepareRestore } from "../plan/prepare-restore.ts";
+import { type PreparedRestore, prepareRestore, refusal, setsMaxBytesLast } from "../plan/prepare-restore.ts";
 import { readContent } from "../plan/read-content.ts";
-import { originNames } from "../plan/restore-order.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
-import { refusal } from "../plan/restore-refusal.ts";
+import { originNames } from "../plan/schedule.ts";
 import { noWayBack } from "../plan/way-back-refusals.ts";
-import { neededSubjects } from "./needed-subjects.ts";
+import { interimConfig } from "../publish/interim-config.ts";
 
 /**
  * Asks the server what no plan can see, before the existing stream is deleted: the user's permissions and the server's
@@ -107,4 +107,41 @@ async function askServer(
     }
   }
   return undefined;
+}
+
+/**
+ * The subjects that a restore publishes to, beyond those of a backup. No stream listens on any of them, so the subjects
+ * of the messages themselves are not included for 2.9.
+ */
+export function neededSubjects(session: Session, prepared: PreparedRestore): readonly string[] {
+  const { prefix, serverVersion } = session.api;
+  const { plan, facts } = prepared;
+  const { stream, route, config } = plan;
+  const transfer = (name: string): string[] => [
+    `${prefix}.STREAM.RESTORE.${name}`,
+    `$JS.SNAPSHOT.RESTORE.${name}.permission`,
+  ];
+  const consumer = (name: string): string => `${prefix}.CONSUMER.CREATE.${stream}.${name}`;
+  const update = `${prefix}.STREAM.UPDATE.${stream}`;
+  if (route === "as-is" || route === "as-v1") {
+    const updates = plan.settleConfig || configToSend(session, prepared) !== config;
+    return [
+      ...transfer(stream),
+      ...(updates ? [update] : []),
+      ...lateConsumers(prepared).map(({ name }) => consumer(name)),
+    ];
+  }
+  const id = nuid.next();
+  const origin = interimNames.origin(stream, id);
+  const interim = interimConfig(config, serverVersion, id);
+  const hasGaps = gapBytes(route, facts) > 0;
+  const purge = `${prefix}.STREAM.PURGE.${stream}`;
+  const common = [`${prefix}.STREAM.CREATE.${stream}`, update, ...plan.expected.consumers.map(consumer)];
+  if (route === "through-mirror") {
+    const gaps = hasGaps ? [purge, interim.gapStored] : [];
+    return [...common, ...transfer(origin), `${prefix}.STREAM.DELETE.${origin}`, ...gaps];
+  }
+  const startsLater = (facts.messages > 0 ? facts.firstSequence : facts.streamLastSequence + 1) > 1;
+  const publishes = hasGaps || (facts.messages > 0 && interim.gapTo !== interim.gapStored);
+  return [...common, ...(hasGaps || startsLater ? [purge] : []), ...(publishes ? [interim.gapTo] : [])];
 }

@@ -1,12 +1,10 @@
 import { readBackup } from "../../archive/read-backup.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { DirectorySource } from "../../source/directory-source.ts";
-import { setsMaxBytesLast } from "../plan/max-bytes-last.ts";
 import { observeTarget } from "../plan/observe-target.ts";
-import { type PreparedRestore, prepareRestore } from "../plan/prepare-restore.ts";
+import { type PreparedRestore, prepareRestore, refusal, setsMaxBytesLast } from "../plan/prepare-restore.ts";
 import { verifyRestore } from "../plan/read-content.ts";
 import type { WaitBudget } from "../plan/replicas-behind.ts";
-import { refusal } from "../plan/restore-refusal.ts";
 
 /** Carries out a restore: `executeRestore`, passed in to avoid an import cycle. */
 export type RestoreAgain = (

@@ -6,12 +6,22 @@ import type { RestoredInstead } from "../pending/pending-restore.ts";
 import type { OpenNote, PendingRestores } from "../pending/pending-restores.ts";
 import { isAsBefore } from "../pending/stream-progress.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
-import type { StreamRestoreEvent } from "../plan/restore-events.ts";
+import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { RestoredOrigins } from "../send/restored-origins.ts";
 import { requireRestorable, requireWayBack } from "./may-restore.ts";
 import { putBackStream, type RestoreAgain } from "./put-back.ts";
-import type { ReplacedStream } from "./replaced-stream.ts";
 import type { SafetyPlace } from "./safety-place.ts";
+
+/** A stream that was backed up for safety and then deleted. */
+export interface ReplacedStream {
+  readonly directory: string;
+  /** RFC 3339. */
+  readonly created: string | undefined;
+  /** The new stream is complete: removes the note. */
+  remove(): Promise<void>;
+  /** Restores the original stream. Returns the error to throw, which also says whether that worked. */
+  putBack(error: unknown, origins: RestoredOrigins): Promise<unknown>;
+}
 
 export interface ReplaceOptions {
   readonly safety: SafetyPlace;

@@ -1,12 +1,13 @@
 import { isRelightError, RelightError } from "../../errors.ts";
-import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { tryFor } from "../../jetstream/try-for.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
-import { onceKnown } from "./once-known.ts";
 import { type RestoreOutcome, verifyRestored } from "./verify-restored.ts";
-import { whoWrites } from "./who-writes.ts";
 
 export interface ReadBack {
   readonly info: StreamInfo;
@@ -85,4 +86,50 @@ function mismatch(stream: string, outcome: RestoreOutcome): RelightError {
   return new RelightError("RESTORE_MISMATCH", `restore of "${stream}": ${outcome.mismatches.join("; ")}`, {
     context: { stream, mismatches: outcome.mismatches },
   });
+}
+
+/**
+ * Sends requests about a stream that was just restored. A server of the cluster that lags behind may still answer
+ * "stream not found", so they are repeated for a while.
+ */
+export function onceKnown<T>({ api }: Session, requests: () => Promise<T>): Promise<T> {
+  return tryFor(api.connection.info?.cluster ? 10_000 : 0, [ApiErrorCode.streamNotFound], requests);
+}
+
+/**
+ * Makes the server rewrite the stream's configuration file. The one from a v1 archive may have fields that this server
+ * does not know: after a restart it cannot load the stream (2.11.17, 2.12 and later: error 10194).
+ * This takes two updates, because the server ignores an update without changes.
+ */
+export async function settleConfig(session: Session, config: StreamConfig): Promise<void> {
+  await session.api.updateStream({ ...config, description: `${config.description ?? ""} ` });
+  await session.api.updateStream(config);
+}
+
+/** How many of the newest messages to read. */
+const mostRead = 16;
+
+/** Headers that tell who wrote a message. Source: nats-server `server/stream.go`, `server/scheduler.go`. */
+const writers = [
+  // This must come first, because copies keep the headers of the original message.
+  [/^Nats-Stream-Source:/im, "the streams that it copies from"],
+  [/^Nats-Marker-Reason:/im, "the server itself, which adds delete markers for expired messages"],
+  [/^Nats-Scheduler:/im, "scheduled messages that were due"],
+] as const;
+
+/** Says who wrote the messages after a sequence: a stream can grow even if nobody publishes to it. */
+export async function whoWrites(api: JetStreamApi, info: StreamInfo, after: number): Promise<string> {
+  const { config, state } = info;
+  if (config.mirror) return "the stream that it mirrors";
+  const found = new Set<string>();
+  for (let seq = state.last_seq; seq > after && seq > state.last_seq - mostRead; seq--) {
+    try {
+      const message = await findMessage(api, info, { seq });
+      if (message) found.add(writers.find(([header]) => header.test(message.headers))?.[1] ?? "publishers");
+    } catch (error) {
+      // This user may not read the message, or it may be too large.
+      if (!isRelightError(error)) throw error;
+    }
+  }
+  return found.size > 0 ? [...found].join(", and ") : "publishers, sources or the server itself";
 }

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { isRelightError } from "../../errors.ts";
+import { isRelightError, RelightError } from "../../errors.ts";
+import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { shellCommand } from "../../shell-command.ts";
@@ -84,4 +85,47 @@ function isOurs(found: StreamInfo, { plan, facts, backup }: PreparedRestore, sta
   // With this route, gaps are temporarily filled with messages.
   const most = plan.route === "by-message" ? facts.streamLastSequence : facts.messages;
   return since && found.state.messages <= most && found.state.last_seq <= facts.streamLastSequence;
+}
+
+const pauseMs = 1_000;
+
+/**
+ * A cluster confirms a deletion before all its servers have carried it out. One that lags then refuses the name, or ends
+ * the transfer. So a replacement sends its archive once more, unless somebody else has created the stream meanwhile.
+ */
+export async function sendDespiteDeletion(
+  session: Session,
+  prepared: PreparedRestore,
+  send: () => Promise<void>,
+): Promise<void> {
+  const { action, stream } = prepared.plan;
+  const started = Date.now();
+  try {
+    await send();
+  } catch (error) {
+    const mayLag = action === "replace" && session.api.connection.info?.cluster !== undefined;
+    const isLag = isRelightError(error) && (error.code === "STREAM_EXISTS" || error.context.noReceiver === true);
+    if (!mayLag || !isLag || (await removeHalfMade(session, prepared, error, started)) !== undefined) throw error;
+    await sleep(pauseMs);
+    if (await session.api.findStream(stream)) throw error;
+    await send();
+  }
+}
+
+/**
+ * Adds a hint to an error that servers of different versions may have caused, as during an upgrade: the connected
+ * server accepts v2 archives, but the stream may have been placed on an older one that does not.
+ */
+export function withMixedVersionsHint(error: unknown, { plan }: PreparedRestore, { api }: Session): unknown {
+  const asV2 = plan.format === "v2" && plan.route === "as-is";
+  if (!asV2 || !api.connection.info?.cluster || !(error instanceof RelightError)) return error;
+  if (error.code !== "RESTORE_FAILED" && error.code !== "RESTORE_MISMATCH") return error;
+  // This error has its own hint.
+  if (error.context.errCode === ApiErrorCode.noPeers) return error;
+  // The answer of a server before 2.15 to a v2 archive.
+  const older = /invalid tar header/.test(error.message);
+  const hint = older
+    ? `The stream was placed on a server older than ${api.serverVersion.text}: run the command again with --server and one of the older servers.`
+    : "If the servers of the cluster have different versions, run the command again with --server and one of the oldest.";
+  return new RelightError(error.code, error.message, { cause: error, context: error.context, hint });
 }

@@ -9,7 +9,7 @@ import { readInTurns } from "../../system/files/read-in-turns.ts";
 import { lateConsumers } from "../plan/interest-last.ts";
 import { type PreparedRestore, withContent } from "../plan/prepare-restore.ts";
 import { ContentSurvey, verifyRestore } from "../plan/read-content.ts";
-import type { StreamRestoreEvent } from "../plan/restore-events.ts";
+import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { EndGate, type RunningProof } from "./end-gate.ts";
 import { type Link, type SendOptions, sendArchive } from "./send-archive.ts";
 

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { publishAll } from "../../../test/support/publish.ts";
 import { StoryServer } from "../../../test/support/story-server.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
-import { whoWrites } from "./who-writes.ts";
+import { whoWrites } from "./read-back.ts";
 
 describe("the writers of messages after a restore", () => {
   it("are found from the headers: schedules, delete markers, sources, publishers", async () => {

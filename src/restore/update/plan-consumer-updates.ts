@@ -5,7 +5,7 @@ import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { shellCommand } from "../../shell-command.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import { startNote, startWithin, withExistingStart } from "../publish/start-within.ts";
-import { filtersOf, uncovered } from "./filters-of.ts";
+import { filtersOf, uncovered } from "./consumer-conflicts.ts";
 import { fixedConsumerFields } from "./fixed-settings.ts";
 import type { ConsumerUpdate, LiveStream, Loss, WantedStream } from "./update-plan.ts";
 

@@ -1,7 +1,7 @@
 import type { ConsumerConfig, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { isAtLeast, type ServerVersion } from "../../jetstream/server-version.ts";
 import { groupDigits } from "../../text.ts";
-import { uncovered } from "./filters-of.ts";
+import { uncovered } from "./consumer-conflicts.ts";
 import type { MeasuredLosses } from "./measure-losses.ts";
 import type { LiveStream, Loss, WantedStream } from "./update-plan.ts";
 

@@ -1,5 +1,8 @@
+import { proveArchive } from "../../archive/prove-archive.ts";
+import type { StoredStream } from "../../archive/read-backup.ts";
+import type { StoredConfiguration } from "../../archive/read-configuration.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
-import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import type { ConsumerConfig, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { observeAllowed } from "../plan/observe-target.ts";
 import type { Refusal, RestoreTarget } from "../plan/restore-plan.ts";
@@ -160,3 +163,31 @@ function notAgreed({ stream, losses }: UpdatePlan): RelightError {
     },
   );
 }
+
+interface Consumer {
+  readonly name: string;
+  readonly config: ConsumerConfig;
+}
+
+/** Ephemeral consumers belong to the client that created them. */
+const durable = (consumers: readonly Consumer[]): readonly Consumer[] =>
+  consumers.filter(({ config }) => config.durable_name !== undefined);
+
+/** Settings from backups in the directories layout. In a backup of the `nats` CLI, the consumers are in the archive. */
+export function updateSources(streams: readonly StoredStream[]): UpdateSource[] {
+  return streams.flatMap((stored) => {
+    const { config, manifest } = stored;
+    if (!config) return [];
+    const consumers = async (): Promise<readonly Consumer[]> =>
+      durable(manifest?.consumers ?? (await proveArchive(stored, {})).facts.consumers);
+    return [{ config, consumers }];
+  });
+}
+
+/** Settings from backups in the configuration layout. */
+export const configurationSources = (streams: readonly StoredConfiguration[]): UpdateSource[] =>
+  streams.map(({ config, consumers, data }) => ({
+    config,
+    consumers: () => consumers,
+    note: data ? "its messages were not restored: only the settings of an existing stream are updated" : undefined,
+  }));

@@ -14,7 +14,7 @@ import { readBackup } from "../../../archive/read-backup.ts";
 import type { StreamConfig } from "../../../jetstream/api-types.ts";
 import { restoreStreams } from "../../../restore/restore-streams.ts";
 import { directorySources } from "../../../source/directory-source.ts";
-import { recoveryPlaces } from "../../ledger/recovery-places.ts";
+import { recoveryPlaces } from "../../ledger/find-ledger-path.ts";
 
 interface ConsumerFacts {
   readonly delivered: { readonly stream_seq: number };

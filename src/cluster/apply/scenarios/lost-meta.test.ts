@@ -9,7 +9,7 @@ import { readStream } from "../../../../test/support/read-stream.ts";
 import { readBackup } from "../../../archive/read-backup.ts";
 import { restoreStreams } from "../../../restore/restore-streams.ts";
 import { directorySources } from "../../../source/directory-source.ts";
-import { recoveryPlaces } from "../../ledger/recovery-places.ts";
+import { recoveryPlaces } from "../../ledger/find-ledger-path.ts";
 
 /** Loses the server of the R1, and another one that only has R3 replicas. */
 async function loseTwo(scene: RecoveryScene): Promise<{ readonly dead: readonly string[]; readonly left: string }> {
