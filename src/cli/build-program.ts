@@ -16,8 +16,7 @@ import { registerClusterVerify } from "./commands/cluster-verify.ts";
 import { registerClusterWatch } from "./commands/cluster-watch.ts";
 import { registerCompletion } from "./commands/completion.ts";
 import { registerDrillCluster } from "./commands/drill-cluster.ts";
-import { registerDrillList, registerDrillRestore } from "./commands/drill-restore.ts";
-import { registerDrillVerifyReport } from "./commands/drill-verify-report.ts";
+import { registerDrillList, registerDrillRestore, registerDrillVerifyReport } from "./commands/drill-restore.ts";
 import { registerRepositoryBackup } from "./commands/repository-backup.ts";
 import { registerRepositoryCheck } from "./commands/repository-check.ts";
 import { registerCopy } from "./commands/repository-copy.ts";
@@ -66,26 +65,22 @@ export function buildProgram(): Command {
         "\nRelight connects as the nats CLI does: --server, --context, NATS_URL, NATS_CREDS, ~/.config/nats/context.\n",
     );
   addConnectionOptions(program, { hideHelp: true });
-  const registerAll = (
-    parent: Command,
-    heading: string,
-    registrations: readonly ((parent: Command) => void)[],
-  ): void => {
-    parent.commandsGroup(heading);
-    for (const register of registrations) register(parent);
+  const registerAll = (heading: string, registrations: readonly ((parent: Command) => void)[]): void => {
+    program.commandsGroup(heading);
+    for (const register of registrations) register(program);
   };
-  registerAll(program, "Incremental backups in a repository:", [
+  registerAll("Incremental backups in a repository:", [
     ...[registerInit, registerRepositoryBackup, registerSnapshots, registerShow, registerRepositoryRestore],
     ...[registerRepositoryVerify, registerForget, registerPrune, registerRepositoryCheck, registerRepositoryStats],
   ]);
-  registerAll(program, "Look into a repository:", [
+  registerAll("Look into a repository:", [
     ...[registerRepositoryList, registerRepositoryFind, registerRepositoryCat, registerRepositoryDiff],
     registerRepositoryExport,
   ]);
-  registerAll(program, "Manage a repository:", [
+  registerAll("Manage a repository:", [
     ...[registerKey, registerCopy, registerImport, registerExportDirectory, registerHold, registerRelease],
   ]);
-  registerAll(program, "Always on:", [registerAgent, registerWeb]);
+  registerAll("Always on:", [registerAgent, registerWeb]);
 
   program.commandsGroup("Single backups, as directories:");
   const stream = program

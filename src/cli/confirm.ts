@@ -2,7 +2,7 @@ import { createInterface } from "node:readline/promises";
 import type { PlanStep } from "../cluster/plan/cluster-plan.ts";
 import type { GivenUpStream } from "../cluster/state/pending-restores.ts";
 import type { UpdateStreamsOptions } from "../restore/update/update-streams.ts";
-import { groupDigits, timeText } from "../text.ts";
+import { countText, timeText } from "../text.ts";
 import { printMessage } from "./output/print-text.ts";
 import { readableTimes, targetOf } from "./output/step-names.ts";
 
@@ -41,12 +41,12 @@ function givenUpLines(streams: readonly GivenUpStream[]): readonly string[] {
   const lines = streams.slice(0, shownStreams).map(({ account, stream, backup, lacks }) => {
     const name = `     ${account}/${stream}`;
     if (backup === null) return `${name} is lost: no backup has it.`;
-    const back = `${name} comes back as of ${timeText(backup.takenAt)} (${groupDigits(backup.messages)} messages).`;
+    const back = `${name} comes back as of ${timeText(backup.takenAt)} (${countText(backup.messages, "message")}).`;
     return lacks === null ? back : `${back} Later messages are lost.`;
   });
   const more = streams.length - shownStreams;
   return [
-    `The last copy of ${streams.length === 1 ? "1 stream" : `${streams.length} streams`} goes with it:`,
+    `The last copy of ${countText(streams.length, "stream")} goes with it:`,
     ...lines,
     ...(more > 0 ? [`     and ${more} more: relight cluster plan --json names them`] : []),
   ];

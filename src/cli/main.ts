@@ -4,9 +4,10 @@ import { asRelightError, ExitCode, RelightError } from "../errors.ts";
 import { unfinished, unfinishedText } from "../restore/pending/pending-restore.ts";
 import { failureJson } from "../results/summary-json.ts";
 import { buildProgram, everyCommand } from "./build-program.ts";
+import { subcommand } from "./command-path.ts";
 import { askedHelp, correctCommand } from "./correction/correct-command.ts";
+import { reportError } from "./output/print-text.ts";
 import { terminalText } from "./output/terminal-text.ts";
-import { reportError } from "./report-error.ts";
 import { lastCommand, printJson } from "./run-command.ts";
 
 /** Runs the command line; returns the exit code. */
@@ -73,9 +74,7 @@ function namedCommand(program: Command, args: readonly string[]): string {
   const names: string[] = [];
   let command = program;
   for (const word of args) {
-    const child: Command | undefined = command.commands.find(
-      (candidate) => candidate.name() === word || candidate.aliases().includes(word),
-    );
+    const child = subcommand(command, word);
     if (!child) continue;
     names.push(child.name());
     command = child;

@@ -7,8 +7,7 @@ import { bucketEntryJson, type ContextJson, messageJson } from "../results/messa
 import { visibleJson } from "../visible-text.ts";
 import { type SelectFlags, selectionOf } from "./options/edit-options.ts";
 import { keyTable, objectTable } from "./output/message-lines.ts";
-import { printMessage } from "./output/print-text.ts";
-import { printWarnings, warningsOf } from "./output/stream-warnings.ts";
+import { printMessage, printWarnings, warningsOf } from "./output/print-text.ts";
 import { terminalWidth } from "./output/terminal-text.ts";
 import { writeEach, writeStdout } from "./output/write-stdout.ts";
 

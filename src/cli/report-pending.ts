@@ -1,6 +1,7 @@
 import type { JetStreamApi } from "../jetstream/jetstream-api.ts";
 import type { PendingRestore } from "../restore/pending/pending-restore.ts";
 import type { FoundNote, PendingRestores, PendingRestoresOptions } from "../restore/pending/pending-restores.ts";
+import { countText } from "../text.ts";
 import { printMessage } from "./output/print-text.ts";
 import { terminalText } from "./output/terminal-text.ts";
 
@@ -25,6 +26,6 @@ function foundText({ restore, files, state, running }: FoundNote): string {
   const { stream, since, before, command, note } = restore;
   const how = running ? "was killed or failed, or still runs elsewhere" : "was killed or failed";
   const what = `relight: "${stream}" is ${state}: a restore that ${before ? "replaced" : "made"} it ${how} (begun ${since})\n`;
-  const hint = before ? `bring back the earlier stream, ${before.messages} messages` : "restore it again";
+  const hint = before ? `bring back the earlier stream, ${countText(before.messages, "message")}` : "restore it again";
   return `${what}   hint: ${hint}: ${command}\n         if the stream is right as it is, remove ${note ?? files.join(" ")}\n`;
 }

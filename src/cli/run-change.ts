@@ -1,13 +1,13 @@
 import type { Command } from "commander";
 import type { ClusterSession } from "../cluster/apply/cluster-session.ts";
+import type { RecoveryOptions } from "../cluster/apply/recovery-request.ts";
 import type { ChangeOutcome } from "../cluster/change/change-outcome.ts";
-import type { ChangeOptions } from "../cluster/change/change-stream.ts";
 import type { LedgerChoice } from "../cluster/ledger/open-ledger.ts";
 import type { PlanStep } from "../cluster/plan/cluster-plan.ts";
 import { RelightError } from "../errors.ts";
 import { shellCommand } from "../shell-command.ts";
 import { addLedgerOptions } from "./options/connection-options.ts";
-import { runCommand } from "./run-command.ts";
+import { connectCluster, runCommand } from "./run-command.ts";
 
 /** The flags of every command that changes a Raft group. */
 export interface ChangeFlags {
@@ -46,7 +46,7 @@ export interface ChangeRun<Connection> {
   };
   /** Asks the user; undefined when nobody is to be asked. */
   readonly confirm: ((step: PlanStep) => Promise<boolean>) | undefined;
-  readonly options: ChangeOptions;
+  readonly options: RecoveryOptions;
 }
 
 /** Adds the options that come last in all of these commands. */
@@ -78,13 +78,12 @@ export async function runChange<Connection>(
     });
   };
   await runCommand(command, { validate }, async ({ signal }) => {
-    const { openClusterSession } = await import("./open-cluster-session.ts");
     const { checkLedger, openLedger } = await import("../cluster/ledger/open-ledger.ts");
     const { confirmStep } = await import("./confirm.ts");
     const { changeExitCode, reportChange } = await import("./output/change-report.ts");
     const { RecoveryProgress } = await import("./output/recovery-progress.ts");
     await checkLedger(flags.ledger);
-    await using session = await openClusterSession(command, signal);
+    await using session = await connectCluster(command, signal);
     const needed = connection(session);
     const { path } = await openLedger(flags.ledger, session.system ?? session.account?.connection);
     if (path === null) throw new RelightError("USAGE", `this server belongs to no cluster: ${noCluster}`);

@@ -1,12 +1,14 @@
 import type { Command } from "commander";
+import type { ClusterSession } from "../cluster/apply/cluster-session.ts";
 import { asRelightError, ExitCode, RelightError } from "../errors.ts";
 import { unfinished } from "../restore/pending/pending-restore.ts";
 import type { JsonDocument } from "../results/documents.ts";
-import { failureJson } from "../results/summary-json.ts";
+import { failureJson, type SummaryCommand, summaryJson } from "../results/summary-json.ts";
 import { visibleJson } from "../visible-text.ts";
 import { commandPath } from "./command-path.ts";
+import { reportError } from "./output/print-text.ts";
+import { ProgressLine } from "./output/progress-line.ts";
 import { terminalText } from "./output/terminal-text.ts";
-import { reportError } from "./report-error.ts";
 
 export interface CommandSettings {
   /** Whether a failure also ends stdout with a JSON summary. Default: the flag `--json`. */
@@ -33,6 +35,12 @@ export const lastCommand: { exitCode: ExitCode; endsWithReader: boolean } = {
 /** Writes a JSON document to stdout, on a line of its own. */
 export function printJson(document: JsonDocument): void {
   process.stdout.write(`${visibleJson(document)}\n`);
+}
+
+/** Writes the last line of a command's JSON output. Returns the exit code, for the command to end with. */
+export function printSummary<Name extends SummaryCommand>(...summary: Parameters<typeof summaryJson<Name>>): ExitCode {
+  printJson(summaryJson<Name>(...summary) as JsonDocument);
+  return summary[1];
 }
 
 /**
@@ -82,4 +90,30 @@ export async function runCommand(
   } finally {
     for (const [signal, action] of actions) process.off(signal, action);
   }
+}
+
+/** The flags of a command that shows its progress. */
+export interface ProgressFlags {
+  readonly progress: boolean;
+  readonly json?: boolean;
+}
+
+/** The flags of a command that changes something. */
+export interface DryRunFlags {
+  readonly dryRun?: boolean;
+  readonly json?: boolean;
+}
+
+/** The progress on stderr. With --json it is never a bar. `concurrent`: several streams share the line. */
+export const showProgress = ({ progress, json }: ProgressFlags, { concurrent = false } = {}): ProgressLine =>
+  new ProgressLine(process.stderr, { progress: progress && !json, concurrent });
+
+/** Connects as those flags say. The NATS client is loaded only now: it is half of the program. */
+export async function connectCluster(
+  command: Command,
+  signal: AbortSignal,
+  told?: readonly string[],
+): Promise<ClusterSession> {
+  const { openClusterSession } = await import("./open-cluster-session.ts");
+  return await openClusterSession(command, signal, told);
 }

@@ -9,9 +9,8 @@ import { countText, formatBytes } from "../text.ts";
 import { typedOptions } from "./options/restore-command.ts";
 import { type RestoreFlags, restoreOptionsOf } from "./options/restore-options.ts";
 import { printMessage } from "./output/print-text.ts";
-import { ProgressLine } from "./output/progress-line.ts";
 import { printRestoreResult, restoreReporter } from "./output/restore-report.ts";
-import { printJson } from "./run-command.ts";
+import { printJson, showProgress } from "./run-command.ts";
 import type { SessionContext } from "./run-with-session.ts";
 import { tool } from "./version.ts";
 
@@ -58,7 +57,7 @@ export async function runRestore(
       hint: "Give the name of a stream, or a pattern such as 'KV_*'.",
     });
   });
-  using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
+  using progress = showProgress(flags);
   const isJob = options.sources.length > 1 && !dryRun;
   return await restoreStreams(session, {
     ...{ safetyDirectory: flags.safetyDir, ...restoreOptionsOf(flags), ...options },

@@ -5,13 +5,7 @@ import { errorJson, type FailedJson, type Result } from "./error-json.ts";
 
 export type BackupResultJson = Result<
   | { readonly stream: string; readonly status: "backed-up"; readonly directory: string; readonly manifest: Manifest }
-  | {
-      readonly stream: string;
-      readonly status: "backed-up";
-      readonly consumers: number;
-      readonly files: readonly string[];
-      readonly notes: readonly string[];
-    }
+  | Exclude<ConfigurationBackupResult, { readonly status: "failed" }>
   | ({ readonly stream: string } & FailedJson)
 >;
 

@@ -5,26 +5,15 @@ import type { DrilledStream, RestoreDrillReport } from "../maintenance/overview/
 import { type PastDrillJson, type Summary, summaryJson } from "./summary-json.ts";
 
 /** What a drill restored, and what differed. */
-export function restoreDrillJson({
-  passed,
-  snapshot,
-  serverVersion,
-  streams,
-  seconds,
-}: RestoreDrillReport): Summary<"drill restore"> {
+export function restoreDrillJson(report: RestoreDrillReport): Summary<"drill restore"> {
+  const { passed, snapshot, serverVersion, streams, seconds } = report;
   const exitCode = passed ? ExitCode.ok : ExitCode.drillFailed;
   const content = { snapshot, server_version: serverVersion, streams: streams.map(streamJson), seconds };
   return summaryJson("drill restore", exitCode, content);
 }
 
-function streamJson({
-  account,
-  stream,
-  takenAt,
-  restoreSeconds,
-  ...compared
-}: DrilledStream): Summary<"drill restore">["streams"][number] {
-  const { messages, consumers, differences, notes } = compared;
+function streamJson(drilled: DrilledStream): Summary<"drill restore">["streams"][number] {
+  const { account, stream, takenAt, restoreSeconds, messages, consumers, differences, notes } = drilled;
   const about = { account, stream, taken_at: takenAt, restore_seconds: restoreSeconds };
   return { ...about, messages, consumers, differences, notes };
 }

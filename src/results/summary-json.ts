@@ -88,7 +88,7 @@ interface Summaries {
     readonly directory: string;
     readonly streams: readonly string[];
     readonly lost: LostJson;
-    readonly warnings: WarningsJson;
+    readonly warnings: readonly StreamWarning[];
   };
   "key add": DryRun & { readonly id: string | null };
   "key remove": DryRun & { readonly id: string };
@@ -107,7 +107,7 @@ interface Summaries {
       readonly added: number;
       readonly removed: number;
     })[];
-    readonly warnings: WarningsJson;
+    readonly warnings: readonly StreamWarning[];
   };
   stats: StatsJson;
   import: DryRun & { readonly directories: readonly ImportedSetJson[] };
@@ -159,8 +159,11 @@ export type LostJson = readonly (Pick<LostMessages, "stream" | "first" | "last" 
   readonly text: string;
 })[];
 
-/** How what was read may differ from the stream at that time. */
-export type WarningsJson = readonly { readonly stream: string; readonly text: string }[];
+/** A way in which what was read may differ from the stream at that time. */
+export interface StreamWarning {
+  readonly stream: string;
+  readonly text: string;
+}
 
 interface SummaryHead<Command> {
   readonly type: "summary";

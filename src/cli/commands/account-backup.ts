@@ -4,29 +4,20 @@ import { formatSeconds } from "../../duration.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { type BackupResultJson, backupResultJson, configurationBackupJson } from "../../results/backup-result-json.ts";
-import { summaryJson } from "../../results/summary-json.ts";
 import { countText, formatBytes } from "../../text.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { parsePositive, parseSize } from "../options/values.ts";
 import { backupReporter } from "../output/backup-report.ts";
 import { printMessage, printText } from "../output/print-text.ts";
-import { ProgressLine } from "../output/progress-line.ts";
-import { prepareCheck } from "../prepare-check.ts";
-import { printJson } from "../run-command.ts";
+import { printJson, printSummary, showProgress } from "../run-command.ts";
 import { runWithSession } from "../run-with-session.ts";
 import { tool } from "../version.ts";
+import { type BackupFlags, prepareCheck } from "./stream-backup.ts";
 
-interface Flags {
+interface Flags extends BackupFlags {
   readonly layout: "directories" | "config";
   readonly data?: boolean;
-  readonly consumers: boolean;
-  readonly check?: boolean;
-  readonly chunkSize?: number;
-  readonly windowSize?: number;
   readonly parallel?: number;
-  readonly progress: boolean;
-  readonly json?: boolean;
-  readonly force?: boolean;
   readonly allowEmpty?: boolean;
 }
 
@@ -74,7 +65,7 @@ export function registerAccountBackup(parent: Command): void {
       // A stream that a killed restore has deleted is missing in the backup too.
       const incomplete = failed > 0 || halfMade || pending.found.length > 0;
       const exitCode = allFailed ? ExitCode.failed : incomplete ? ExitCode.incomplete : ExitCode.ok;
-      if (flags.json) printJson(summaryJson("account backup", exitCode, { directory, streams, vanished }));
+      if (flags.json) printSummary("account backup", exitCode, { directory, streams, vanished });
       else if (total === 0) printMessage("The account has no streams.\n");
       else {
         const done = countText(total - failed, "stream");
@@ -111,7 +102,7 @@ async function backupDirectories(
 ): Promise<AccountResult> {
   const { backupEachStream } = await import("../../backup/account/backup-account.ts");
   const { json = false, consumers, check, chunkSize, windowSize, parallel, force, allowEmpty } = flags;
-  using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json, concurrent: true });
+  using progress = showProgress(flags, { concurrent: true });
   const report = backupReporter(progress, json);
   const streams: BackupResultJson[] = [];
   const count = { total: 0, failed: 0, halfMade: false };

@@ -5,18 +5,15 @@ import type { Session } from "../../jetstream/session.ts";
 import type { UpdateResult, UpdateSource } from "../../restore/update/update-streams.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { configurationResultJson, restoreResultJson, unreadableBackupJson } from "../../results/restore-result-json.ts";
-import { summaryJson } from "../../results/summary-json.ts";
 import { countText } from "../../text.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags, restoreOptionsOf } from "../options/restore-options.ts";
-import { reportConfiguration } from "../output/configuration-report.ts";
-import { printMessage, printText } from "../output/print-text.ts";
-import { ProgressLine } from "../output/progress-line.ts";
-import { restoreReporter } from "../output/restore-report.ts";
-import { reportError } from "../report-error.ts";
-import { printJson } from "../run-command.ts";
+import { printMessage, printText, reportError } from "../output/print-text.ts";
+import type { ProgressLine } from "../output/progress-line.ts";
+import { reportConfiguration, restoreReporter } from "../output/restore-report.ts";
+import { printJson, printSummary, showProgress } from "../run-command.ts";
 import { runWithSession, type SessionContext } from "../run-with-session.ts";
 import { tool } from "../version.ts";
 
@@ -91,7 +88,7 @@ async function restoreDirectories(context: SessionContext, path: string, flags: 
       ...updated.map(configurationResultJson),
       ...failures.map(unreadableBackupJson),
     ];
-    printJson(summaryJson("account restore", code, { streams: documents }));
+    printSummary("account restore", code, { streams: documents });
   } else {
     const failed = errors.length > 0 ? `, ${errors.length} FAILED` : "";
     printText(`${countText(total - errors.length, "stream")} of ${total} done${failed}\n`);
@@ -106,7 +103,7 @@ async function restoreConfigurations(context: SessionContext, path: string, flag
   const { json = false } = flags;
   const { streams, notes } = await readConfiguration(path);
   for (const note of notes) printMessage(`${note}\n`);
-  using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
+  using progress = showProgress(flags);
   const updated = await updateExisting(context, () => configurationSources(streams), flags);
   const restored = await restoreConfiguration(context.session, {
     ...restoreOptions(context, path, flags, progress),
@@ -120,7 +117,7 @@ async function restoreConfigurations(context: SessionContext, path: string, flag
   const results = [...updated, ...restored];
   const errors = results.flatMap((result) => (result.error ? [result.error] : []));
   const code = exitCodeOf(errors, results.length);
-  if (json) printJson(summaryJson("account restore", code, { streams: results.map(configurationResultJson) }));
+  if (json) printSummary("account restore", code, { streams: results.map(configurationResultJson) });
   return code;
 }
 

@@ -4,11 +4,10 @@ import type { AgentHost } from "../../agent/agent-host.ts";
 import { ExitCode } from "../../errors.ts";
 import { errorJson } from "../../results/error-json.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
-import { summaryJson } from "../../results/summary-json.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { openRepository } from "../options/repository-options.ts";
 import { printText } from "../output/print-text.ts";
-import { printJson, runCommand } from "../run-command.ts";
+import { printJson, printSummary, runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
 
 interface AgentFlags {
@@ -106,7 +105,7 @@ async function check({ config, json = false }: AgentFlags, signal: AbortSignal):
   const exitCode = exitCodeOf(errors, tried.length);
   if (json) {
     const results = tried.map(({ what, text, error }) => ({ what, text, error: error && errorJson(error) }));
-    printJson(summaryJson("agent", exitCode, { tried: results }));
+    printSummary("agent", exitCode, { tried: results });
     return exitCode;
   }
   for (const { what, text, error } of tried) {

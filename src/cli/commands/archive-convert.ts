@@ -18,21 +18,18 @@ import { parsePositive } from "../options/values.ts";
 import { printConverted, printConvertedSummary } from "../output/converted-streams.ts";
 import { printEdit, readingProgress } from "../output/edit-report.ts";
 import { printMessage } from "../output/print-text.ts";
-import { ProgressLine } from "../output/progress-line.ts";
+import type { ProgressLine } from "../output/progress-line.ts";
 import { salvageNotes } from "../output/salvage-lines.ts";
-import { runCommand } from "../run-command.ts";
+import { type DryRunFlags, type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
 import { tool } from "../version.ts";
 
-interface Flags extends CutFlags {
+interface Flags extends CutFlags, ProgressFlags, DryRunFlags {
   readonly to?: "v1" | "v2" | "tgz" | "dir-for-server";
   readonly rename?: string;
   readonly storage?: "file" | "memory";
   readonly consumers: boolean;
   readonly salvage?: boolean;
-  readonly dryRun?: boolean;
   readonly force?: boolean;
-  readonly progress: boolean;
-  readonly json?: boolean;
 }
 
 export function registerArchiveConvert(parent: Command): void {
@@ -86,7 +83,7 @@ export function registerArchiveConvert(parent: Command): void {
         if (account) return convertAccountBackup(account, { input, target, version, flags, signal });
         await using opened = await openOneBackup(input, flags.salvage ?? false, signal);
         const { stored, salvage } = opened;
-        using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
+        using progress = showProgress(flags);
         const options = editOptions(stored, salvage, { version, flags, signal, progress });
         const result = flags.dryRun
           ? await editArchive(stored, options)
@@ -143,7 +140,7 @@ async function convertAccountBackup(
   }
   const { convertAccount } = await import("../../archive/edit/convert-account.ts");
   const json = flags.json ?? false;
-  using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
+  using progress = showProgress(flags);
   for (const note of account.notes) printMessage(`${note}\n`);
   const results = await convertAccount(account, {
     target,

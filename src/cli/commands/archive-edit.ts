@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
 import type { EditSpec } from "../../formats/edit/run-edit.ts";
 import type { SubjectRule } from "../../formats/subjects/subject-map.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { openOneBackup } from "../open-one-backup.ts";
 import {
   addSelectOptions,
@@ -13,12 +14,11 @@ import {
 } from "../options/edit-options.ts";
 import { parsePositive } from "../options/values.ts";
 import { printEdit, readingProgress } from "../output/edit-report.ts";
-import { ProgressLine } from "../output/progress-line.ts";
 import { salvageNotes } from "../output/salvage-lines.ts";
-import { runCommand } from "../run-command.ts";
+import { type DryRunFlags, type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
 import { tool } from "../version.ts";
 
-interface Flags extends SelectFlags {
+interface Flags extends SelectFlags, ProgressFlags, DryRunFlags {
   readonly lastPerSubject?: number;
   readonly kvCompact?: boolean;
   readonly renumber?: boolean;
@@ -27,10 +27,7 @@ interface Flags extends SelectFlags {
   readonly subjectMap?: readonly SubjectRule[];
   readonly consumers: boolean;
   readonly salvage?: boolean;
-  readonly dryRun?: boolean;
   readonly force?: boolean;
-  readonly progress: boolean;
-  readonly json?: boolean;
 }
 
 export function registerArchiveEdit(parent: Command): void {
@@ -78,7 +75,7 @@ export function registerArchiveEdit(parent: Command): void {
         if (flags.kvCompact && !isBucket(stored.config ?? {})) {
           throw new RelightError("USAGE", `--kv-compact is for KV buckets, and ${input} is not the backup of one`);
         }
-        using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
+        using progress = showProgress(flags);
         const result = await editArchive(stored, {
           spec: specOf(flags),
           tool,
@@ -123,12 +120,6 @@ function validate(target: string | undefined, flags: Flags): void {
   }
 }
 
-function isBucket({
-  name,
-  subjects,
-}: {
-  readonly name?: string;
-  readonly subjects?: readonly string[];
-}): boolean | undefined {
+function isBucket({ name, subjects }: Partial<StreamConfig>): boolean | undefined {
   return name?.startsWith("KV_") && subjects?.length === 1 && subjects[0] === `$KV.${name.slice(3)}.>`;
 }

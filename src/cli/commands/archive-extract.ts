@@ -5,23 +5,19 @@ import { parseServerVersion, type ServerVersion } from "../../jetstream/server-v
 import type { ExtractOptions } from "../../restore/extract/extract-archive.ts";
 import type { ExtractedStream } from "../../restore/extract/extract-streams.ts";
 import { salvageJson } from "../../results/salvage-json.ts";
-import { summaryJson } from "../../results/summary-json.ts";
 import { openOneBackup } from "../open-one-backup.ts";
 import { salvageHelp } from "../options/edit-options.ts";
 import { printExtracted, printExtractedSummary, renderExtracted } from "../output/extracted-streams.ts";
 import { printMessage, printText } from "../output/print-text.ts";
-import { ProgressLine } from "../output/progress-line.ts";
+import type { ProgressLine } from "../output/progress-line.ts";
 import { salvageNotes } from "../output/salvage-lines.ts";
-import { printJson, runCommand } from "../run-command.ts";
+import { type DryRunFlags, type ProgressFlags, printSummary, runCommand, showProgress } from "../run-command.ts";
 
-interface Flags {
+interface Flags extends ProgressFlags, DryRunFlags {
   readonly account?: string;
   readonly name?: string;
   readonly forServer?: ServerVersion;
   readonly liftMaxAge?: boolean;
-  readonly progress: boolean;
-  readonly json?: boolean;
-  readonly dryRun?: boolean;
   readonly salvage?: boolean;
 }
 
@@ -62,7 +58,7 @@ export function registerArchiveExtract(parent: Command): void {
         const { extractArchive } = await import("../../restore/extract/extract-archive.ts");
         await using opened = await openOneBackup(path, flags.salvage ?? false, signal);
         const { stored, salvage, exitCode } = opened;
-        using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
+        using progress = showProgress(flags);
         const report = await extractArchive(stored, {
           ...extractOptions(flags, storeDirectory, progress),
           signal,
@@ -71,9 +67,7 @@ export function registerArchiveExtract(parent: Command): void {
         });
         progress.clear();
         if (json) {
-          printJson(
-            summaryJson("archive extract", exitCode, { ok: true, ...report, salvage: salvage && salvageJson(salvage) }),
-          );
+          printSummary("archive extract", exitCode, { ok: true, ...report, salvage: salvage && salvageJson(salvage) });
         } else printText(renderExtracted(report, salvage !== undefined));
         return exitCode;
       });
@@ -114,7 +108,7 @@ async function extractAccountBackup(
   const { extractStreams } = await import("../../restore/extract/extract-streams.ts");
   const json = flags.json ?? false;
   for (const note of notes) printMessage(`${note}\n`);
-  using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
+  using progress = showProgress(flags);
   const unreadable = failures.map(({ path: stream, error }): ExtractedStream => ({ stream, status: "failed", error }));
   for (const failure of unreadable) printExtracted(failure, json);
   const results = await extractStreams(

@@ -8,9 +8,8 @@ import { readOneBackup } from "../open-one-backup.ts";
 import { renderOverview } from "../output/archive-overview.ts";
 import { readingProgress } from "../output/edit-report.ts";
 import { printMessage, printText } from "../output/print-text.ts";
-import { ProgressLine } from "../output/progress-line.ts";
 import { writeEach } from "../output/write-stdout.ts";
-import { printJson, runCommand } from "../run-command.ts";
+import { printJson, runCommand, showProgress } from "../run-command.ts";
 
 export function registerArchiveInfo(parent: Command): void {
   const command = parent
@@ -33,7 +32,7 @@ export function registerArchiveInfo(parent: Command): void {
         const source = await readOneBackup(path);
         await using opened = await openArchive(source);
         const { stored } = opened;
-        using progress = new ProgressLine(process.stderr, { progress: flags.progress && !flags.json });
+        using progress = showProgress(flags);
         const overview = await archiveOverview(stored, signal, readingProgress(progress, stored));
         progress.clear();
         const config = (stored.config ?? overview.report.stream?.config ?? { name: stored.stream }) as StreamConfig;

@@ -3,14 +3,13 @@ import type { ArchiveVerdict } from "../../archive/read/verify-archive.ts";
 import type { StoredStream } from "../../archive/read-backup.ts";
 import { ExitCode, isRelightError, type RelightError } from "../../errors.ts";
 import { archiveVerdictJson } from "../../results/archive-json.ts";
-import { summaryJson } from "../../results/summary-json.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { countText } from "../../text.ts";
 import { readingProgress } from "../output/edit-report.ts";
 import { printMessage, printText } from "../output/print-text.ts";
-import { ProgressLine } from "../output/progress-line.ts";
+import type { ProgressLine } from "../output/progress-line.ts";
 import { salvageLines } from "../output/salvage-lines.ts";
-import { printJson, runCommand } from "../run-command.ts";
+import { type ProgressFlags, printJson, printSummary, runCommand, showProgress } from "../run-command.ts";
 
 export function registerArchiveVerify(parent: Command): void {
   const command = parent
@@ -28,20 +27,20 @@ export function registerArchiveVerify(parent: Command): void {
       "\nExamples:\n  relight archive verify ./orders\n  relight archive verify ./all --json\n" +
         "\nExit codes: 0 all sound, 13 one is damaged, 1 it cannot be read, 130 cancelled.\n",
     )
-    .action(async (path: string, { json, progress: showProgress }: { json?: boolean; progress: boolean }) => {
+    .action(async (path: string, flags: ProgressFlags) => {
       await runCommand(command, {}, async ({ signal }) => {
         let damaged = 0;
         const backups = await backupsIn(path);
-        using progress = new ProgressLine(process.stderr, { progress: showProgress && !json });
+        using progress = showProgress(flags);
         for (const { source, error } of backups) {
           const verdict = error ? unreadable(error) : await verify(source, signal, progress);
           progress.clear();
           if (!verdict.sound) damaged++;
-          if (json) printJson(archiveVerdictJson(source, verdict));
+          if (flags.json) printJson(archiveVerdictJson(source, verdict));
           else printText(renderVerdict(source, verdict));
         }
         const exitCode = damaged > 0 ? ExitCode.damaged : ExitCode.ok;
-        if (json) printJson(summaryJson("archive verify", exitCode, { backups: backups.length, damaged }));
+        if (flags.json) printSummary("archive verify", exitCode, { backups: backups.length, damaged });
         return exitCode;
       });
     });

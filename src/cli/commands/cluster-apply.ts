@@ -2,16 +2,16 @@ import type { Command } from "commander";
 import type { RecoveryOutcome } from "../../cluster/apply/recovery-request.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
-import { addAccountOptions, addSystemOptions } from "../options/account-options.ts";
+import { addClusterOptions } from "../options/account-options.ts";
 import { openBackupSources } from "../options/backup-sources.ts";
-import { addConnectionOptions, addLedgerOptions } from "../options/connection-options.ts";
+import { addLedgerOptions } from "../options/connection-options.ts";
 import { addRecoveryOptions, operatorWords, type RecoveryFlags } from "../options/recovery-options.ts";
 import { durationOption } from "../options/values.ts";
 import { printMessage, printText } from "../output/print-text.ts";
-import { useColor } from "../output/use-color.ts";
-import { printJson, runCommand } from "../run-command.ts";
-import { showClusterPlan } from "../show-cluster-plan.ts";
+import { useColor } from "../output/terminal-text.ts";
+import { connectCluster, printJson, runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
+import { showClusterPlan } from "./cluster-plan.ts";
 
 interface ApplyFlags extends RecoveryFlags {
   readonly yes?: boolean;
@@ -51,9 +51,7 @@ export function registerClusterApply(parent: Command): void {
         "\nExit codes: 0 all done and verified, or nothing to do; 3 something is left for a person; 1 a step failed; 11 another\n" +
         "recovery of this cluster is running; 130 cancelled.\n",
     );
-  addSystemOptions(command);
-  addAccountOptions(command);
-  addConnectionOptions(command).action((path: string | undefined, flags: ApplyFlags) =>
+  addClusterOptions(command).action((path: string | undefined, flags: ApplyFlags) =>
     flags.dryRun && path === undefined ? showClusterPlan(command, flags) : apply(command, path, flags),
   );
 }
@@ -62,8 +60,7 @@ async function apply(command: Command, path: string | undefined, flags: ApplyFla
   await runCommand(command, { validate: () => validate(flags) }, async ({ signal }) => {
     const { applyRecovery } = await import("../../cluster/apply/apply-recovery.ts");
     const { confirmStep } = await import("../confirm.ts");
-    const { openClusterSession } = await import("../open-cluster-session.ts");
-    const { planPrinter } = await import("../output/plan-printer.ts");
+    const { planPrinter } = await import("../output/recovery-progress.ts");
     const { RecoveryProgress } = await import("../output/recovery-progress.ts");
     const { readPlanFile } = await import("../read-plan-file.ts");
     const plan = path === undefined ? undefined : await readPlanFile(path);
@@ -75,7 +72,7 @@ async function apply(command: Command, path: string | undefined, flags: ApplyFla
     };
     const outcome = await applyRecovery(
       {
-        connect: () => openClusterSession(command, signal),
+        connect: () => connectCluster(command, signal),
         words: operatorWords(flags),
         ...(await openBackupSources(flags)),
         accept: flags.accept ?? [],

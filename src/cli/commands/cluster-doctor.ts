@@ -2,13 +2,13 @@ import type { Command } from "commander";
 import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import { ExitCode } from "../../errors.ts";
 import { groupDigits } from "../../text.ts";
-import { addAccountOptions, addSystemOptions } from "../options/account-options.ts";
+import { addClusterOptions } from "../options/account-options.ts";
 import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/backup-sources.ts";
-import { addConnectionOptions, addLedgerOptions } from "../options/connection-options.ts";
+import { addLedgerOptions } from "../options/connection-options.ts";
 import { printMessage, printNotice, printText } from "../output/print-text.ts";
-import { useColor } from "../output/use-color.ts";
-import { printJson, runCommand } from "../run-command.ts";
-import { reportReading } from "../show-cluster-plan.ts";
+import { useColor } from "../output/terminal-text.ts";
+import { connectCluster, printJson, runCommand } from "../run-command.ts";
+import { reportReading } from "./cluster-plan.ts";
 
 interface DoctorFlags extends BackupSourceFlags {
   readonly once?: boolean;
@@ -42,16 +42,13 @@ export function registerClusterDoctor(parent: Command): void {
         "    jq '.findings[] | select(.severity == \"critical\")'\n",
     );
   addLedgerOptions(addRepositorySource(command));
-  addSystemOptions(command);
-  addAccountOptions(command);
-  addConnectionOptions(command).action(async (flags: DoctorFlags) => {
+  addClusterOptions(command).action(async (flags: DoctorFlags) => {
     await runCommand(command, {}, async ({ signal }) => {
-      const { openClusterSession } = await import("../open-cluster-session.ts");
       const { examineCluster } = await import("../../cluster/status/examine-cluster.ts");
       const { blindSpots } = await import("../../cluster/state/blind-spots.ts");
       const { backups, repository } = await openBackupSources(flags);
       const { examination, clusterState } = await examineCluster({
-        connect: () => openClusterSession(command, signal),
+        connect: () => connectCluster(command, signal),
         ledger: flags.ledger,
         once: flags.once ?? false,
         backups: flags.backups && backups,

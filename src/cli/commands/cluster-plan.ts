@@ -1,8 +1,13 @@
 import type { Command } from "commander";
-import { addAccountOptions, addSystemOptions } from "../options/account-options.ts";
-import { addConnectionOptions, addLedgerOptions } from "../options/connection-options.ts";
-import { addRecoveryOptions, type RecoveryFlags } from "../options/recovery-options.ts";
-import { showClusterPlan } from "../show-cluster-plan.ts";
+import { ExitCode } from "../../errors.ts";
+import { countText, formatBytes } from "../../text.ts";
+import { addClusterOptions } from "../options/account-options.ts";
+import { openBackupSources } from "../options/backup-sources.ts";
+import { addLedgerOptions } from "../options/connection-options.ts";
+import { addRecoveryOptions, operatorWords, type RecoveryFlags } from "../options/recovery-options.ts";
+import { printMessage, printNotice, printText } from "../output/print-text.ts";
+import { useColor } from "../output/terminal-text.ts";
+import { connectCluster, printJson, runCommand } from "../run-command.ts";
 
 export function registerClusterPlan(parent: Command): void {
   const command = parent
@@ -26,7 +31,45 @@ export function registerClusterPlan(parent: Command): void {
         "regularly while the cluster is healthy. Otherwise nobody knows what a stream on a dead server held, and no backup can be\n" +
         "shown to cover it.\n",
     );
-  addSystemOptions(command);
-  addAccountOptions(command);
-  addConnectionOptions(command).action((flags: RecoveryFlags) => showClusterPlan(command, flags));
+  addClusterOptions(command).action((flags: RecoveryFlags) => showClusterPlan(command, flags));
+}
+
+/** Plans a recovery and prints the plan: `cluster plan`, and `cluster apply --dry-run`. */
+export async function showClusterPlan(command: Command, flags: RecoveryFlags): Promise<void> {
+  await runCommand(command, {}, async ({ signal }) => {
+    const { planRecovery } = await import("../../cluster/apply/plan-recovery.ts");
+    const { tellNewLedger } = await import("../../cluster/status/cluster-memory.ts");
+    const { plan, clusterState, ledger, file } = await planRecovery({
+      connect: () => connectCluster(command, signal),
+      ledger: flags.ledger,
+      ...(await openBackupSources(flags)),
+      accept: flags.accept ?? [],
+      words: operatorWords(flags),
+      signal,
+      onWait: (ms) => printMessage(`Looking again in ${Math.ceil(ms / 1000)} s: one probe is not enough for a plan.\n`),
+      onReading: reportReading,
+    });
+    tellNewLedger(file, printNotice);
+    if (flags.json) printJson(plan);
+    else {
+      const { renderClusterPlan } = await import("../output/cluster-plan.ts");
+      const { blindSpots } = await import("../../cluster/state/blind-spots.ts");
+      const { situationLine } = await import("../output/situation-line.ts");
+      printText(
+        renderClusterPlan(plan, {
+          situation: situationLine({ plan, clusterState, ledger }),
+          notSeen: blindSpots(clusterState.later),
+          ledger: file.path,
+          color: useColor(),
+          probes: clusterState.earlier === null ? 1 : 2,
+        }),
+      );
+    }
+    return plan.complete ? ExitCode.ok : ExitCode.incomplete;
+  });
+}
+
+/** Says on stderr that backups are read, which can take long. */
+export function reportReading(backups: number, bytes: number): void {
+  printMessage(`Reading ${countText(backups, "unproven backup")} (${formatBytes(bytes)}).\n`);
 }

@@ -2,11 +2,11 @@ import type { Command } from "commander";
 import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import { ExitCode } from "../../errors.ts";
 import { clusterStatusJson } from "../../results/cluster-status-json.ts";
-import { addAccountOptions, addSystemOptions } from "../options/account-options.ts";
-import { addConnectionOptions, addLedgerOptions } from "../options/connection-options.ts";
+import { addClusterOptions } from "../options/account-options.ts";
+import { addLedgerOptions } from "../options/connection-options.ts";
 import { printMessage, printNotice, printText } from "../output/print-text.ts";
-import { useColor } from "../output/use-color.ts";
-import { printJson, runCommand } from "../run-command.ts";
+import { useColor } from "../output/terminal-text.ts";
+import { connectCluster, printJson, runCommand } from "../run-command.ts";
 
 interface StatusFlags {
   readonly once?: boolean;
@@ -37,14 +37,11 @@ export function registerClusterStatus(parent: Command): void {
         "    jq '.streams[] | select(.light != \"green\")'\n",
     );
   addLedgerOptions(command);
-  addSystemOptions(command);
-  addAccountOptions(command);
-  addConnectionOptions(command).action(async (flags: StatusFlags) => {
+  addClusterOptions(command).action(async (flags: StatusFlags) => {
     await runCommand(command, {}, async ({ signal }) => {
-      const { openClusterSession } = await import("../open-cluster-session.ts");
       const { readClusterStatus } = await import("../../cluster/status/read-cluster-status.ts");
       const { status, clusterState } = await readClusterStatus({
-        connect: () => openClusterSession(command, signal),
+        connect: () => connectCluster(command, signal),
         ledger: flags.ledger,
         once: flags.once ?? false,
         signal,

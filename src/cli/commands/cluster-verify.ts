@@ -2,24 +2,20 @@ import type { Command } from "commander";
 import type { VerifiedCluster } from "../../cluster/verify/verify-cluster.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
 import { verifiedClusterJson } from "../../results/verified-cluster-json.ts";
-import { addAccountOptions, addSystemOptions } from "../options/account-options.ts";
-import { addConnectionOptions } from "../options/connection-options.ts";
+import { addClusterOptions } from "../options/account-options.ts";
 import { streamNames } from "../options/names.ts";
 import { parsePositive, parseSize } from "../options/values.ts";
 import { printMessage, printNotice, printText } from "../output/print-text.ts";
-import { ProgressLine } from "../output/progress-line.ts";
-import { useColor } from "../output/use-color.ts";
-import { printJson, runCommand } from "../run-command.ts";
+import { useColor } from "../output/terminal-text.ts";
+import { connectCluster, type ProgressFlags, printJson, runCommand, showProgress } from "../run-command.ts";
 
-interface VerifyFlags {
+interface VerifyFlags extends ProgressFlags {
   readonly deep?: boolean;
   readonly stream?: readonly string[];
   readonly sample?: number;
   readonly rate?: number;
   readonly all?: boolean;
   readonly allowEmpty?: boolean;
-  readonly progress: boolean;
-  readonly json?: boolean;
 }
 
 export function registerClusterVerify(parent: Command): void {
@@ -52,16 +48,13 @@ export function registerClusterVerify(parent: Command): void {
         "    jq '.streams[] | select(.verdict != \"proven\")'\n" +
         "\nExit codes: 0 proven, 13 damage found, 3 something could not be proven, 14 unreachable, 130 cancelled.\n",
     );
-  addSystemOptions(command);
-  addAccountOptions(command);
-  addConnectionOptions(command).action(async (flags: VerifyFlags) => {
+  addClusterOptions(command).action(async (flags: VerifyFlags) => {
     const { deep = false, stream: streams = [], sample, rate: bytesPerSecond } = flags;
     await runCommand(command, { validate: () => validate(flags) }, async ({ signal }) => {
-      const { openClusterSession } = await import("../open-cluster-session.ts");
       const { compareReplicas } = await import("../../cluster/status/compare-replicas.ts");
-      using progress = new ProgressLine(process.stderr, { progress: flags.progress && !flags.json });
+      using progress = showProgress(flags);
       const { result, clusterState, isEmpty } = await compareReplicas({
-        connect: () => openClusterSession(command, signal),
+        connect: () => connectCluster(command, signal),
         ...{ deep, streams, sample, bytesPerSecond, signal },
         onWait: (ms) => {
           const seconds = Math.ceil(ms / 1000);

@@ -1,24 +1,22 @@
 import type { Command } from "commander";
+import type { ClusterSession } from "../../cluster/apply/cluster-session.ts";
 import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import type { WatchEvent } from "../../cluster/watch/watch-request.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
-import { summaryJson } from "../../results/summary-json.ts";
-import { addAccountOptions, addSystemOptions } from "../options/account-options.ts";
+import { addClusterOptions } from "../options/account-options.ts";
 import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/backup-sources.ts";
-import { addConnectionOptions, addLedgerOptions } from "../options/connection-options.ts";
+import { addLedgerOptions } from "../options/connection-options.ts";
 import { durationOption } from "../options/values.ts";
 import { printNotice, printText } from "../output/print-text.ts";
-import { printJson, runCommand } from "../run-command.ts";
+import { connectCluster, type ProgressFlags, printJson, printSummary, runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
 
-interface WatchFlags extends BackupSourceFlags {
+interface WatchFlags extends BackupSourceFlags, ProgressFlags {
   readonly interval: number;
   readonly auto?: boolean;
   readonly goneAfter: number;
   readonly audit?: string | undefined;
   readonly ledger?: LedgerChoice;
-  readonly progress: boolean;
-  readonly json?: boolean;
 }
 
 export function registerClusterWatch(parent: Command): void {
@@ -59,9 +57,7 @@ export function registerClusterWatch(parent: Command): void {
         "\nExit codes: 0 stopped by Ctrl-C or SIGTERM, the normal end; 130 stopped while it was replacing a server; 14 the cluster\n" +
         "could not be reached at the start.\n",
     );
-  addSystemOptions(command);
-  addAccountOptions(command);
-  addConnectionOptions(command).action((flags: WatchFlags) => watch(command, flags));
+  addClusterOptions(command).action((flags: WatchFlags) => watch(command, flags));
 }
 
 async function watch(command: Command, flags: WatchFlags): Promise<void> {
@@ -71,11 +67,9 @@ async function watch(command: Command, flags: WatchFlags): Promise<void> {
     const { watchCluster } = await import("../../cluster/watch/watch-cluster.ts");
     const { checkLedger, openLedger } = await import("../../cluster/ledger/open-ledger.ts");
     const { tellNewLedger } = await import("../../cluster/status/cluster-memory.ts");
-    const { openClusterSession } = await import("../open-cluster-session.ts");
     await checkLedger(flags.ledger);
     const sources = await openBackupSources(flags);
-    const open = (told: readonly string[] = []): ReturnType<typeof openClusterSession> =>
-      openClusterSession(command, signal, told);
+    const open = (told?: readonly string[]): Promise<ClusterSession> => connectCluster(command, signal, told);
     await using opening = new AsyncDisposableStack();
     const first = opening.use(await open());
     if (auto && !first.system) {
@@ -107,8 +101,7 @@ async function watch(command: Command, flags: WatchFlags): Promise<void> {
     );
     const exitCode = summary.cutOff ? ExitCode.cancelled : ExitCode.ok;
     const { probes, seconds, recoveries } = summary;
-    if (flags.json)
-      printJson(summaryJson("cluster watch", exitCode, { looks: probes, seconds, recoveries: recoveries.length }));
+    if (flags.json) printSummary("cluster watch", exitCode, { looks: probes, seconds, recoveries: recoveries.length });
     return exitCode;
   });
 }

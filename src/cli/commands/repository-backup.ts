@@ -7,7 +7,6 @@ import { keyOf } from "../../repository/latest-entries.ts";
 import { isLoss, type Snapshot } from "../../repository/snapshot.ts";
 import { exitCodeOfRun } from "../../results/exit-code-of.ts";
 import { runResultJson, unreleasedLossJson } from "../../results/repository-json.ts";
-import { summaryJson } from "../../results/summary-json.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { countText, formatBytes, groupDigits } from "../../text.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
@@ -17,20 +16,23 @@ import { streamNames, streamToBackUp } from "../options/names.ts";
 import { addRepositoryOptions, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { durationOption } from "../options/values.ts";
 import { printMessage, printText } from "../output/print-text.ts";
-import { ProgressLine } from "../output/progress-line.ts";
 import { printUnreleasedLosses } from "../output/stream-entries.ts";
-import { printJson, runCommand } from "../run-command.ts";
+import {
+  type DryRunFlags,
+  type ProgressFlags,
+  printJson,
+  printSummary,
+  runCommand,
+  showProgress,
+} from "../run-command.ts";
 import { tool } from "../version.ts";
 
-interface Flags extends RepositoryFlags {
+interface Flags extends RepositoryFlags, ProgressFlags, DryRunFlags {
   readonly exclude?: readonly string[];
   readonly expectPurges?: readonly string[];
   readonly compareWithin: number;
   readonly failUntilReleased?: boolean;
   readonly allowEmpty?: boolean;
-  readonly dryRun?: boolean;
-  readonly progress: boolean;
-  readonly json?: boolean;
 }
 
 export function registerRepositoryBackup(parent: Command): void {
@@ -89,7 +91,7 @@ export function registerRepositoryBackup(parent: Command): void {
         const { planBackup } = await import("../../backup/repository/plan-backup.ts");
         return printBackupPlan(await planBackup(repository, sessions, selection), nameOf, flags);
       }
-      using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
+      using progress = showProgress(flags);
       const { snapshot, results, failedAccounts, clockWarning, losses } = await backupToRepository(
         repository,
         sessions,
@@ -115,15 +117,13 @@ export function registerRepositoryBackup(parent: Command): void {
       const exitCode = exitCodeOfRun({ results, failedAccounts, unexpected, hasLoss });
       if (json) {
         const documents = results.map(runResultJson);
-        printJson(
-          summaryJson("backup", exitCode, {
-            snapshot: id,
-            added_bytes: addedBytes,
-            streams: documents,
-            unexpected,
-            unreleased_losses: losses.map(unreleasedLossJson),
-          }),
-        );
+        printSummary("backup", exitCode, {
+          snapshot: id,
+          added_bytes: addedBytes,
+          streams: documents,
+          unexpected,
+          unreleased_losses: losses.map(unreleasedLossJson),
+        });
         return exitCode;
       }
       for (const one of unexpected) if (one.code !== "failed") printText(`NOTE    ${nameOf(one)}: ${one.text}\n`);
@@ -150,28 +150,17 @@ function restoreOf(streams: readonly string[], { started }: Snapshot, { reposito
   return shellCommand`relight restore ${before} ${streams} -r ${repository || undefined}`;
 }
 
-interface Named {
-  readonly account: string;
-  readonly stream: string;
-}
-
-interface PlanFlags {
-  readonly json?: boolean;
-  readonly failUntilReleased?: boolean;
-  readonly repository?: string | undefined;
-}
-
 /** Prints what a backup would do; returns the exit code that it would have. */
 function printBackupPlan(
   plan: BackupPlan,
-  nameOf: (stream: Named) => string,
-  { json, failUntilReleased, repository }: PlanFlags,
+  nameOf: (stream: Pick<StreamInRun, "account" | "stream">) => string,
+  { json, failUntilReleased, repository }: Flags,
 ): ExitCode {
   const { results, unexpected, failedAccounts, losses } = plan;
   const exitCode = exitCodeOfRun({ ...plan, hasLoss: Boolean(failUntilReleased) && losses.length > 0 });
   if (json) {
     for (const one of results) printJson({ type: "result", ...runResultJson(one) });
-    printJson(summaryJson("backup", exitCode, { dry_run: true, streams: results.map(runResultJson), unexpected }));
+    printSummary("backup", exitCode, { dry_run: true, streams: results.map(runResultJson), unexpected });
     return exitCode;
   }
   for (const one of results) {

@@ -2,7 +2,6 @@ import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
 import type { SetupCheck } from "../../maintenance/check/check-setup.ts";
 import { errorJson } from "../../results/error-json.ts";
-import { summaryJson } from "../../results/summary-json.ts";
 import { addAccountOptions } from "../options/account-options.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import {
@@ -13,7 +12,7 @@ import {
   repositoryAddress,
 } from "../options/repository-options.ts";
 import { printText } from "../output/print-text.ts";
-import { printJson, runCommand } from "../run-command.ts";
+import { printSummary, runCommand } from "../run-command.ts";
 
 interface Flags extends RepositoryFlags {
   readonly allowEmpty?: boolean;
@@ -60,7 +59,7 @@ export function registerRepositoryCheck(parent: Command): void {
         const results = checks.map(({ name, text, error }) => {
           return { name, ok: error === undefined, text, error: error && errorJson(error) };
         });
-        printJson(summaryJson("check", exitCode, { checks: results }));
+        printSummary("check", exitCode, { checks: results });
       }
       return exitCode;
     });

@@ -2,21 +2,22 @@ import type { Command } from "commander";
 import type { Repository } from "../../repository/repository.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { copiedSnapshotJson } from "../../results/repository-json.ts";
-import { summaryJson } from "../../results/summary-json.ts";
 import { countText, formatBytes } from "../../text.ts";
 import { snapshotName } from "../options/names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { collect } from "../options/values.ts";
 import { printText } from "../output/print-text.ts";
-import { ProgressLine } from "../output/progress-line.ts";
-import { printJson, runCommand } from "../run-command.ts";
+import {
+  type DryRunFlags,
+  type ProgressFlags,
+  printJson,
+  printSummary,
+  runCommand,
+  showProgress,
+} from "../run-command.ts";
 import { tool } from "../version.ts";
 
-interface Flags extends RepositoryFlags, TargetFlags {
-  readonly dryRun?: boolean;
-  readonly progress: boolean;
-  readonly json?: boolean;
-}
+type Flags = RepositoryFlags & TargetFlags & ProgressFlags & DryRunFlags;
 
 export function registerCopy(parent: Command): void {
   const command = addTargetOptions(
@@ -47,7 +48,7 @@ export function registerCopy(parent: Command): void {
       const { copySnapshots } = await import("../../maintenance/copy/copy-snapshots.ts");
       const { dryRun = false, json = false } = flags;
       const [source, target] = [await openRepository(flags), await openTarget(flags)];
-      using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
+      using progress = showProgress(flags);
       const { results, there } = await copySnapshots(source, target, {
         ...{ snapshots: snapshots.length > 0 ? snapshots : undefined, tool, dryRun, signal },
         onBytes: ({ id, done, total }) => progress.update({ label: id, phase: "copying", done, total }),
@@ -65,7 +66,7 @@ export function registerCopy(parent: Command): void {
       const exitCode = exitCodeOf(errors, results.length);
       if (json) {
         const documents = results.map(copiedSnapshotJson);
-        printJson(summaryJson("copy", exitCode, { dry_run: dryRun, snapshots: documents, there }));
+        printSummary("copy", exitCode, { dry_run: dryRun, snapshots: documents, there });
         return exitCode;
       }
       const copied = countText(results.length - errors.length, "snapshot");

@@ -4,17 +4,16 @@ import { ExitCode } from "../../errors.ts";
 import type { EntryDifference } from "../../maintenance/inspect/compare-buckets.ts";
 import type { StreamDifference } from "../../maintenance/inspect/diff-streams.ts";
 import { type BucketEntryJson, bucketEntryJson } from "../../results/message-json.ts";
-import { type Summary, summaryJson } from "../../results/summary-json.ts";
+import type { StreamWarning, Summary } from "../../results/summary-json.ts";
 import { countText } from "../../text.ts";
 import { visibleJson } from "../../visible-text.ts";
 import { snapshotName, streamInRepository } from "../options/names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { entryLine, messageLine } from "../output/message-lines.ts";
-import { printText } from "../output/print-text.ts";
-import { printWarnings, type StreamWarning } from "../output/stream-warnings.ts";
+import { printText, printWarnings } from "../output/print-text.ts";
 import { writeEach } from "../output/write-stdout.ts";
 import { printMessages } from "../print-messages.ts";
-import { printJson, runCommand } from "../run-command.ts";
+import { printSummary, runCommand } from "../run-command.ts";
 
 interface Flags extends RepositoryFlags {
   readonly messages?: boolean;
@@ -59,7 +58,7 @@ export function registerRepositoryDiff(parent: Command): void {
         if (!flags.json) printText(differenceLines(difference));
         if (names.length > 0) await printContent(difference, flags, signal);
       }
-      if (flags.json) printJson(summaryJson("diff", ExitCode.ok, { streams, warnings }));
+      if (flags.json) printSummary("diff", ExitCode.ok, { streams, warnings });
       else {
         if (streams.length === 0)
           printText(`Nothing differs${warnings.length > 0 ? " as far as the backups show" : ""}.\n`);

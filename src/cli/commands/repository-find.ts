@@ -12,10 +12,9 @@ import { addRepositoryOptions, examples, openRepository } from "../options/repos
 import { parsePositive } from "../options/values.ts";
 import { messageDetails } from "../output/message-lines.ts";
 import { printMessage } from "../output/print-text.ts";
-import { ProgressLine } from "../output/progress-line.ts";
 import { terminalWidth } from "../output/terminal-text.ts";
 import { writeStdout } from "../output/write-stdout.ts";
-import { runCommand } from "../run-command.ts";
+import { runCommand, showProgress } from "../run-command.ts";
 import { printStreams, type RepositoryMessageFlags } from "./repository-messages.ts";
 
 interface Flags extends RepositoryMessageFlags {
@@ -56,7 +55,7 @@ export function registerRepositoryFind(parent: Command): void {
       const { findEverywhere } = await import("../../maintenance/inspect/find-everywhere.ts");
       const repository = await openRepository(flags);
       const { json = false, limit = Number.POSITIVE_INFINITY } = flags;
-      using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
+      using progress = showProgress(flags);
       const onRead = (label: string, done: number, total: number): void =>
         progress.update({ label, phase: "reading", done, total });
       let exitCode: ExitCode = ExitCode.ok;

@@ -2,20 +2,16 @@ import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
 import { timeIn } from "../../repository/times.ts";
 import { releaseJson } from "../../results/repository-json.ts";
-import { summaryJson } from "../../results/summary-json.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { countText } from "../../text.ts";
 import { shownName } from "../../visible-text.ts";
 import { snapshotName } from "../options/names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { printText } from "../output/print-text.ts";
-import { printJson, runCommand } from "../run-command.ts";
+import { type DryRunFlags, printSummary, runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
 
-interface Flags extends RepositoryFlags {
-  readonly dryRun?: boolean;
-  readonly json?: boolean;
-}
+type Flags = RepositoryFlags & DryRunFlags;
 
 export function registerHold(parent: Command): void {
   const command = addRepositoryOptions(
@@ -28,7 +24,7 @@ export function registerHold(parent: Command): void {
     await runCommand(command, {}, async () => {
       const { holdSnapshot } = await import("../../repository/holds.ts");
       const id = await holdSnapshot(await openRepository(flags), wanted, { dryRun });
-      if (json) printJson(summaryJson("hold", ExitCode.ok, { dry_run: dryRun, snapshot: id }));
+      if (json) printSummary("hold", ExitCode.ok, { dry_run: dryRun, snapshot: id });
       else
         printText(`${dryRun ? "Would hold" : "Held"} ${id}. To end the hold: ${shellCommand`relight release ${id}`}\n`);
       return ExitCode.ok;
@@ -56,17 +52,14 @@ export function registerRelease(parent: Command): void {
       if (isSnapshot(wanted)) {
         const { releaseSnapshot } = await import("../../repository/holds.ts");
         const id = await releaseSnapshot(repository, wanted, { dryRun });
-        if (json) printJson(summaryJson("release", ExitCode.ok, { dry_run: dryRun, snapshot: id }));
+        if (json) printSummary("release", ExitCode.ok, { dry_run: dryRun, snapshot: id });
         else printText(`${dryRun ? "Would release" : "Released"} ${id}: \`relight forget\` may delete it.\n`);
         return ExitCode.ok;
       }
       const { planRelease, releaseStream } = await import("../../maintenance/release/release-stream.ts");
       const plan = await (dryRun ? planRelease(repository, wanted) : releaseStream(repository, wanted, { tool }));
       const { entry, kept } = plan;
-      if (json) {
-        printJson(summaryJson("release", ExitCode.ok, { dry_run: dryRun, ...releaseJson(plan) }));
-        return ExitCode.ok;
-      }
+      if (json) return printSummary("release", ExitCode.ok, { dry_run: dryRun, ...releaseJson(plan) });
       if (kept.length === 0) {
         printText(`Nothing to release: no earlier ${entry.stream} is kept.\n`);
         return ExitCode.ok;

@@ -1,19 +1,21 @@
 import type { Command } from "commander";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { importedSetJson } from "../../results/repository-json.ts";
-import { summaryJson } from "../../results/summary-json.ts";
 import { countText, formatBytes } from "../../text.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { printText } from "../output/print-text.ts";
-import { ProgressLine } from "../output/progress-line.ts";
-import { printJson, runCommand } from "../run-command.ts";
+import {
+  type DryRunFlags,
+  type ProgressFlags,
+  printJson,
+  printSummary,
+  runCommand,
+  showProgress,
+} from "../run-command.ts";
 import { tool } from "../version.ts";
 
-interface Flags extends RepositoryFlags {
+interface Flags extends RepositoryFlags, ProgressFlags, DryRunFlags {
   readonly account?: string;
-  readonly dryRun?: boolean;
-  readonly progress: boolean;
-  readonly json?: boolean;
 }
 
 export function registerImport(parent: Command): void {
@@ -36,20 +38,18 @@ export function registerImport(parent: Command): void {
       `${examples("import ./orders-backup -r /backups/nats", "import /old-backups --account APP")}` +
         "\nExit codes: 0 all imported, 3 some could not be read, 1 none could, 12 wrong password, 10 no repository.\n",
     );
-  command.action(async (directories: readonly string[], { dryRun = false, json = false, ...flags }: Flags) => {
+  command.action(async (directories: readonly string[], flags: Flags) => {
+    const { dryRun = false, json } = flags;
     await runCommand(command, {}, async ({ signal }) => {
       const { importBackups } = await import("../../backup/import/import-backups.ts");
       const repository = await openRepository(flags);
-      using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
+      using progress = showProgress(flags);
       const results = await importBackups(repository, directories, {
         ...{ account: flags.account, tool, dryRun, signal },
         onProgress: ({ stream, ...state }) => progress.update({ label: stream, ...state }),
         onResult: (result) => {
           progress.clear();
-          if (json) {
-            printJson({ type: "result", ...importedSetJson(result) });
-            return;
-          }
+          if (json) return printJson({ type: "result", ...importedSetJson(result) });
           const { path, status, snapshot, streams, addedBytes, failures } = result;
           for (const { error } of failures) printText(`FAILED  ${error.message}\n`);
           const what = {
@@ -64,9 +64,7 @@ export function registerImport(parent: Command): void {
       const errors = results.flatMap(({ failures }) => failures.map(({ error }) => error));
       const read = results.reduce((sum, { streams }) => sum + streams.length, 0);
       const exitCode = exitCodeOf(errors, read + errors.length);
-      if (json) {
-        printJson(summaryJson("import", exitCode, { dry_run: dryRun, directories: results.map(importedSetJson) }));
-      }
+      if (json) printSummary("import", exitCode, { dry_run: dryRun, directories: results.map(importedSetJson) });
       return exitCode;
     });
   });

@@ -1,7 +1,6 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
 import type { KeyHolder } from "../../repository/keys.ts";
-import { summaryJson } from "../../results/summary-json.ts";
 import { shellCommand } from "../../shell-command.ts";
 import {
   addRepositoryOptions,
@@ -14,15 +13,8 @@ import {
 import { collect } from "../options/values.ts";
 import { printText } from "../output/print-text.ts";
 import { renderTable } from "../output/table.ts";
-import { printJson, runCommand } from "../run-command.ts";
+import { type DryRunFlags, printSummary, runCommand } from "../run-command.ts";
 import { registerKeyRotate } from "./repository-key-rotate.ts";
-
-interface InitFlags extends RepositoryFlags {
-  readonly recipient?: readonly string[];
-  readonly encryption: boolean;
-  readonly dryRun?: boolean;
-  readonly json?: boolean;
-}
 
 export function registerInit(parent: Command): void {
   const command = addRepositoryOptions(
@@ -42,21 +34,19 @@ export function registerInit(parent: Command): void {
       "after",
       "\nExamples:\n  relight init -r /backups/nats\n  relight init -r /backups/nats --recipient age1...\n",
     );
-  command.action(async (flags: InitFlags) => {
+  command.action(async (flags: KeyFlags & { readonly encryption: boolean }) => {
     await runCommand(command, {}, async () => {
       const { Repository } = await import("../../repository/repository.ts");
       const store = await storeOf(flags);
       const { dryRun = false } = flags;
       if (dryRun) {
         await Repository.refuseUsed(store);
-        if (flags.json)
-          printJson(summaryJson("init", ExitCode.ok, { dry_run: true, repository: store.address, id: null }));
+        if (flags.json) printSummary("init", ExitCode.ok, { dry_run: true, repository: store.address, id: null });
         else printText(`Would make repository ${store.address}\n`);
         return ExitCode.ok;
       }
       const { config } = await Repository.init(store, flags.encryption ? await holderOf(flags) : undefined);
-      if (flags.json)
-        printJson(summaryJson("init", ExitCode.ok, { dry_run: false, repository: store.address, id: config.id }));
+      if (flags.json) printSummary("init", ExitCode.ok, { dry_run: false, repository: store.address, id: config.id });
       else
         printText(
           `Made repository ${store.address}\nBack up with: ${shellCommand`relight backup -r ${store.address}`}\n`,
@@ -66,15 +56,13 @@ export function registerInit(parent: Command): void {
   });
 }
 
-const holderOf = async (flags: InitFlags): Promise<KeyHolder> =>
+const holderOf = async (flags: KeyFlags): Promise<KeyHolder> =>
   flags.recipient?.length ? { recipients: flags.recipient } : await newPassword(flags);
 
-interface KeyFlags extends RepositoryFlags {
+interface KeyFlags extends RepositoryFlags, DryRunFlags {
   readonly newPasswordFile?: string;
   readonly recipient?: readonly string[];
   readonly writeOnly?: boolean;
-  readonly dryRun?: boolean;
-  readonly json?: boolean;
 }
 
 export function registerKey(parent: Command): void {
@@ -99,7 +87,7 @@ export function registerKey(parent: Command): void {
       const { encrypterFor } = await import("../../repository/keys.ts");
       await encrypterFor(holder);
       const id = dryRun ? null : await keyRing.add(holder, { messages: !flags.writeOnly });
-      if (flags.json) printJson(summaryJson("key add", ExitCode.ok, { dry_run: dryRun, id }));
+      if (flags.json) printSummary("key add", ExitCode.ok, { dry_run: dryRun, id });
       else printText(id === null ? "Would add a key\n" : `Added key ${id}\n`);
       return ExitCode.ok;
     });
@@ -122,7 +110,7 @@ export function registerKey(parent: Command): void {
           };
         }),
       );
-      if (flags.json) printJson(summaryJson("key list", ExitCode.ok, { keys }));
+      if (flags.json) printSummary("key list", ExitCode.ok, { keys });
       else
         printText(
           renderTable(
@@ -146,7 +134,7 @@ export function registerKey(parent: Command): void {
       const repository = await openRepository(flags);
       await refuseLosingKeys(repository);
       await repository.keyRing.remove(id, { dryRun });
-      if (flags.json) printJson(summaryJson("key remove", ExitCode.ok, { dry_run: dryRun, id }));
+      if (flags.json) printSummary("key remove", ExitCode.ok, { dry_run: dryRun, id });
       else printText(`${dryRun ? "Would remove" : "Removed"} key ${id}\n`);
       return ExitCode.ok;
     });

@@ -1,6 +1,5 @@
 import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
-import { summaryJson } from "../../results/summary-json.ts";
 import { countText } from "../../text.ts";
 import {
   addRepositoryOptions,
@@ -12,14 +11,12 @@ import {
 } from "../options/repository-options.ts";
 import { collect } from "../options/values.ts";
 import { printText } from "../output/print-text.ts";
-import { printJson, runCommand } from "../run-command.ts";
+import { type DryRunFlags, printSummary, runCommand } from "../run-command.ts";
 
-interface Flags extends RepositoryFlags {
+interface Flags extends RepositoryFlags, DryRunFlags {
   readonly newPasswordFile?: string;
   readonly recipient?: readonly string[];
   readonly removeOthers?: boolean;
-  readonly dryRun?: boolean;
-  readonly json?: boolean;
 }
 
 export function registerKeyRotate(parent: Command): void {
@@ -61,7 +58,7 @@ export function registerKeyRotate(parent: Command): void {
         });
       }
       const id = dryRun ? null : await keyRing.rotate(await holderOf(flags));
-      if (flags.json) printJson(summaryJson("key rotate", ExitCode.ok, { dry_run: dryRun, id, removed: others }));
+      if (flags.json) printSummary("key rotate", ExitCode.ok, { dry_run: dryRun, id, removed: others });
       else {
         const lost = others.length > 0 ? `${dryRun ? "Would remove" : "Removed"} ${others.join(", ")}. ` : "";
         printText(

@@ -8,9 +8,8 @@ import { parseMoment, snapshotName, streamInRepository } from "../options/names.
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { parsePositive } from "../options/values.ts";
 import { messageLine } from "../output/message-lines.ts";
-import { printMessage } from "../output/print-text.ts";
+import { printMessage, printWarnings, warningsOf } from "../output/print-text.ts";
 import { printEntries } from "../output/stream-entries.ts";
-import { printWarnings, warningsOf } from "../output/stream-warnings.ts";
 import {
   keyHelp,
   type MessageFlags,

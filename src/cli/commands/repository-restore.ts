@@ -5,7 +5,7 @@ import type { StreamEntry } from "../../repository/snapshot.ts";
 import { timeIn } from "../../repository/times.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { restoreResultJson } from "../../results/restore-result-json.ts";
-import { type LostJson, summaryJson } from "../../results/summary-json.ts";
+import type { LostJson, StreamWarning } from "../../results/summary-json.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import { fileNameOf } from "../../system/files/file-name-of.ts";
 import { countText, nameList } from "../../text.ts";
@@ -17,10 +17,8 @@ import { addOneStreamOptions, type OneStreamFlags, oneStreamOptions } from "../o
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags } from "../options/restore-options.ts";
-import { printMessage, printText } from "../output/print-text.ts";
-import { ProgressLine } from "../output/progress-line.ts";
-import { printWarnings, type StreamWarning, warningsOf } from "../output/stream-warnings.ts";
-import { printJson, runCommand } from "../run-command.ts";
+import { printMessage, printText, printWarnings, warningsOf } from "../output/print-text.ts";
+import { printSummary, runCommand, showProgress } from "../run-command.ts";
 import { runWithSession } from "../run-with-session.ts";
 
 interface Flags extends RestoreFlags, OneStreamFlags, RepositoryFlags {
@@ -95,9 +93,7 @@ export function registerRepositoryRestore(parent: Command): void {
       const errors = results.flatMap((result) => ("error" in result && result.error ? [result.error] : []));
       const exitCode = exitCodeOf(errors, results.length) || exitCodeOfSalvage(lost);
       if (json)
-        printJson(
-          summaryJson("restore", exitCode, { streams: results.map(restoreResultJson), lost: lost.map(lostJson) }),
-        );
+        printSummary("restore", exitCode, { streams: results.map(restoreResultJson), lost: lost.map(lostJson) });
       else printLost(lost);
       return exitCode;
     });
@@ -137,7 +133,7 @@ export function registerExportDirectory(parent: Command): void {
       const warnings: StreamWarning[] = [];
       const { exportStream, refuseExport } = await import("../../source/export-stream.ts");
       const { repositorySources } = await import("../../source/repository-source.ts");
-      using progress = new ProgressLine(process.stderr, { progress: flags.progress && !flags.json });
+      using progress = showProgress(flags);
       for (const source of repositorySources(repository, states, flags.salvage ? (one) => lost.push(one) : undefined)) {
         const path = join(directory, fileNameOf(source.stream));
         const { storedBytes: total, warnings: described } = await source.describe();
@@ -151,7 +147,7 @@ export function registerExportDirectory(parent: Command): void {
       const exitCode = exitCodeOfSalvage(lost);
       const summary = { dry_run: dryRun, directory, streams: names, lost: lost.map(lostJson), warnings };
       if (!flags.json) printWarnings(warnings);
-      if (flags.json) printJson(summaryJson("export-dir", exitCode, summary));
+      if (flags.json) printSummary("export-dir", exitCode, summary);
       else if (dryRun) printText(`Would write into ${directory}: ${names.join(", ")}\n`);
       else {
         printText(`${countText(names.length, "stream")} written into ${directory}\n`);

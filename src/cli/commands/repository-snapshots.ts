@@ -7,17 +7,15 @@ import { readableSnapshots } from "../../repository/read-snapshots.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import { unreleasedLosses } from "../../repository/unreleased-losses.ts";
 import { unreleasedLossJson } from "../../results/repository-json.ts";
-import { summaryJson } from "../../results/summary-json.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { countText, formatBytes, groupDigits } from "../../text.ts";
 import { parseMoment, snapshotName } from "../options/names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { durationOption, parsePositive } from "../options/values.ts";
 import { printText } from "../output/print-text.ts";
-import { ProgressLine } from "../output/progress-line.ts";
 import { printEntries, printUnreleasedLosses } from "../output/stream-entries.ts";
 import { renderTable } from "../output/table.ts";
-import { printJson, runCommand } from "../run-command.ts";
+import { type DryRunFlags, type ProgressFlags, printSummary, runCommand, showProgress } from "../run-command.ts";
 
 interface JsonFlags extends RepositoryFlags {
   readonly json?: boolean;
@@ -44,9 +42,7 @@ export function registerSnapshots(parent: Command): void {
       const losses = unreleasedLosses(newest);
       const exitCode = damaged.length > 0 ? ExitCode.damaged : ExitCode.ok;
       if (flags.json)
-        printJson(
-          summaryJson("snapshots", exitCode, { snapshots, damaged, unreleased_losses: losses.map(unreleasedLossJson) }),
-        );
+        printSummary("snapshots", exitCode, { snapshots, damaged, unreleased_losses: losses.map(unreleasedLossJson) });
       else {
         const rows = snapshots.map(({ id, streams, added_bytes, unexpected, differing }) => {
           const notes = [
@@ -88,14 +84,13 @@ export function registerShow(parent: Command): void {
   });
 }
 
-interface ForgetFlags extends JsonFlags {
+interface ForgetFlags extends RepositoryFlags, DryRunFlags {
   readonly keepLast?: number;
   readonly keepHourly?: number;
   readonly keepDaily?: number;
   readonly keepWeekly?: number;
   readonly keepMonthly?: number;
   readonly keepWithin?: number;
-  readonly dryRun?: boolean;
 }
 
 export function registerForget(parent: Command): void {
@@ -144,7 +139,7 @@ export function registerForget(parent: Command): void {
         kept: reasons.length > 0,
         reasons,
       }));
-      if (flags.json) printJson(summaryJson("forget", ExitCode.ok, { dry_run: flags.dryRun ?? false, snapshots }));
+      if (flags.json) printSummary("forget", ExitCode.ok, { dry_run: flags.dryRun ?? false, snapshots });
       else {
         const rows = snapshots.map(({ id, kept, reasons }) => [id, kept ? "kept" : "forgotten", reasons.join(", ")]);
         printText(renderTable(["Snapshot", "", "Why"], rows));
@@ -168,10 +163,8 @@ function validatePolicy(
   });
 }
 
-interface PruneFlags extends JsonFlags {
+interface PruneFlags extends RepositoryFlags, ProgressFlags, DryRunFlags {
   readonly grace: number;
-  readonly progress: boolean;
-  readonly dryRun?: boolean;
 }
 
 export function registerPrune(parent: Command): void {
@@ -194,7 +187,7 @@ export function registerPrune(parent: Command): void {
       const { pruneRepository } = await import("../../repository/prune.ts");
       const { grace: graceMs, dryRun } = flags;
       const repository = await openRepository(flags);
-      using progress = new ProgressLine(process.stderr, { progress: flags.progress && !flags.json });
+      using progress = showProgress(flags);
       const phases = { snapshots: "reading", packs: "deleting" };
       const pruned = await pruneRepository(repository, {
         ...{ graceMs, dryRun },
@@ -205,9 +198,7 @@ export function registerPrune(parent: Command): void {
       const { kept, deleted, noted, locked, renewedLocks } = pruned;
       if (flags.json) {
         const packs = { kept, deleted, deleted_later: noted, locked };
-        printJson(
-          summaryJson("prune", ExitCode.ok, { dry_run: dryRun ?? false, ...packs, locks_renewed: renewedLocks }),
-        );
+        printSummary("prune", ExitCode.ok, { dry_run: dryRun ?? false, ...packs, locks_renewed: renewedLocks });
         return ExitCode.ok;
       }
       const size = ({ packs, bytes }: typeof kept): string => `${countText(packs, "pack")}, ${formatBytes(bytes)}`;

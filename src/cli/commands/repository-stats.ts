@@ -2,14 +2,13 @@ import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
 import type { RepositoryStats } from "../../maintenance/inspect/repository-stats.ts";
 import { statsJson } from "../../results/repository-json.ts";
-import { summaryJson } from "../../results/summary-json.ts";
 import { countText, formatBytes, groupDigits } from "../../text.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { parsePositive } from "../options/values.ts";
 import { printText } from "../output/print-text.ts";
 import { renderSections } from "../output/stream-details.ts";
 import { renderTable } from "../output/table.ts";
-import { printJson, runCommand } from "../run-command.ts";
+import { printSummary, runCommand } from "../run-command.ts";
 
 interface Flags extends RepositoryFlags {
   readonly limit: number;
@@ -34,7 +33,7 @@ export function registerRepositoryStats(parent: Command): void {
       const { repositoryStats } = await import("../../maintenance/inspect/repository-stats.ts");
       const repository = await openRepository(flags);
       const stats = await repositoryStats(repository, signal);
-      if (flags.json) printJson(summaryJson("stats", ExitCode.ok, statsJson(stats)));
+      if (flags.json) printSummary("stats", ExitCode.ok, statsJson(stats));
       else printText(renderStats(repository.store.address, stats, flags.limit));
       return ExitCode.ok;
     });

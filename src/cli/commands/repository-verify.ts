@@ -4,7 +4,6 @@ import type { LiveStream } from "../../maintenance/verify/compare-live.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { VerifiedRepository } from "../../repository/verify-repository.ts";
 import { liveStreamJson } from "../../results/repository-json.ts";
-import { summaryJson } from "../../results/summary-json.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { countText, groupDigits, shortNameList } from "../../text.ts";
 import { addAccountOptions } from "../options/account-options.ts";
@@ -12,16 +11,13 @@ import { addConnectionOptions } from "../options/connection-options.ts";
 import { streamNames } from "../options/names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { printText } from "../output/print-text.ts";
-import { ProgressLine } from "../output/progress-line.ts";
-import { printJson, runCommand } from "../run-command.ts";
+import { type ProgressFlags, printSummary, runCommand, showProgress } from "../run-command.ts";
 
-interface Flags extends RepositoryFlags {
+interface Flags extends RepositoryFlags, ProgressFlags {
   readonly readData?: boolean;
   readonly subset?: number;
   readonly againstLive?: boolean;
   readonly exclude?: readonly string[];
-  readonly progress: boolean;
-  readonly json?: boolean;
 }
 
 export function registerRepositoryVerify(parent: Command): void {
@@ -56,7 +52,7 @@ export function registerRepositoryVerify(parent: Command): void {
       const { verifyAndReport } = await import("../../repository/verify-and-report.ts");
       const share = flags.readData ? 1 : (flags.subset ?? 0);
       const repository = await openRepository(flags);
-      using progress = new ProgressLine(process.stderr, { progress: flags.progress && !flags.json });
+      using progress = showProgress(flags);
       const verified = await verifyAndReport(repository, {
         ...{ share, signal },
         onRead: (what, done, total) =>
@@ -69,7 +65,7 @@ export function registerRepositoryVerify(parent: Command): void {
       if (flags.json) {
         const { snapshots, packs, read, messages, damages } = verified;
         const content = { snapshots, packs, packs_read: read, messages, damages };
-        printJson(summaryJson("verify", exitCode, { ...content, live: live?.map(liveStreamJson) }));
+        printSummary("verify", exitCode, { ...content, live: live?.map(liveStreamJson) });
       }
       return exitCode;
     });
@@ -107,7 +103,7 @@ async function compare(
   const { openAccountSessions } = await import("../open-account-sessions.ts");
   const { compareLive } = await import("../../maintenance/verify/compare-live.ts");
   await using accounts = await openAccountSessions(command, signal);
-  using progress = new ProgressLine(process.stderr, { progress: flags.progress && !flags.json, concurrent: true });
+  using progress = showProgress(flags, { concurrent: true });
   const [unreachable] = accounts.unreachable;
   if (unreachable) throw unreachable.error;
   let repair = "The next backup stores the damaged streams again.";

@@ -2,9 +2,8 @@ import type { NatsConnection } from "@nats-io/nats-core";
 import type { Command } from "commander";
 import type { ClusterSession } from "../../cluster/apply/cluster-session.ts";
 import { RelightError } from "../../errors.ts";
-import { addAccountOptions, addSystemOptions } from "../options/account-options.ts";
+import { addClusterOptions } from "../options/account-options.ts";
 import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/backup-sources.ts";
-import { addConnectionOptions } from "../options/connection-options.ts";
 import { streamNames } from "../options/names.ts";
 import { addChangeOutputOptions, type ChangeFlags, runChange } from "../run-change.ts";
 import { tool } from "../version.ts";
@@ -48,7 +47,7 @@ export function registerServerRaft(parent: Command): void {
       "\nExit codes: 0 removed and verified, or it was no member; 3 refused or declined, or removed and something is left to do;\n" +
       "1 failed; 11 a recovery of this cluster is running; 130 cancelled.\n",
   );
-  addConnectionOptions(addAccountOptions(addSystemOptions(command))).action((server: string, flags: RemoveFlags) =>
+  addClusterOptions(command).action((server: string, flags: RemoveFlags) =>
     runChange(command, flags, {
       server,
       asksBefore: "a server is removed",

@@ -1,23 +1,18 @@
 import type { Command } from "commander";
-import { summaryJson } from "../../results/summary-json.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { streamName } from "../options/names.ts";
 import { parseSize } from "../options/values.ts";
 import { backupExitCode, backupReporter, renderBackup } from "../output/backup-report.ts";
 import { printText } from "../output/print-text.ts";
-import { ProgressLine } from "../output/progress-line.ts";
-import { prepareCheck } from "../prepare-check.ts";
-import { printJson } from "../run-command.ts";
+import { type ProgressFlags, printSummary, showProgress } from "../run-command.ts";
 import { runWithSession } from "../run-with-session.ts";
 import { tool } from "../version.ts";
 
-interface Flags {
+export interface BackupFlags extends ProgressFlags {
   readonly consumers: boolean;
   readonly check?: boolean;
   readonly chunkSize?: number;
   readonly windowSize?: number;
-  readonly progress: boolean;
-  readonly json?: boolean;
   readonly force?: boolean;
 }
 
@@ -51,12 +46,12 @@ export function registerStreamBackup(parent: Command): void {
         "  relight stream backup ORDERS ./orders --force --json | tail -1 | jq .ok\n" +
         "\nExit codes: 0 backed up and proven, 1 failed, 14 server or stream unreachable, 130 cancelled.\n",
     );
-  addConnectionOptions(command).action(async (stream: string, directory: string, flags: Flags) => {
+  addConnectionOptions(command).action(async (stream: string, directory: string, flags: BackupFlags) => {
     const { json = false, check, chunkSize, windowSize, force } = flags;
     prepareCheck();
     await runWithSession(command, {}, async ({ session, signal, pending }) => {
       const { backupStream } = await import("../../backup/stream/backup-stream.ts");
-      using progress = new ProgressLine(process.stderr, { progress: flags.progress && !json });
+      using progress = showProgress(flags);
       const backup = await backupStream(session, {
         stream,
         directory,
@@ -71,9 +66,17 @@ export function registerStreamBackup(parent: Command): void {
       const exitCode = backupExitCode({ ...backup, halfMade });
       const { manifest } = backup;
       const result = { ok: true as const, stream: manifest.stream, directory: backup.directory, manifest };
-      if (json) printJson(summaryJson("stream backup", exitCode, result));
+      if (json) printSummary("stream backup", exitCode, result);
       else printText(renderBackup(backup));
       return exitCode;
     });
   });
+}
+
+/**
+ * Starts the worker that checks a backup, while the command still connects: both take equally long. The worker does not
+ * keep the process alive when connecting fails.
+ */
+export function prepareCheck(): void {
+  void import("../../archive/check/archive-check.ts").then(({ ArchiveCheck }) => ArchiveCheck.prepare());
 }

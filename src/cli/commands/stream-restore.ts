@@ -2,12 +2,11 @@ import { resolve } from "node:path";
 import type { Command } from "commander";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { restoreResultJson } from "../../results/restore-result-json.ts";
-import { summaryJson } from "../../results/summary-json.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { addOneStreamOptions, type OneStreamFlags, oneStreamOptions } from "../options/one-stream-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags } from "../options/restore-options.ts";
-import { printJson } from "../run-command.ts";
+import { printSummary } from "../run-command.ts";
 import { runWithSession } from "../run-with-session.ts";
 
 type Flags = RestoreFlags & OneStreamFlags;
@@ -50,7 +49,7 @@ export function registerStreamRestore(parent: Command): void {
       const results = await runRestore(context, flags, { ...own, sources, journal, from: path, details: true });
       const errors = results.flatMap((result) => ("error" in result ? [result.error] : []));
       const code = exitCodeOf(errors, results.length);
-      if (json) printJson(summaryJson("stream restore", code, { streams: results.map(restoreResultJson) }));
+      if (json) printSummary("stream restore", code, { streams: results.map(restoreResultJson) });
       return code;
     });
   });

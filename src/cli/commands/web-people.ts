@@ -1,11 +1,10 @@
 import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
-import { summaryJson } from "../../results/summary-json.ts";
 import { askSecret } from "../ask-secret.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { printText } from "../output/print-text.ts";
 import { renderTable } from "../output/table.ts";
-import { printJson, runCommand } from "../run-command.ts";
+import { printSummary, runCommand } from "../run-command.ts";
 
 export function registerUser(parent: Command): void {
   const command = parent
@@ -30,7 +29,7 @@ export function registerUser(parent: Command): void {
       if (password !== again) throw new RelightError("USAGE", "the two passwords differ");
       if (password.length < 8) throw new RelightError("USAGE", "a password needs 8 characters");
       const line = await userLine(name, password);
-      if (command.optsWithGlobals().json) printJson(summaryJson("web user", ExitCode.ok, { user: name, line }));
+      if (command.optsWithGlobals().json) printSummary("web user", ExitCode.ok, { user: name, line });
       else process.stdout.write(`${line}\n`);
       return ExitCode.ok;
     });
@@ -53,7 +52,7 @@ export function registerChanges(parent: Command): void {
       const changes = await listChanges(await openRepository(flags));
       if (flags.json) {
         const documents = changes.map((change) => ({ ...change, time: change.time.toISOString() }));
-        printJson(summaryJson("web changes", ExitCode.ok, { changes: documents }));
+        printSummary("web changes", ExitCode.ok, { changes: documents });
       } else {
         const rows = changes.map(({ time, user, what, state, text }) => [
           time.toISOString().slice(0, 19).replace("T", " "),

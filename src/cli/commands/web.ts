@@ -2,14 +2,13 @@ import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { readOnlyStore } from "../../repository/store/guarded-store.ts";
-import { summaryJson } from "../../results/summary-json.ts";
 import type { AccessFiles } from "../../web/server/access/access-settings.ts";
 import type { Servers } from "../../web/server/changes/servers.ts";
-import { accountFlags, addAccountOptions, addSystemOptions, systemFlags } from "../options/account-options.ts";
-import { addConnectionOptions, connectionFlags } from "../options/connection-options.ts";
+import { accountFlags, addClusterOptions, systemFlags } from "../options/account-options.ts";
+import { connectionFlags } from "../options/connection-options.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { printText } from "../output/print-text.ts";
-import { printJson, runCommand } from "../run-command.ts";
+import { connectCluster, printJson, printSummary, runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
 import { registerChanges, registerUser } from "./web-people.ts";
 
@@ -36,9 +35,7 @@ export function registerWeb(parent: Command): void {
     .option("--behind-proxy <address>", "the address that people use, if a proxy speaks TLS for the page")
     .option("--json", "JSON lines: the address of the page, and a summary at the end")
     .addHelpText("after", examples("web -r /backups/nats", "web -r s3://backups/nats --listen 8080"));
-  addSystemOptions(command);
-  addAccountOptions(command);
-  addConnectionOptions(command).action(async (flags: Flags) => {
+  addClusterOptions(command).action(async (flags: Flags) => {
     await runCommand(command, { stopping: "stopping" }, async ({ signal }) => {
       const { RepositoryView } = await import("../../agent/repository-view.ts");
       const { WebPage } = await import("../../web/server/web-page.ts");
@@ -48,16 +45,13 @@ export function registerWeb(parent: Command): void {
       const [listen, access] = [listenAddress(flags.listen), await readAccess(flags)];
       refuseOpenDoor(listen.host, access);
       const repository = await openRepository(flags, { wrap: readOnlyStore });
-      const { repository: _place, s3Endpoint, passwordFile, passwordCommand, identity } = flags;
+      const { s3Endpoint, passwordFile, passwordCommand, identity } = flags;
       const place = { repository: repository.store.address, s3Endpoint, passwordFile, passwordCommand, identity };
       const servers: Servers = {
         tool,
         repositoryOptions: optionWords(place),
         openAccount: (account) => openAccount(command, account, signal),
-        openCluster: async () => {
-          const { openClusterSession } = await import("../open-cluster-session.ts");
-          return await openClusterSession(command, signal);
-        },
+        openCluster: () => connectCluster(command, signal),
         connectionOptions: (to) => {
           const further = to === "cluster" ? optionWords({ ...accountFlags(command), ...systemFlags(command) }) : [];
           return [...connectionWords(connectionFlags(command)), ...further];
@@ -68,7 +62,7 @@ export function registerWeb(parent: Command): void {
       if (flags.json) printJson({ type: "page", address: served.address });
       else printText(`${served.address}\n`);
       if (!signal.aborted) await new Promise((resolve) => signal.addEventListener("abort", resolve, { once: true }));
-      if (flags.json) printJson(summaryJson("web", ExitCode.ok, { address: served.address }));
+      if (flags.json) printSummary("web", ExitCode.ok, { address: served.address });
       return ExitCode.ok;
     });
   });

@@ -1,5 +1,5 @@
 import type { Command, Option } from "commander";
-import { commandPath } from "../command-path.ts";
+import { commandPath, subcommand } from "../command-path.ts";
 
 /** The place of the cursor in a command line, and what it expects. */
 export interface WordPlace {
@@ -42,7 +42,7 @@ export function placeOfWord(program: Command, words: readonly string[]): WordPla
       command.setOptionValue(open.attributeName(), word);
       if (!open.variadic) open = undefined;
     } else {
-      const child = command.commands.find((one) => one.name() === word || one.aliases().includes(word));
+      const child = subcommand(command, word);
       if (child) command = child;
       else given++;
     }

@@ -2,7 +2,7 @@ import { type Command, CommanderError } from "commander";
 import { RelightError } from "../../errors.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { buildProgram, everyCommand } from "../build-program.ts";
-import { commandPath } from "../command-path.ts";
+import { commandPath, subcommand } from "../command-path.ts";
 import { commandHabits, flagHabits, natsCommands } from "./habits.ts";
 
 /** The parts of a command line. */
@@ -116,7 +116,7 @@ function findCommand(program: Command, words: readonly string[]) {
   const path: string[] = [];
   let command = program;
   for (const word of words) {
-    const child = command.commands.find((one) => one.name() === word || one.aliases().includes(word));
+    const child = subcommand(command, word);
     if (!child) break;
     path.push(child.name());
     command = child;

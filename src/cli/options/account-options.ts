@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 import type { FurtherAccountFlags, SystemFlags } from "../../jetstream/connection/resolve-system-settings.ts";
-import { connectionHeading } from "./connection-options.ts";
+import { addConnectionOptions, connectionHeading } from "./connection-options.ts";
 
 /** Adds the flags of further accounts. Only an account itself can list its streams on a dead server. */
 export function addAccountOptions(command: Command): Command {
@@ -40,3 +40,7 @@ export function systemFlags(command: Command): SystemFlags {
   const { systemCreds, systemNkey, systemUser, systemPassword, systemContext } = command.opts<SystemFlags>();
   return { systemCreds, systemNkey, systemUser, systemPassword, systemContext };
 }
+
+/** Adds the flags of all connections of a command for clusters. */
+export const addClusterOptions = (command: Command): Command =>
+  addConnectionOptions(addAccountOptions(addSystemOptions(command)));

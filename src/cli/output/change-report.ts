@@ -3,33 +3,21 @@ import { ExitCode } from "../../errors.ts";
 import { printJson } from "../run-command.ts";
 import { printText } from "./print-text.ts";
 import { readableTimes } from "./step-names.ts";
-import { paint, useColor } from "./use-color.ts";
+import { paint, useColor } from "./terminal-text.ts";
 
-type Status = ChangeOutcome["status"];
-
-const marks = {
-  done: ["ok", "green"],
-  nothing: ["ok", "green"],
-  planned: ["ok", "green"],
-  refused: ["REFUSED", "yellow"],
-  declined: ["NOT DONE", "yellow"],
-  failed: ["FAILED", "red"],
-  cancelled: ["CANCELLED", "yellow"],
-} as const satisfies Readonly<Record<Status, readonly [string, string]>>;
-
-const exitCodes: Readonly<Record<Status, ExitCode>> = {
-  done: ExitCode.ok,
-  nothing: ExitCode.ok,
-  planned: ExitCode.ok,
-  refused: ExitCode.incomplete,
-  declined: ExitCode.incomplete,
-  failed: ExitCode.failed,
-  cancelled: ExitCode.cancelled,
-};
+const ends = {
+  done: ["ok", "green", ExitCode.ok],
+  nothing: ["ok", "green", ExitCode.ok],
+  planned: ["ok", "green", ExitCode.ok],
+  refused: ["REFUSED", "yellow", ExitCode.incomplete],
+  declined: ["NOT DONE", "yellow", ExitCode.incomplete],
+  failed: ["FAILED", "red", ExitCode.failed],
+  cancelled: ["CANCELLED", "yellow", ExitCode.cancelled],
+} as const satisfies Readonly<Record<ChangeOutcome["status"], readonly [mark: string, color: string, ExitCode]>>;
 
 /** A change that is done but leaves work for a person is incomplete. */
 export const changeExitCode = ({ status, left }: ChangeOutcome): ExitCode =>
-  status === "done" && left.length > 0 ? ExitCode.incomplete : exitCodes[status];
+  status === "done" && left.length > 0 ? ExitCode.incomplete : ends[status][2];
 
 /** Prints the result of a change. */
 export function reportChange(outcome: ChangeOutcome, json: boolean): void {
@@ -40,7 +28,7 @@ export function reportChange(outcome: ChangeOutcome, json: boolean): void {
 /** The result of a change as text: what was done, or why it was refused and what to do about it. */
 function renderChange(outcome: ChangeOutcome, color: boolean): string {
   const { status, summary, step, blockers, forced, record, left, audit } = outcome;
-  const [mark, markColor] = marks[status];
+  const [mark, markColor] = ends[status];
   const lines = [`${paint(markColor, mark, color)}  ${readableTimes(summary)}`];
   if (step && (status === "planned" || status === "refused")) {
     if (status === "planned") lines.push(`     Risk:  ${step.risk}`);

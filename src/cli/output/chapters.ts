@@ -1,6 +1,6 @@
 import type { StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";
-import { countText, groupDigits } from "../../text.ts";
-import { paint } from "./use-color.ts";
+import { countText } from "../../text.ts";
+import { paint } from "./terminal-text.ts";
 
 /** Prints lines under headings. */
 export class Chapters {
@@ -27,18 +27,15 @@ export class Chapters {
   bold(text: string): string {
     return paint("bold", text, this.#color);
   }
-}
 
-/** What a drill found of one stream. */
-export function comparisonLines(
-  { stream, messages, consumers, differences, notes }: StreamComparison,
-  bold: (text: string) => string,
-): readonly string[] {
-  const name = stream.padEnd(8);
-  const same = notes.length === 0 ? "the same" : "the same, except as noted";
-  const found =
-    differences.length === 0
-      ? [`  ✓ ${name}  ${groupDigits(messages)} messages, ${countText(consumers, "consumer")}: ${same}`]
-      : [`  ✗ ${name}  ${bold("differs")}`, ...differences.map((text) => `      ${text}`)];
-  return [...found, ...notes.map((text) => `      ${text}`)];
+  /** What a drill found of one stream. */
+  comparison({ stream, messages, consumers, differences, notes }: StreamComparison): void {
+    const name = stream.padEnd(8);
+    const same = notes.length === 0 ? "the same" : "the same, except as noted";
+    const found =
+      differences.length === 0
+        ? [`  ✓ ${name}  ${countText(messages, "message")}, ${countText(consumers, "consumer")}: ${same}`]
+        : [`  ✗ ${name}  ${this.bold("differs")}`, ...differences.map((text) => `      ${text}`)];
+    for (const line of [...found, ...notes.map((text) => `      ${text}`)]) this.line(line);
+  }
 }

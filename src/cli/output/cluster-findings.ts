@@ -3,7 +3,7 @@ import type { Finding, Severity } from "../../cluster/doctor/finding.ts";
 import type { BlindSpot } from "../../cluster/state/blind-spots.ts";
 import { countText } from "../../text.ts";
 import { readableTimes } from "./step-names.ts";
-import { paint } from "./use-color.ts";
+import { paint } from "./terminal-text.ts";
 
 /** A finding shows this many lines of evidence; --json has all. */
 const shownLines = 12;

@@ -4,7 +4,7 @@ import { formatSeconds } from "../../duration.ts";
 import { shortNameList } from "../../text.ts";
 import { notSeenLines } from "./cluster-findings.ts";
 import { decisionLines, readableTimes, stepName, targetOf, verbOf } from "./step-names.ts";
-import { paint } from "./use-color.ts";
+import { paint } from "./terminal-text.ts";
 
 /** A step shows this many blockers and lines of evidence; --json has all. */
 const shownLines = 6;
@@ -154,14 +154,10 @@ const shownOfLargeGroup = 2;
  * first steps are shown, and the others are summed up in a line.
  */
 class StepGroups {
-  readonly #groups = new Map<string, PlanStep[]>();
+  readonly #groups: ReadonlyMap<string, readonly PlanStep[]>;
 
   constructor(steps: readonly PlanStep[]) {
-    for (const step of steps) {
-      const group = this.#groups.get(groupKey(step));
-      if (group) group.push(step);
-      else this.#groups.set(groupKey(step), [step]);
-    }
+    this.#groups = Map.groupBy(steps, groupKey);
   }
 
   isShown(step: PlanStep): boolean {

@@ -9,8 +9,7 @@ import { notSeenLines } from "./cluster-findings.ts";
 import type { Column } from "./fit-columns.ts";
 import { readableTimes } from "./step-names.ts";
 import { renderTable } from "./table.ts";
-import { terminalWidth } from "./terminal-text.ts";
-import { paint } from "./use-color.ts";
+import { paint, terminalWidth } from "./terminal-text.ts";
 
 export interface StatusView {
   /** Lists healthy streams however many there are. */

@@ -12,13 +12,8 @@ import type { VerifiedCluster } from "../../cluster/verify/verify-cluster.ts";
 import { formatSeconds } from "../../duration.ts";
 import { countText, groupDigits } from "../../text.ts";
 import { notSeenLines } from "./cluster-findings.ts";
-import { paint } from "./use-color.ts";
-
-export interface VerifiedView {
-  /** Lists healthy streams however many there are. */
-  readonly all: boolean;
-  readonly color: boolean;
-}
+import type { StatusView } from "./cluster-status.ts";
+import { paint } from "./terminal-text.ts";
 
 /** Up to this many streams are all listed; of more, only those with a problem. */
 const shortList = 20;
@@ -33,7 +28,7 @@ const rank: Readonly<Record<Verdict, number>> = { damaged: 0, unproven: 1, prove
 export function renderVerified(
   { verdict, deep, streams }: VerifiedCluster,
   clusterState: ClusterState,
-  view: VerifiedView,
+  view: StatusView,
 ): string {
   const lines: string[] = [];
   const sorted = [...streams].sort((a, b) => rank[a.verdict] - rank[b.verdict]);
@@ -67,7 +62,7 @@ function conclusion(verdict: Verdict, deep: boolean, streams: readonly VerifiedS
   return `${summary}. Counters do not prove content: --deep reads it.`;
 }
 
-function renderStream(stream: VerifiedStream, view: VerifiedView): readonly string[] {
+function renderStream(stream: VerifiedStream, view: StatusView): readonly string[] {
   const { content, replicas, verdict } = stream;
   const read =
     content === null || content.messages === 0
@@ -84,7 +79,7 @@ function scope({ sampled, firstSeq, lastSeq }: NonNullable<VerifiedStream["conte
   return sampled ? "read as a sample" : `(${groupDigits(firstSeq)} to ${groupDigits(lastSeq)}) read`;
 }
 
-function renderReplica(replica: VerifiedReplica, { leader }: VerifiedStream, view: VerifiedView): readonly string[] {
+function renderReplica(replica: VerifiedReplica, { leader }: VerifiedStream, view: StatusView): readonly string[] {
   const { server, verdict, counted, read, counters, notRead } = replica;
   const facts = [
     counted === null ? "reports no counters" : `counts ${countText(counted.messages, "message")}`,
@@ -116,6 +111,6 @@ function runsText(runs: readonly SequenceRun[]): string {
     : `${countText(count, "message")}, sequences ${shown.join(", ")}${rest}`;
 }
 
-function mark(verdict: Verdict, { color }: VerifiedView): string {
+function mark(verdict: Verdict, { color }: StatusView): string {
   return paint(colors[verdict], marks[verdict].padEnd(7), color);
 }

@@ -3,30 +3,25 @@ import { ExitCode, RelightError } from "../../errors.ts";
 import { convertedStreamJson } from "../../results/edit-result-json.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { isIncomplete } from "../../results/salvage-json.ts";
-import { summaryJson } from "../../results/summary-json.ts";
 import { countText } from "../../text.ts";
-import { reportError } from "../report-error.ts";
-import { printJson } from "../run-command.ts";
-import { printText } from "./print-text.ts";
+import { printJson, printSummary } from "../run-command.ts";
+import { printText, reportError } from "./print-text.ts";
 
 /** Prints one converted stream of an account's backup. */
 export function printConverted(converted: ConvertedStream, json: boolean): void {
-  if (json) {
-    printJson({ type: "result", ...convertedStreamJson(converted) });
-    return;
-  }
-  if (converted.status === "failed") {
+  if (json) printJson({ type: "result", ...convertedStreamJson(converted) });
+  else if (converted.status === "failed") {
     const { code, message, hint } = converted.error;
     reportError(new RelightError(code, `${converted.stream}: ${message}`, { hint }));
-    return;
+  } else {
+    const { report, plan, directory, notes } = converted.result;
+    const dropped = report.sourceMessages - report.messages;
+    printText(
+      `✓ ${plan.config.name}: ${countText(report.messages, "message")}${dropped > 0 ? ` of ${report.sourceMessages}` : ""}, ` +
+        `${countText(report.consumers.length, "consumer")}, ${plan.format}${directory === undefined ? "" : `, in ${directory}`}\n` +
+        notes.map((note) => `  • ${note}\n`).join(""),
+    );
   }
-  const { report, plan, directory, notes } = converted.result;
-  const dropped = report.sourceMessages - report.messages;
-  printText(
-    `✓ ${plan.config.name}: ${countText(report.messages, "message")}${dropped > 0 ? ` of ${report.sourceMessages}` : ""}, ` +
-      `${countText(report.consumers.length, "consumer")}, ${plan.format}${directory === undefined ? "" : `, in ${directory}`}\n` +
-      notes.map((note) => `  • ${note}\n`).join(""),
-  );
 }
 
 /** Prints the summary; returns the exit code. */
@@ -41,7 +36,7 @@ export function printConvertedSummary(
   const code = failed === ExitCode.ok && isSalvaged ? ExitCode.incomplete : failed;
   if (json) {
     const ok = failed === ExitCode.ok;
-    printJson(summaryJson("archive convert", code, { ok, streams: results.map(convertedStreamJson), notes }));
+    printSummary("archive convert", code, { ok, streams: results.map(convertedStreamJson), notes });
     return code;
   }
   const total = countText(results.length, "stream");

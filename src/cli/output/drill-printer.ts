@@ -1,7 +1,7 @@
 import type { DrillEvent, DrillReport, DrillStep, LostReplica } from "../../drill/cluster/drill-report.ts";
 import { formatSeconds } from "../../duration.ts";
 import { countText, formatBytes, groupDigits, nameList } from "../../text.ts";
-import { Chapters, comparisonLines } from "./chapters.ts";
+import { Chapters } from "./chapters.ts";
 
 /** Prints a drill while it runs. */
 export class DrillPrinter {
@@ -48,10 +48,10 @@ export class DrillPrinter {
         return;
       case "missed":
         this.#out.line(
-          `  meanwhile ${nameList(this.#written)} got ${groupDigits(this.#messages)} more messages, which are in no backup`,
+          `  meanwhile ${nameList(this.#written)} got ${countText(this.#messages, "more message")}, which are in no backup`,
         );
         this.#out.line(
-          `  the cluster missed ${event.server} after ${formatSeconds(event.seconds)}; Relight looks a second time 12 s later`,
+          `  the cluster missed ${event.server} after ${formatSeconds(event.seconds)}; Relight probes it again 12 s later`,
         );
         return;
       case "declared-gone":
@@ -70,7 +70,7 @@ export class DrillPrinter {
         return;
       case "compared":
         this.#out.begin("Compare every message and every consumer");
-        for (const line of comparisonLines(event.comparison, (text) => this.#out.bold(text))) this.#out.line(line);
+        this.#out.comparison(event.comparison);
         return;
     }
   }
@@ -82,7 +82,7 @@ export class DrillPrinter {
       const messages = streams.reduce((sum, stream) => sum + stream.messages, 0);
       this.#out.line(
         this.#out.bold(
-          `Nothing was lost: ${groupDigits(messages)} messages. Recovery took ${formatSeconds(seconds.recovery)}, the whole drill ${total}.`,
+          `Nothing was lost: ${countText(messages, "message")}. Recovery took ${formatSeconds(seconds.recovery)}, the whole drill ${total}.`,
         ),
       );
     } else this.#out.line(this.#out.bold(`THE DRILL FAILED, after ${total}: not everything came back as it was.`));

@@ -5,9 +5,8 @@ import type { DropReason } from "../../formats/directory/manifest.ts";
 import type { SalvageReport } from "../../formats/salvage/salvage-report.ts";
 import { editResultJson } from "../../results/edit-result-json.ts";
 import { isIncomplete, salvageJson } from "../../results/salvage-json.ts";
-import { summaryJson } from "../../results/summary-json.ts";
 import { countText, formatBytes, groupDigits } from "../../text.ts";
-import { printJson } from "../run-command.ts";
+import { printSummary } from "../run-command.ts";
 import { printText } from "./print-text.ts";
 import type { ProgressLine } from "./progress-line.ts";
 
@@ -44,13 +43,11 @@ export interface PrintEditOptions {
 export function printEdit(result: EditResult, { command, source, salvage, json }: PrintEditOptions): ExitCode {
   const exitCode = salvage && isIncomplete(salvage) ? ExitCode.incomplete : ExitCode.ok;
   if (json) {
-    printJson(
-      summaryJson(command, exitCode, {
-        ok: true,
-        ...editResultJson(result, source),
-        salvage: salvage && salvageJson(salvage),
-      }),
-    );
+    printSummary(command, exitCode, {
+      ok: true,
+      ...editResultJson(result, source),
+      salvage: salvage && salvageJson(salvage),
+    });
   } else printText(renderEdit(result, source));
   return exitCode;
 }

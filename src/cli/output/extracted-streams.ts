@@ -3,11 +3,9 @@ import type { ExtractReport } from "../../restore/extract/extract-archive.ts";
 import type { ExtractedStream } from "../../restore/extract/extract-streams.ts";
 import { extractedStreamJson } from "../../results/edit-result-json.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
-import { summaryJson } from "../../results/summary-json.ts";
 import { countText, formatBytes } from "../../text.ts";
-import { reportError } from "../report-error.ts";
-import { printJson } from "../run-command.ts";
-import { printText } from "./print-text.ts";
+import { printJson, printSummary } from "../run-command.ts";
+import { printText, reportError } from "./print-text.ts";
 
 /** One extracted stream as text, or with `--dry-run` what would be extracted. */
 export function renderExtracted(report: ExtractReport, salvaged: boolean): string {
@@ -31,30 +29,24 @@ export function renderExtracted(report: ExtractReport, salvaged: boolean): strin
 
 /** Prints one extracted stream of an account's backup. */
 export function printExtracted(extracted: ExtractedStream, json: boolean): void {
-  if (json) {
-    printJson({ type: "result", ...extractedStreamJson(extracted) });
-    return;
-  }
-  if (extracted.status === "failed") {
+  if (json) printJson({ type: "result", ...extractedStreamJson(extracted) });
+  else if (extracted.status === "failed") {
     const { code, message, hint } = extracted.error;
     reportError(new RelightError(code, `${extracted.stream}: ${message}`, { hint }));
-    return;
+  } else {
+    const { stream, messages, consumers, path, changes, notes } = extracted.report;
+    printText(
+      `✓ ${stream}: ${countText(messages, "message")}, ${countText(consumers.length, "consumer")}, in ${path}\n` +
+        [...changes, ...notes].map((line) => `  • ${line}\n`).join(""),
+    );
   }
-  const { stream, messages, consumers, path, changes, notes } = extracted.report;
-  printText(
-    `✓ ${stream}: ${countText(messages, "message")}, ${countText(consumers.length, "consumer")}, in ${path}\n` +
-      [...changes, ...notes].map((line) => `  • ${line}\n`).join(""),
-  );
 }
 
 /** Prints the summary; returns the exit code. */
 export function printExtractedSummary(results: readonly ExtractedStream[], dryRun: boolean, json: boolean): ExitCode {
   const errors = results.flatMap((one) => (one.status === "failed" ? [one.error] : []));
   const code = exitCodeOf(errors, results.length);
-  if (json) {
-    printJson(summaryJson("archive extract", code, { streams: results.map(extractedStreamJson) }));
-    return code;
-  }
+  if (json) return printSummary("archive extract", code, { streams: results.map(extractedStreamJson) });
   const good = results.length - errors.length;
   const failed = errors.length > 0 ? `, ${errors.length} FAILED` : "";
   printText(

@@ -12,16 +12,17 @@ const previewBytes = 200;
 const pageRows = 500;
 
 /** A message in one line: sequence, time, size, subject. */
-export function messageLine({ sequence, time, subject, payload }: ArchivedMessage): string {
-  return `${String(sequence).padStart(10)}  ${isoTime(time)}  ${formatBytes(payload.length).padStart(9)}  ${visibleText(subject)}\n`;
-}
+export const messageLine = ({ sequence, time, subject, payload }: ArchivedMessage): string =>
+  line(sequence, time, payload.length, subject);
 
 /** A key or an object in one line, in the columns of a message. */
 export function entryLine(entry: BucketKey | BucketObject): string {
   const [name, sequence] = "key" in entry ? [entry.key, entry.revision] : [entry.name, entry.sequence];
-  const { time, bytes } = entry;
-  return `${String(sequence).padStart(10)}  ${isoTime(time)}  ${formatBytes(bytes).padStart(9)}  ${visibleText(name)}\n`;
+  return line(sequence, entry.time, entry.bytes, name);
 }
+
+const line = (sequence: number, time: bigint, bytes: number, name: string): string =>
+  `${String(sequence).padStart(10)}  ${isoTime(time)}  ${formatBytes(bytes).padStart(9)}  ${visibleText(name)}\n`;
 
 /** A message with its headers and the beginning of its payload. */
 export function messageDetails(message: ArchivedMessage): string {

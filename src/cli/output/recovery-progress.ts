@@ -1,8 +1,13 @@
+import type { ApplyStart } from "../../cluster/apply/apply-recovery.ts";
 import type { RecoveryEvent } from "../../cluster/apply/recovery-request.ts";
-import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
+import type { ClusterPlan, PlanStep } from "../../cluster/plan/cluster-plan.ts";
+import { clusterStateOf } from "../../cluster/state/cluster-state.ts";
 import { formatSeconds } from "../../duration.ts";
 import { countText, formatBytes } from "../../text.ts";
 import { visibleText } from "../../visible-text.ts";
+import { renderClusterPlan } from "./cluster-plan.ts";
+import { printText } from "./print-text.ts";
+import { situationLine } from "./situation-line.ts";
 import { readableTimes, stepName } from "./step-names.ts";
 import { terminalText, terminalWidth } from "./terminal-text.ts";
 
@@ -110,3 +115,25 @@ function listSteps(steps: readonly PlanStep[]): string {
 
 /** The time of day, in UTC like all times: "10:42:07". */
 const clock = (time: string): string => time.slice(11, 19);
+
+/**
+ * Prints the plans of a recovery: the situation at the start, then in full the first plan with more than a wait. Later
+ * plans are reported step by step, see `RecoveryProgress`.
+ */
+export function planPrinter(
+  { probe, ledger }: ApplyStart,
+  color: boolean,
+): (plan: ClusterPlan, missing?: readonly string[]) => void {
+  const clusterState = clusterStateOf(probe);
+  let started = false;
+  let printed = false;
+  return (plan, missing) => {
+    const situation = started ? null : situationLine({ plan, clusterState, ledger, missing, applied: true });
+    started = true;
+    const inFull = !printed && plan.outlook !== "wait" && plan.steps.length > 0;
+    printed ||= plan.outlook !== "wait";
+    if (inFull) {
+      printText(`${renderClusterPlan(plan, { situation, notSeen: [], ledger: null, color, applied: true })}\n`);
+    } else if (situation !== null) printText(`${situation}\n`);
+  };
+}

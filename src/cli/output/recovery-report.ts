@@ -4,7 +4,7 @@ import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { timeText } from "../../text.ts";
 import { decisionLines, readableTimes, targetOf } from "./step-names.ts";
-import { paint } from "./use-color.ts";
+import { paint } from "./terminal-text.ts";
 
 const marks = {
   whole: ["ok", "green"],

@@ -1,15 +1,13 @@
 import { formatSeconds } from "../../duration.ts";
 import type { RestoreDrillEvent, RestoreDrillReport } from "../../maintenance/overview/restore-drill-report.ts";
-import { countText, formatBytes, groupDigits } from "../../text.ts";
-import { Chapters, comparisonLines } from "./chapters.ts";
+import { countText, formatBytes } from "../../text.ts";
+import { Chapters } from "./chapters.ts";
+import { printText } from "./print-text.ts";
+import { useColor } from "./terminal-text.ts";
 
 /** Prints a restore drill while it runs. */
 export class RestoreDrillPrinter {
-  readonly #out: Chapters;
-
-  constructor(write: (text: string) => void, color: boolean) {
-    this.#out = new Chapters(write, color);
-  }
+  readonly #out = new Chapters(printText, useColor());
 
   take(event: RestoreDrillEvent): void {
     switch (event.kind) {
@@ -27,7 +25,7 @@ export class RestoreDrillPrinter {
         return;
       case "restored":
         this.#out.line(
-          `  ${event.stream.padEnd(10)}  ${groupDigits(event.messages)} messages in ${formatSeconds(event.seconds)}`,
+          `  ${event.stream.padEnd(10)}  ${countText(event.messages, "message")} in ${formatSeconds(event.seconds)}`,
         );
         return;
       case "restarted":
@@ -36,7 +34,7 @@ export class RestoreDrillPrinter {
         return;
       case "compared":
         this.#out.begin("Compare every message and every consumer with the backup");
-        for (const line of comparisonLines(event.comparison, (text) => this.#out.bold(text))) this.#out.line(line);
+        this.#out.comparison(event.comparison);
         return;
     }
   }

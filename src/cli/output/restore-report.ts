@@ -1,10 +1,13 @@
 import { formatSeconds } from "../../duration.ts";
 import type { RestorePlan, StreamRestoreEvent } from "../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
+import type { ConfigurationRestoreResult } from "../../restore/update/restore-configuration.ts";
+import type { UpdateResult } from "../../restore/update/update-streams.ts";
+import { configurationResultJson } from "../../results/restore-result-json.ts";
 import { countText, groupDigits } from "../../text.ts";
-import { reportError } from "../report-error.ts";
+import { printJson } from "../run-command.ts";
 import { jsonEvents } from "./json-events.ts";
-import { printMessage, printText } from "./print-text.ts";
+import { printMessage, printText, reportError } from "./print-text.ts";
 import type { ProgressLine } from "./progress-line.ts";
 import { renderStreamInfo } from "./stream-details.ts";
 
@@ -101,4 +104,16 @@ function renderPlan({ stream, action, expected, changes, warnings }: RestorePlan
 
 function printList(title: string, items: readonly string[]): void {
   if (items.length > 0) printText(`${title}\n${items.map((item) => `  ${item}\n`).join("")}`);
+}
+
+/** Prints a stream whose configuration was restored or updated. */
+export function reportConfiguration(result: ConfigurationRestoreResult | UpdateResult, json: boolean): void {
+  if (json) printJson({ type: "result", ...configurationResultJson(result) });
+  else if (result.error) reportError(result.error);
+  else {
+    const messages = result.messages === undefined ? "" : ` (${countText(result.messages, "message")})`;
+    printText(`${result.status.padEnd(9)}  ${result.stream}${messages}\n`);
+    const unchanged = result.status === "planned" && result.changes.length === 0;
+    for (const change of unchanged ? ["nothing would change"] : result.changes) printText(`             ${change}\n`);
+  }
 }

@@ -2,11 +2,10 @@ import { ExitCode } from "../../errors.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import { type UnreleasedLoss, unreleasedLosses } from "../../repository/unreleased-losses.ts";
 import { unreleasedLossJson } from "../../results/repository-json.ts";
-import { summaryJson } from "../../results/summary-json.ts";
 import { shellCommand } from "../../shell-command.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { countText, groupDigits, timeText } from "../../text.ts";
-import { printJson } from "../run-command.ts";
+import { printSummary } from "../run-command.ts";
 import { printMessage, printText } from "./print-text.ts";
 import { renderTable } from "./table.ts";
 
@@ -20,8 +19,7 @@ export function printEntries(command: "show" | "ls", states: readonly StreamStat
     };
   });
   const losses = unreleasedLosses(states.map(({ entry }) => entry));
-  if (json)
-    printJson(summaryJson(command, ExitCode.ok, { streams, unreleased_losses: losses.map(unreleasedLossJson) }));
+  if (json) printSummary(command, ExitCode.ok, { streams, unreleased_losses: losses.map(unreleasedLossJson) });
   else {
     const rows = streams.map(({ account, stream, messages, taken_at, vanished_at, compared_at }) => {
       const times = [taken_at.slice(0, 19), compared_at?.slice(0, 16) ?? "never"];

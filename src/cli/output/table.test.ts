@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import stringWidth from "fast-string-width";
 import { renderTable } from "./table.ts";
-import { paint } from "./use-color.ts";
+import { paint } from "./terminal-text.ts";
 
 const columns = [
   { title: "" },

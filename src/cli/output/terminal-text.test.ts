@@ -3,8 +3,7 @@ import { describe, it } from "node:test";
 import { shellCommand } from "../../shell-command.ts";
 import { ProgressLine } from "./progress-line.ts";
 import { renderTable } from "./table.ts";
-import { terminalText } from "./terminal-text.ts";
-import { paint } from "./use-color.ts";
+import { paint, terminalText } from "./terminal-text.ts";
 
 const name = "\x1b[31mA\r\u202e";
 const shown = String.raw`\x1b[31mA\x0d\u202e`;

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/nats-core";
-import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { observeCluster } from "../observe/observe-cluster.ts";
+import { type ObserveOptions, observeCluster } from "../observe/observe-cluster.ts";
 import { ProbeHistory } from "../observe/probe-history.ts";
 import { defaultGapMs } from "../observe/read-cluster-state.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import type { ClusterState, Probe } from "../state/cluster-state.ts";
+import type { RecoveryOptions, RecoveryRequest } from "./recovery-request.ts";
 
 /**
  * The gap between two probes after a change that the meta leader committed, in ms. The usual gap is 12 s, because a
@@ -23,30 +23,26 @@ const uncommitted: ReadonlySet<PlanStep["kind"]> = new Set(["back-up-first", "sa
 /** The gap that the two probes of the next plan need after this step. */
 export const gapAfter = ({ kind }: PlanStep): number => (uncommitted.has(kind) ? defaultGapMs : committedGapMs);
 
-export interface ClusterObserverOptions {
-  readonly account: JetStreamApi | undefined;
-  /** Further accounts. */
-  readonly others?: readonly JetStreamApi[] | undefined;
+export interface ClusterObserverOptions extends Pick<RecoveryRequest, "account" | "others" | "earlier"> {
   /** Undefined: only the account's own streams are visible. */
   readonly system: NatsConnection | undefined;
-  readonly earlier: Probe | undefined;
-  readonly signal: AbortSignal | undefined;
-  readonly onWait: (ms: number) => void;
 }
 
 /**
  * Takes the probes of a recovery, one after the other. A cluster state consists of the newest probe and an older one.
  */
 export class ClusterObserver {
-  readonly #options: ClusterObserverOptions;
+  readonly #sight: Pick<ObserveOptions, "account" | "others" | "system">;
+  readonly #options: RecoveryOptions;
   readonly #history = new ProbeHistory();
   /** The probe that is being taken, and the one that starts after it. */
   #running: Promise<Probe> | undefined;
   #next: Promise<Probe> | undefined;
 
-  constructor(options: ClusterObserverOptions) {
+  constructor({ account, others, system, earlier }: ClusterObserverOptions, options: RecoveryOptions) {
+    this.#sight = { account: account?.api, others: others?.map(({ api }) => api), system };
     this.#options = options;
-    if (options.earlier) this.#history.add(options.earlier);
+    if (earlier) this.#history.add(earlier);
   }
 
   /** The newest probe. Undefined if there is none yet. */
@@ -77,9 +73,9 @@ export class ClusterObserver {
   }
 
   async #once(): Promise<Probe> {
-    const { account, others, system, signal } = this.#options;
+    const { signal } = this.#options;
     const earlier = this.last;
-    const probe = await observeCluster({ account, others, system, earlier, brief: earlier !== undefined, signal });
+    const probe = await observeCluster({ ...this.#sight, earlier, brief: earlier !== undefined, signal });
     this.#history.add(probe);
     return probe;
   }
@@ -92,7 +88,7 @@ export class ClusterObserver {
     const first = this.#history.first ?? (await this.probe());
     const wait = Date.parse(first.takenAt) + gapMs - Date.now();
     if (wait > 0) {
-      this.#options.onWait(wait);
+      this.#options.onEvent?.({ kind: "looking", waitMs: wait });
       await sleep(wait, undefined, { signal: this.#options.signal });
     }
     return this.#history.clusterState(await this.probe(), gapMs);

@@ -1,4 +1,5 @@
 import { splitAccountName } from "../../backup/repository/account-name.ts";
+import { inParallel } from "../../in-parallel.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 import { keyOf, latestEntries } from "../../repository/latest-entries.ts";
 import { isDamage } from "../../repository/read-snapshots.ts";
@@ -47,7 +48,7 @@ export async function findInRepository(
     }
   };
   const entries = [...(await latestEntries(repository)).values()];
-  for (let at = 0; at < entries.length; at += atOnce) await Promise.all(entries.slice(at, at + atOnce).map(read));
+  await inParallel(entries, atOnce, read);
   return { backups, refused };
 }
 

@@ -100,7 +100,7 @@ function leaderLacks({ key, leader, alive, dead, peers }: StreamHealth): readonl
 
 function consumerLacks({ target }: PlanStep, now: View): readonly string[] {
   const stream = now.streams.find(({ account, name }) => account === target.account && name === target.stream);
-  const consumers = stream?.seen === undefined || stream.seen === null ? [] : knownOr(stream.seen.consumers, []);
+  const consumers = stream?.seen ? knownOr(stream.seen.consumers, []) : [];
   const consumer = consumers.find(({ name }) => name === target.consumer);
   return consumer && knownOr(consumer.leader, null) !== null ? [] : [`${target.consumer} has no leader`];
 }

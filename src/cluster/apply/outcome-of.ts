@@ -29,17 +29,13 @@ export interface EndedRun {
  * The outcome of a run. `status` says how the run ended. Failed steps and leftovers can make the final status worse.
  */
 export function outcomeOf(status: RecoveryOutcome["status"], run: EndedRun): RecoveryOutcome {
-  const { begun, steps, tally, asked, found, plan, fewer, released, ledger, audit } = run;
+  const { begun, steps, tally, asked, found, plan, ledger, audit } = run;
   const deviations = tally.deviations.map(({ step, error }) => ({ step, text: error.message, cure: error.hint }));
   const all = [...deviations, ...found].map((one) => [one.step ?? one.text, one] as const);
   const known = [...new Map([...asked, ...all]).values()];
   const left = [...known, ...stillMissing(run, known)];
   const failed = failedIds(status, steps, tally);
-  const settled = settledStatus(status, {
-    failures: failed.length > 0,
-    left: left.length > 0,
-    steps: steps.length > 0,
-  });
+  const settled = settledStatus({ status, failed, left, steps });
   const seconds = (Date.now() - begun.getTime()) / 1000;
   return {
     format: "relight-cluster-recovery",
@@ -47,7 +43,7 @@ export function outcomeOf(status: RecoveryOutcome["status"], run: EndedRun): Rec
     begunAt: begun.toISOString(),
     seconds,
     status: settled,
-    summary: outcomeSummary({ status: settled, steps, failed, left, seconds, plan }, { fewer, released }),
+    summary: outcomeSummary({ status: settled, steps, failed, left, seconds, plan }, run),
     steps,
     failed,
     left,
@@ -76,31 +72,17 @@ function failedIds(
   return status === "failed" && last !== undefined && !ids.includes(last.id) ? [...ids, last.id] : ids;
 }
 
-function settledStatus(
-  status: RecoveryOutcome["status"],
-  found: { readonly failures: boolean; readonly left: boolean; readonly steps: boolean },
-): RecoveryOutcome["status"] {
+function settledStatus({ status, failed, left, steps }: Omit<Ending, "seconds" | "plan">): RecoveryOutcome["status"] {
   if (status !== "recovered" && status !== "left") return status;
-  if (found.failures) return "failed";
-  if (found.left) return "left";
-  return found.steps ? status : "whole";
+  if (failed.length > 0) return "failed";
+  if (left.length > 0) return "left";
+  return steps.length > 0 ? status : "whole";
 }
 
 type Ending = Pick<RecoveryOutcome, "status" | "steps" | "failed" | "left" | "seconds" | "plan">;
 
-/** Deviations that the operator accepted. */
-interface Exceptions {
-  /** The streams with fewer replicas in the last probe, in words. Null: none. */
-  readonly fewer: string | null;
-  /** Streams that were given up without a backup. */
-  readonly released: readonly string[];
-}
-
 /** Says in one sentence how a recovery ended. Pure. */
-function outcomeSummary(
-  { status, steps, failed, left, seconds, plan }: Ending,
-  { fewer, released }: Exceptions,
-): string {
+function outcomeSummary({ status, steps, failed, left, seconds, plan }: Ending, { fewer, released }: EndedRun): string {
   const done = steps.filter(({ state }) => state === "done").length;
   const many = `${done} ${done === 1 ? "step" : "steps"} done and verified`;
   switch (status) {

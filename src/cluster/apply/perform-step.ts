@@ -59,7 +59,7 @@ const untouched: ReadonlySet<ErrorCode> = new Set([
  * Throws FILE_SYSTEM, LOCKED.
  */
 export async function performStep(step: PlanStep, execution: StepExecution): Promise<StepResult> {
-  const { request, options, planned, observer, log, newBackups, restored, target, shared } = execution;
+  const { request, options, planned, observer, log, newBackups, restored, target, shared, sourcesAt } = execution;
   const began = new Date();
   const seconds = (): number => (Date.now() - began.getTime()) / 1000;
   const evidence = [...step.evidence];
@@ -83,14 +83,11 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
     const done = await carryOut({
       step,
       view,
-      system: request.system,
-      account: request.account,
+      ...request,
       newBackups,
       restored,
       target,
-      tool: request.tool,
-      sourcesAt: execution.sourcesAt,
-      liftInactiveThreshold: request.liftInactiveThreshold,
+      sourcesAt,
       note: (change) => changeLedgerFile(request.ledger, change).then(share),
       signal: options.signal,
       say,

@@ -68,14 +68,7 @@ export class Recovery {
     this.#backups = backups;
     this.#shared = shared;
     this.#consent = new Consent(request.confirm);
-    this.#observer = new ClusterObserver({
-      account: request.account?.api,
-      others: request.others?.map(({ api }) => api),
-      system: request.system,
-      earlier: request.earlier,
-      signal: options.signal,
-      onWait: (waitMs) => options.onEvent?.({ kind: "looking", waitMs }),
-    });
+    this.#observer = new ClusterObserver(request, options);
   }
 
   async run(): Promise<RecoveryOutcome> {

@@ -4,14 +4,14 @@ import { nameList } from "../../text.ts";
 import { AuditLog } from "../apply/audit-log.ts";
 import { ClusterObserver } from "../apply/cluster-observer.ts";
 import { performStep } from "../apply/perform-step.ts";
-import type { RecoveryEvent, RecoveryRequest, StepRecord } from "../apply/recovery-request.ts";
+import type { RecoveryOptions, RecoveryRequest, StepRecord } from "../apply/recovery-request.ts";
 import { livingPeers } from "../diagnose/living-peers.ts";
 import { recoveryPlaces } from "../ledger/find-ledger-path.ts";
 import { mergeLedgerFile, readLedgerFile } from "../ledger/ledger-file.ts";
 import { defaultGapMs } from "../observe/read-cluster-state.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import { defaultThresholds, noWords, type PlanRequest } from "../plan/plan-request.ts";
-import type { ObservedStream, Probe } from "../state/cluster-state.ts";
+import { clusterStateOf, type ObservedStream, type Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { emptyLedger } from "../state/ledger.ts";
 import { type ChangeOutcome, changeFormat } from "./change-outcome.ts";
@@ -33,11 +33,6 @@ export interface ChangeStreamRequest extends Pick<RecoveryRequest, "tool" | "led
   readonly confirm?: ((plan: ChangePlan) => Promise<boolean>) | undefined;
 }
 
-export interface ChangeOptions {
-  readonly signal?: AbortSignal | undefined;
-  readonly onEvent?: ((event: RecoveryEvent) => void) | undefined;
-}
-
 const lightGapMs = 2_000;
 /** The most step-downs. A group may elect the same leader again. */
 const elections = 4;
@@ -47,18 +42,14 @@ const elections = 4;
  * change, and waits for its effect. Throws STREAM_NOT_FOUND, USAGE (the server has no replica), LOCKED, FILE_SYSTEM,
  * and CANCELLED before the request is sent.
  */
-export async function changeStream(request: ChangeStreamRequest, options: ChangeOptions = {}): Promise<ChangeOutcome> {
-  const { signal, onEvent } = options;
+export async function changeStream(
+  request: ChangeStreamRequest,
+  options: RecoveryOptions = {},
+): Promise<ChangeOutcome> {
   const { change, account, system, force } = request;
   const places = recoveryPlaces(request.ledger);
   await using _ = await FileLock.take(places.lock, { waitMs: 0, what: "this cluster's recovery" });
-  const observer = new ClusterObserver({
-    account: account.api,
-    system,
-    earlier: undefined,
-    signal,
-    onWait: (waitMs) => onEvent?.({ kind: "looking", waitMs }),
-  });
+  const observer = new ClusterObserver({ account, system }, options);
   const planned = await plan(request, observer);
   const changePlan = planChange(planned, change, versionOf(account));
   const { step, blockers } = changePlan;
@@ -87,13 +78,8 @@ export async function changeStream(request: ChangeStreamRequest, options: Change
   for (let attempt = 1; ; attempt++) {
     const { record, error } = await performStep(step, {
       // A step-down only needs the stream's account. Without the system account, all other changes were refused above.
-      request: {
-        account,
-        system: system ?? account.api.connection,
-        ledger: request.ledger,
-        tool: request.tool,
-      },
-      options: { signal, onEvent },
+      request: { ...request, system: system ?? account.api.connection },
+      options,
       planned,
       observer,
       log,
@@ -122,12 +108,7 @@ async function plan(
 ): Promise<PlanRequest> {
   const asked = { backups: [], words: noWords, thresholds: defaultThresholds };
   // Reports wrong names before the wait for the second probe.
-  const first = {
-    format: "relight-cluster-picture",
-    formatVersion: 1,
-    earlier: null,
-    later: await observer.probe(),
-  } as const;
+  const first = clusterStateOf(await observer.probe());
   planChange({ ...asked, clusterState: first, ledger: emptyLedger, now: first.later.takenAt }, change);
   const clusterState = await observer.clusterState(gapMs ?? (change.verb === "step-down" ? lightGapMs : defaultGapMs));
   // Without the system account, the cluster state is incomplete and must not be added to the ledger.

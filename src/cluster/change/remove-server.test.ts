@@ -7,9 +7,9 @@ import { patienceMs } from "../../../test/support/eventually.ts";
 import { RecoveryCluster } from "../../../test/support/recovery-cluster.ts";
 import { ShippedSchemas } from "../../../test/support/shipped-schemas.ts";
 import { isRelightError } from "../../errors.ts";
+import type { RecoveryOptions } from "../apply/recovery-request.ts";
 import { recoveryPlaces } from "../ledger/find-ledger-path.ts";
 import type { ChangeOutcome } from "./change-outcome.ts";
-import type { ChangeOptions } from "./change-stream.ts";
 import { type RemoveServerRequest, removeServer } from "./remove-server.ts";
 
 const schemas = new ShippedSchemas();
@@ -32,7 +32,7 @@ for (const version of clusterVersions("2.15")) {
     async function remove(
       server: string,
       request: Partial<RemoveServerRequest> = {},
-      options: ChangeOptions = {},
+      options: RecoveryOptions = {},
     ): Promise<ChangeOutcome> {
       const wanted: RemoveServerRequest = {
         server,
@@ -113,7 +113,7 @@ for (const version of clusterVersions("2.15")) {
       assert.match(refused.blockers[0]?.text ?? "", /add-node/);
       const { lock } = recoveryPlaces(at.at("ledger.json"));
       const locked: boolean[] = [];
-      const onEvent: ChangeOptions["onEvent"] = ({ kind }) => {
+      const onEvent: RecoveryOptions["onEvent"] = ({ kind }) => {
         if (kind === "step-begun" || kind === "step-ended") locked.push(existsSync(lock));
       };
       const forced = await remove(next, { force: true }, { onEvent });

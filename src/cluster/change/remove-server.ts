@@ -6,9 +6,9 @@ import { shortNameList } from "../../text.ts";
 import { AuditLog } from "../apply/audit-log.ts";
 import { ClusterObserver } from "../apply/cluster-observer.ts";
 import { findBackups } from "../apply/find-backups.ts";
-import { performStep } from "../apply/perform-step.ts";
+import { performStep, type StepResult } from "../apply/perform-step.ts";
 import { recoverCluster } from "../apply/recover-cluster.ts";
-import type { RecoveryRequest } from "../apply/recovery-request.ts";
+import type { RecoveryOptions, RecoveryRequest } from "../apply/recovery-request.ts";
 import { openSharedRecovery } from "../apply/share-recovery.ts";
 import { usableBackups } from "../apply/usable-backups.ts";
 import { recoveryPlaces } from "../ledger/find-ledger-path.ts";
@@ -17,11 +17,10 @@ import { defaultGapMs } from "../observe/read-cluster-state.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
 import { defaultThresholds, type OperatorWords, type PlanRequest } from "../plan/plan-request.ts";
-import type { ClusterState, Probe } from "../state/cluster-state.ts";
+import { type ClusterState, clusterStateOf } from "../state/cluster-state.ts";
 import { isUnknown, type UnknownReason } from "../state/known.ts";
 import { emptyLedger } from "../state/ledger.ts";
 import { type ChangeOutcome, changeFormat } from "./change-outcome.ts";
-import type { ChangeOptions } from "./change-stream.ts";
 import { judgeServerRemoval, type ServerRemoval } from "./server-removal.ts";
 
 export interface RemoveServerRequest
@@ -52,20 +51,13 @@ const afterwardsGapMs = 3_000;
  * Throws USAGE (unknown server), LOCKED, FILE_SYSTEM, CANCELLED before the request is sent, and what reading backups
  * throws.
  */
-export async function removeServer(request: RemoveServerRequest, options: ChangeOptions = {}): Promise<ChangeOutcome> {
-  const { server: word, system, account, force } = request;
-  const { signal, onEvent } = options;
+export async function removeServer(
+  request: RemoveServerRequest,
+  options: RecoveryOptions = {},
+): Promise<ChangeOutcome> {
+  const { server: word, force } = request;
   const words: OperatorWords = { ...request.words, gone: [word] };
-  const observerFrom = (earlier: Probe | undefined): ClusterObserver =>
-    new ClusterObserver({
-      account: account?.api,
-      others: request.others?.map(({ api }) => api),
-      system,
-      earlier,
-      signal,
-      onWait: (waitMs) => onEvent?.({ kind: "looking", waitMs }),
-    });
-  const observer = observerFrom(request.earlier);
+  const observer = new ClusterObserver(request, options);
   const { planned, plan } = await judge(request, words, observer);
   const removal = judgeServerRemoval(word, planned, plan);
   const { server, step, blockers, absolute, fates } = removal;
@@ -113,13 +105,19 @@ export async function removeServer(request: RemoveServerRequest, options: Change
   // Makes a new plan, because the cluster may have changed while the operator decided.
   const recovered = await recoverCluster(
     { ...rest, words, only: new Set([step.id]), maxWaitMs: 0, earlier: earlier ?? undefined },
-    { signal, onEvent },
+    options,
   );
   const record = recovered.steps.findLast(({ id }) => id === step.id) ?? null;
   const gone = record?.state === "done";
   // Only two probes after the removal show reliably what it left behind.
   const afterwards = gone
-    ? (await judge({ ...request, gapMs: afterwardsGapMs }, words, observerFrom(undefined))).plan
+    ? (
+        await judge(
+          { ...request, gapMs: afterwardsGapMs },
+          words,
+          new ClusterObserver({ ...request, earlier: undefined }, options),
+        )
+      ).plan
     : recovered.plan;
   const left = leftOf(plan, afterwards, step, request);
   if (record === null) return outcome("refused", `${server.name} was not removed: ${recovered.summary}`, { left });
@@ -167,7 +165,7 @@ async function judge(
   const known = (await readLedgerFile(path)) ?? emptyLedger;
   const once: PlanRequest = {
     ...asked,
-    clusterState: { format: "relight-cluster-picture", formatVersion: 1, earlier: null, later: first },
+    clusterState: clusterStateOf(first),
     ledger: known,
     backups: [],
     now: first.takenAt,
@@ -199,21 +197,13 @@ async function forceRemoval(
   request: RemoveServerRequest,
   { step, planned }: { readonly step: PlanStep; readonly planned: PlanRequest },
   observer: ClusterObserver,
-  { signal, onEvent }: ChangeOptions,
-): Promise<Pick<Awaited<ReturnType<typeof performStep>>, "record" | "error">> {
+  options: RecoveryOptions,
+): Promise<StepResult> {
   const places = recoveryPlaces(request.ledger);
   await using _ = await FileLock.take(places.lock, { waitMs: 0, what: "this cluster's recovery" });
   const log = await AuditLog.open(request.audit ?? places.audit, randomUUID());
   await log.write({ event: "begun", evidence: [`the operator insists on ${step.id}`] });
-  const shared = await openSharedRecovery(request, places.newBackups, { onEvent });
+  const shared = await openSharedRecovery(request, places.newBackups, { onEvent: options.onEvent });
   // `await` keeps the lock until the step has ended.
-  return await performStep(step, {
-    request: { system: request.system, account: request.account, ledger: request.ledger, tool: request.tool },
-    options: { signal, onEvent },
-    planned,
-    observer,
-    log,
-    newBackups: places.newBackups,
-    shared,
-  });
+  return await performStep(step, { request, options, planned, observer, log, newBackups: places.newBackups, shared });
 }

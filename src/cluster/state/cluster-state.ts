@@ -96,3 +96,7 @@ export function byAccount<Each>(
   }
   return found;
 }
+
+export function clusterStateOf(later: Probe, earlier: Probe | null = null): ClusterState {
+  return { format: "relight-cluster-picture", formatVersion: 1, earlier, later };
+}
