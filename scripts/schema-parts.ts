@@ -23,7 +23,7 @@ import type {
   UnreadableBackupJson,
 } from "../src/results/restore-result-json.ts";
 import type { SalvageJson } from "../src/results/salvage-json.ts";
-import type { FailureJson, LostJson, PastDrillJson, StreamWarning, Summary } from "../src/results/summary-json.ts";
+import type { FailureJson, LostJson, PastDrillJson, Summary, WarningsJson } from "../src/results/summary-json.ts";
 import type { WatchEventJson } from "../src/results/watch-event-json.ts";
 import type { ConsumerOutcome } from "../src/source/backup-source.ts";
 
@@ -53,7 +53,7 @@ export interface SchemaParts {
     restoreEvent: EventJson<StreamRestoreEvent>;
     backupEvent: EventJson<StreamBackupEvent>;
     salvage: SalvageJson;
-    streamWarnings: StreamWarning;
+    streamWarnings: WarningsJson;
     lostMessages: LostJson;
   };
   "account-backup": { result: BackupResultJson };

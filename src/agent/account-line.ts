@@ -2,8 +2,8 @@ import { accountName } from "../backup/repository/account-name.ts";
 import { backupObstacles } from "../cluster/observe/backup-obstacles.ts";
 import type { StreamList } from "../jetstream/jetstream-api.ts";
 import type { Session } from "../jetstream/session.ts";
+import { openAccount } from "./agent-host.ts";
 import type { AccountSettings } from "./configuration/settings.ts";
-import { openAccount } from "./open-repository.ts";
 
 /** What an account looks like before a backup. */
 export interface AccountLook {

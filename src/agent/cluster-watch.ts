@@ -1,6 +1,6 @@
 import { findLedgerPath } from "../cluster/ledger/find-ledger-path.ts";
 import { mergeLedgerFile } from "../cluster/ledger/ledger-file.ts";
-import { shareLedger, takeOverLedger } from "../cluster/ledger/shared-ledger.ts";
+import { shareLedger, takeOverLedger } from "../cluster/ledger/open-ledger.ts";
 import type { ClusterState } from "../cluster/state/cluster-state.ts";
 import { watchCluster } from "../cluster/watch/watch-cluster.ts";
 import type { WatchConnections } from "../cluster/watch/watch-request.ts";

@@ -1,8 +1,7 @@
 import { asRelightError, isRelightError } from "../errors.ts";
-import type { AgentEvent } from "./agent-event.ts";
-import type { AgentHost } from "./agent-host.ts";
+import { type AgentHost, openConfigured } from "./agent-host.ts";
 import { type AgentSettings, loadSettings } from "./configuration/settings.ts";
-import { openConfigured } from "./open-repository.ts";
+import type { AgentEvent } from "./job-context.ts";
 import { type RunOptions, runAgent } from "./run-agent.ts";
 
 /** An agent that fails this soon after its start is not restarted, because it would fail again. */

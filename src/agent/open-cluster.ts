@@ -2,8 +2,8 @@ import type { ClusterSession } from "../cluster/apply/cluster-session.ts";
 import { connect } from "../jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../jetstream/connection/resolve-connection-settings.ts";
 import { orAnnouncedServers } from "../jetstream/connection/with-announced-servers.ts";
+import { openAccount } from "./agent-host.ts";
 import { type AgentSettings, accountEnvironment } from "./configuration/settings.ts";
-import { openAccount } from "./open-repository.ts";
 
 /**
  * Connects to the cluster with a user of the system account, if there is one, and with all accounts that can be

@@ -9,12 +9,11 @@ import { resolveConnectionSettings } from "../jetstream/connection/resolve-conne
 import type { Repository } from "../repository/repository.ts";
 import { coverage, streamMatcher } from "../repository/targets.ts";
 import { countText } from "../text.ts";
-import type { AgentHost } from "./agent-host.ts";
+import { type AgentHost, openAccount, openConfigured } from "./agent-host.ts";
 import { type AgentSettings, accountEnvironment, type RepositorySettings } from "./configuration/settings.ts";
 import { openCopy } from "./copies.ts";
 import { plainMessage } from "./notifications/messages.ts";
 import { publishAlarms, reasonOf } from "./notifications/request.ts";
-import { openAccount, openConfigured } from "./open-repository.ts";
 
 /** Something that the configuration names, and what came of trying it. */
 export interface Tried {

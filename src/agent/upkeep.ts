@@ -5,7 +5,7 @@ import { type ForgetPolicy, forgetSnapshots } from "../repository/forget.ts";
 import { defaultGraceMs, pruneRepository } from "../repository/prune.ts";
 import { listReports } from "../repository/reports.ts";
 import type { Repository } from "../repository/repository.ts";
-import { verifyAndReport } from "../repository/verify-and-report.ts";
+import { verifyAndReport } from "../repository/verify-repository.ts";
 import { countText, shortNameList } from "../text.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 

@@ -1,7 +1,7 @@
 import { isRelightError } from "../errors.ts";
 import type { ArchivedConsumer } from "../formats/archive/archive-report.ts";
+import { idleV1, idleV2 } from "../formats/archive/archive-sink.ts";
 import { ArchiveWalk } from "../formats/archive/archive-walk.ts";
-import { idleV1, idleV2 } from "../formats/archive/idle-sinks.ts";
 import type { StreamMeta } from "../formats/filestore/meta-inf.ts";
 import { Kernels } from "../formats/kernels/kernels.ts";
 import type { StreamStateJson } from "../formats/natsarc/natsarc-json.ts";

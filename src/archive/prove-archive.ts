@@ -2,8 +2,8 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
 import { RelightError } from "../errors.ts";
+import { refuseIncomplete } from "../formats/archive/archive-report.ts";
 import { problemsSinceStart, stateAtStart } from "../formats/archive/losses-at-start.ts";
-import { refuseIncomplete } from "../formats/archive/refuse-incomplete.ts";
 import { type ArchiveFacts, archiveFacts } from "../formats/directory/archive-facts.ts";
 import { releaseRows } from "../formats/filestore/pending-columns.ts";
 import { fileSystemError } from "../system/files/file-system-error.ts";
@@ -139,4 +139,17 @@ export function namingFile(stored: StoredStream, error: unknown): unknown {
     cause: error,
     context: { ...error.context, path: stored.archive },
   });
+}
+
+/**
+ * Throws ARCHIVE_DAMAGED if the number of messages differs from the manifest: the archive may have been replaced by
+ * another valid one.
+ */
+export function sameAsProven({ archive, manifest }: StoredStream, messages: number): void {
+  if (!manifest || manifest.content.messages === messages) return;
+  throw new RelightError(
+    "ARCHIVE_DAMAGED",
+    `${archive} has ${messages} messages, but had ${manifest.content.messages} when it was verified`,
+    { context: { path: archive } },
+  );
 }

@@ -1,7 +1,7 @@
 import { createInterface } from "node:readline/promises";
 import { Writable } from "node:stream";
 import { RelightError } from "../errors.ts";
-import { terminalText } from "./output/terminal-text.ts";
+import { terminalText } from "./output/print-text.ts";
 
 /** Prompts on the terminal without echo. Without a terminal, it throws USAGE and suggests setting `variable`. */
 export async function askSecret(question: string, variable = "RELIGHT_PASSWORD"): Promise<string> {

@@ -6,7 +6,7 @@ import { eventually } from "../../test/support/eventually.ts";
 import { RecoveryCluster } from "../../test/support/recovery-cluster.ts";
 import { runRelight } from "../../test/support/relight-process.ts";
 import { readLedgerFile } from "../cluster/ledger/ledger-file.ts";
-import { takeOverLedger } from "../cluster/ledger/shared-ledger.ts";
+import { takeOverLedger } from "../cluster/ledger/open-ledger.ts";
 import { Repository } from "../repository/repository.ts";
 import { DiskStore } from "../repository/store/disk-store.ts";
 

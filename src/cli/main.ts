@@ -6,9 +6,8 @@ import { failureJson } from "../results/summary-json.ts";
 import { buildProgram, everyCommand } from "./build-program.ts";
 import { subcommand } from "./command-path.ts";
 import { askedHelp, correctCommand } from "./correction/correct-command.ts";
-import { reportError } from "./output/print-text.ts";
-import { terminalText } from "./output/terminal-text.ts";
-import { lastCommand, printJson } from "./run-command.ts";
+import { printJson, reportError, terminalText } from "./output/print-text.ts";
+import { lastCommand } from "./run-command.ts";
 
 /** Runs the command line; returns the exit code. */
 export async function main(typed: readonly string[]): Promise<ExitCode> {

@@ -1,10 +1,19 @@
+import type { NatsConnection } from "@nats-io/nats-core";
+import type { Command } from "commander";
+import type { ClusterSession } from "../cluster/apply/cluster-session.ts";
+import { isRelightError, RelightError } from "../errors.ts";
+import { connect, openSettingsSession } from "../jetstream/connection/connect.ts";
+import type { ConnectionSettings } from "../jetstream/connection/connection-settings.ts";
 import {
   type ConnectionFlags,
   resolveConnectionSettings,
 } from "../jetstream/connection/resolve-connection-settings.ts";
-import { openSettingsSession } from "../jetstream/connection/settings-session.ts";
+import { resolveAccountSettings, resolveSystemSettings } from "../jetstream/connection/resolve-system-settings.ts";
+import { orAnnouncedServers } from "../jetstream/connection/with-announced-servers.ts";
 import type { Session } from "../jetstream/session.ts";
+import { accountFlags, connectionFlags, systemFlags } from "./options/connection-options.ts";
 import { printMessage } from "./output/print-text.ts";
+import { reportPending } from "./report-pending.ts";
 
 /**
  * Connects as flags, environment and contexts say. Throws CONNECT_FAILED, AUTH_FAILED, CONTEXT_INVALID, USAGE,
@@ -14,4 +23,102 @@ export async function openSession(flags: ConnectionFlags, signal: AbortSignal): 
   const settings = resolveConnectionSettings(flags);
   for (const warning of settings.warnings) printMessage(`relight: ${warning}\n`);
   return openSettingsSession(settings, { signal });
+}
+
+/** Connections to the ordinary account and to further ones. */
+interface AccountSessions extends AsyncDisposable {
+  readonly sessions: readonly Session[];
+  /** Those that could not be connected to, by the name of their context or credentials. */
+  readonly unreachable: readonly { readonly account: string; readonly error: RelightError }[];
+}
+
+/**
+ * Connects to every account that the flags name. If none can be reached, it throws the first account's error. Also
+ * throws CONTEXT_INVALID, CREDENTIALS_INVALID, USAGE and CANCELLED.
+ */
+export async function openAccountSessions(command: Command, signal: AbortSignal): Promise<AccountSessions> {
+  const ordinary = resolveConnectionSettings(connectionFlags(command));
+  const all = [ordinary, ...resolveAccountSettings(accountFlags(command), ordinary)];
+  await using opening = new AsyncDisposableStack();
+  const sessions: Session[] = [];
+  const unreachable: AccountSessions["unreachable"][number][] = [];
+  for (const settings of all) {
+    for (const warning of settings.warnings) printMessage(`relight: ${warning}\n`);
+    try {
+      const session = opening.use(await openSettingsSession(settings, { signal }));
+      await reportPending(session.api);
+      sessions.push(session);
+    } catch (error) {
+      if (!isRelightError(error) || signal.aborted || /INVALID|USAGE/.test(error.code)) throw error;
+      const account = settings === ordinary && !settings.contextName ? "the ordinary account" : nameOfAccount(settings);
+      unreachable.push({ account, error });
+    }
+  }
+  const [first] = unreachable;
+  if (first && sessions.length === 0) throw first.error;
+  const resources = opening.move();
+  return { sessions, unreachable, [Symbol.asyncDispose]: () => resources.disposeAsync() };
+}
+
+/**
+ * Connects to a cluster as the flags say: on the ordinary account, on the system account and on further accounts. When
+ * only the ordinary user is refused it goes on, as the system account alone shows much. `told` are servers that an
+ * earlier connection was told of; they are tried when none of the given ones can be reached.
+ *
+ * Throws CONNECT_FAILED, AUTH_FAILED, CONTEXT_INVALID, CREDENTIALS_INVALID, USAGE, CANCELLED.
+ */
+export async function openClusterSession(
+  command: Command,
+  signal: AbortSignal,
+  told: readonly string[] = [],
+): Promise<ClusterSession> {
+  const settings = resolveConnectionSettings(connectionFlags(command));
+  const systemSettings = resolveSystemSettings(systemFlags(command), settings);
+  const accountSettings = resolveAccountSettings(accountFlags(command), settings);
+  for (const { warnings } of [settings, ...accountSettings]) {
+    for (const warning of warnings) printMessage(`relight: ${warning}\n`);
+  }
+  const open = <Opened>(to: ConnectionSettings, how: (to: ConnectionSettings) => Promise<Opened>): Promise<Opened> =>
+    orAnnouncedServers(to, () => told, how);
+  const openAccount = (to: ConnectionSettings): Promise<Session> => openSettingsSession(to, { signal });
+
+  await using opening = new AsyncDisposableStack();
+  let system: NatsConnection | undefined;
+  if (systemSettings) {
+    system = await open(systemSettings, (to) => connect(to, { signal })).catch((error: unknown) => {
+      const hint = "Check --system-creds, --system-nkey, --system-user and --system-password, or --system-context.";
+      throw namingUser(error, "the system account's user", hint);
+    });
+    opening.defer(() => system?.close());
+  }
+  let session: Session | undefined;
+  try {
+    session = opening.use(await open(settings, openAccount));
+  } catch (error) {
+    if (!system || !isRelightError(error, "AUTH_FAILED")) throw error;
+    printMessage(`relight: using the system account only, as the ordinary user is refused: ${error.message}\n`);
+  }
+  const others: Session[] = [];
+  for (const further of accountSettings) {
+    const opened = await open(further, openAccount).catch((error: unknown) => {
+      throw namingUser(error, `the user of ${nameOfAccount(further)}`, "Check --account-context and --account-creds.");
+    });
+    others.push(opening.use(opened));
+  }
+  for (const { api } of [...(session ? [session] : []), ...others]) await reportPending(api);
+  const resources = opening.move();
+  return { session, account: session?.api, others, system, [Symbol.asyncDispose]: () => resources.disposeAsync() };
+}
+
+/** With several users, a refusal has to say whose it is. Other errors stay as they are. */
+function namingUser(error: unknown, user: string, hint: string): unknown {
+  if (!isRelightError(error, "AUTH_FAILED")) return error;
+  const { message, context } = error;
+  return new RelightError("AUTH_FAILED", `${user} is ${message}`, { cause: error, context, hint });
+}
+
+/** By what the user named it. */
+function nameOfAccount({ credentials, contextName }: ConnectionSettings): string {
+  if (contextName !== undefined) return `context "${contextName}"`;
+  return credentials.kind === "creds" ? credentials.file.value : "a further account";
 }

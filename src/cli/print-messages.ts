@@ -1,15 +1,12 @@
-import type { ArchivedMessage } from "../archive/read/archived-message.ts";
 import type { BucketObject } from "../archive/read/bucket-content.ts";
 import type { BucketKey } from "../archive/read/key-list.ts";
-import type { MessageSource, ReadOptions } from "../archive/read/message-source.ts";
+import type { ArchivedMessage, MessageSource, ReadOptions } from "../archive/read/message-source.ts";
 import type { WantedValue } from "../archive/read/stored-value.ts";
 import { bucketEntryJson, type ContextJson, messageJson } from "../results/message-json.ts";
 import { visibleJson } from "../visible-text.ts";
 import { type SelectFlags, selectionOf } from "./options/edit-options.ts";
 import { keyTable, objectTable } from "./output/message-lines.ts";
-import { printMessage, printWarnings, warningsOf } from "./output/print-text.ts";
-import { terminalWidth } from "./output/terminal-text.ts";
-import { writeEach, writeStdout } from "./output/write-stdout.ts";
+import { printMessage, printWarnings, terminalWidth, warningsOf, writeEach, writeStdout } from "./output/print-text.ts";
 
 export interface MessageFlags extends SelectFlags {
   readonly limit?: number;

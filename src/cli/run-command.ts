@@ -1,14 +1,14 @@
 import type { Command } from "commander";
 import type { ClusterSession } from "../cluster/apply/cluster-session.ts";
 import { asRelightError, ExitCode, RelightError } from "../errors.ts";
+import type { Session } from "../jetstream/session.ts";
 import { unfinished } from "../restore/pending/pending-restore.ts";
-import type { JsonDocument } from "../results/documents.ts";
-import { failureJson, type SummaryCommand, summaryJson } from "../results/summary-json.ts";
-import { visibleJson } from "../visible-text.ts";
+import type { PendingRestores, PendingRestoresOptions } from "../restore/pending/pending-restores.ts";
+import { failureJson } from "../results/summary-json.ts";
 import { commandPath } from "./command-path.ts";
-import { reportError } from "./output/print-text.ts";
+import { connectionFlags } from "./options/connection-options.ts";
+import { printJson, reportError, terminalText } from "./output/print-text.ts";
 import { ProgressLine } from "./output/progress-line.ts";
-import { terminalText } from "./output/terminal-text.ts";
 
 export interface CommandSettings {
   /** Whether a failure also ends stdout with a JSON summary. Default: the flag `--json`. */
@@ -31,17 +31,6 @@ export const lastCommand: { exitCode: ExitCode; endsWithReader: boolean } = {
   exitCode: ExitCode.ok,
   endsWithReader: true,
 };
-
-/** Writes a JSON document to stdout, on a line of its own. */
-export function printJson(document: JsonDocument): void {
-  process.stdout.write(`${visibleJson(document)}\n`);
-}
-
-/** Writes the last line of a command's JSON output. Returns the exit code, for the command to end with. */
-export function printSummary<Name extends SummaryCommand>(...summary: Parameters<typeof summaryJson<Name>>): ExitCode {
-  printJson(summaryJson<Name>(...summary) as JsonDocument);
-  return summary[1];
-}
 
 /**
  * Runs the work of a command, which returns the exit code. Errors are reported. Ctrl-C aborts the signal; the second
@@ -114,6 +103,38 @@ export async function connectCluster(
   signal: AbortSignal,
   told?: readonly string[],
 ): Promise<ClusterSession> {
-  const { openClusterSession } = await import("./open-cluster-session.ts");
+  const { openClusterSession } = await import("./open-session.ts");
   return await openClusterSession(command, signal, told);
+}
+
+/** What a command can use while it runs. */
+export interface SessionContext {
+  readonly command: Command;
+  readonly session: Session;
+  /** Aborted by Ctrl-C and SIGTERM. */
+  readonly signal: AbortSignal;
+  /** Streams that killed restores have not brought back. They were reported already. */
+  readonly pending: PendingRestores;
+}
+
+interface SessionSettings extends CommandSettings {
+  /** Where a restore records what it still has to bring back. */
+  readonly pending?: PendingRestoresOptions | undefined;
+}
+
+/** Connects as the command's flags say, then does the work as {@link runCommand}. */
+export async function runWithSession(
+  command: Command,
+  settings: SessionSettings,
+  work: (context: SessionContext) => Promise<ExitCode>,
+): Promise<void> {
+  await runCommand(command, settings, async ({ signal }) => {
+    // Loaded here, as the NATS client is half of the program, and commands without a server do not need it.
+    const { openSession } = await import("./open-session.ts");
+    const { reportPending } = await import("./report-pending.ts");
+    await using session = await openSession(connectionFlags(command), signal);
+    const pending = await reportPending(session.api, settings.pending);
+    // Awaited here: the session is closed when this returns.
+    return await work({ command, session, signal, pending });
+  });
 }

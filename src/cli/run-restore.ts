@@ -8,10 +8,9 @@ import { restoreResultJson } from "../results/restore-result-json.ts";
 import { countText, formatBytes } from "../text.ts";
 import { typedOptions } from "./options/restore-command.ts";
 import { type RestoreFlags, restoreOptionsOf } from "./options/restore-options.ts";
-import { printMessage } from "./output/print-text.ts";
+import { printJson, printMessage } from "./output/print-text.ts";
 import { printRestoreResult, restoreReporter } from "./output/restore-report.ts";
-import { printJson, showProgress } from "./run-command.ts";
-import type { SessionContext } from "./run-with-session.ts";
+import { type SessionContext, showProgress } from "./run-command.ts";
 import { tool } from "./version.ts";
 
 /** Finds what a killed run of the same restore has done. `what`: its source and its streams. */

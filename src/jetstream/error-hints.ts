@@ -1,5 +1,4 @@
-import { ApiErrorCode as Code } from "./api-error-codes.ts";
-import type { ApiErrorBody } from "./api-types.ts";
+import { type ApiErrorBody, ApiErrorCode as Code } from "./api-types.ts";
 
 interface Hint {
   readonly codes?: readonly number[];

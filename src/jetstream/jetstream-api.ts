@@ -2,8 +2,14 @@ import type { NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../errors.ts";
 import { serverJson } from "../formats/json/server-json.ts";
 import { apiError, requestError } from "./api-error.ts";
-import { ApiErrorCode } from "./api-error-codes.ts";
-import type { AccountInfo, ApiErrorBody, ConsumerInfo, StreamConfig, StreamInfo } from "./api-types.ts";
+import {
+  type AccountInfo,
+  type ApiErrorBody,
+  ApiErrorCode,
+  type ConsumerInfo,
+  type StreamConfig,
+  type StreamInfo,
+} from "./api-types.ts";
 import { linkLimit, listLimit } from "./link-limit.ts";
 import { readLimitedList } from "./read-limited-list.ts";
 import type { List, ListPage, ListSource } from "./read-list.ts";

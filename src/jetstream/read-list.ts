@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError, type RelightError } from "../errors.ts";
 import { inParallel } from "../in-parallel.ts";
-import { ApiErrorCode } from "./api-error-codes.ts";
+import { ApiErrorCode } from "./api-types.ts";
 
 /** One page of a server's list. Its totals count everything that is assigned, including what does not answer. */
 export interface ListPage<Info> {

@@ -1,14 +1,13 @@
-import type { ArchivedMessage } from "../archive/read/archived-message.ts";
 import { brokenObjectWarnings, objectListFor } from "../archive/read/bucket-content.ts";
-import { copiedMessages } from "../archive/read/message-source.ts";
+import { type ArchivedMessage, copiedMessages } from "../archive/read/message-source.ts";
 import { accountName } from "../backup/repository/account-name.ts";
 import { backupToRepository } from "../backup/repository/backup-to-repository.ts";
 import { RelightError } from "../errors.ts";
+import { openSettingsSession } from "../jetstream/connection/connect.ts";
 import {
   type ConnectionFlags,
   resolveConnectionSettings,
 } from "../jetstream/connection/resolve-connection-settings.ts";
-import { openSettingsSession } from "../jetstream/connection/settings-session.ts";
 import type { Session } from "../jetstream/session.ts";
 import { type ForgetPolicy, forgetSnapshots } from "../repository/forget.ts";
 import type { Unlock } from "../repository/keys.ts";
@@ -16,13 +15,11 @@ import { defaultGraceMs, pruneRepository } from "../repository/prune.ts";
 import { Repository } from "../repository/repository.ts";
 import type { StreamEntry, Unexpected } from "../repository/snapshot.ts";
 import { openStore } from "../repository/store/open-store.ts";
-import { verifyAndReport } from "../repository/verify-and-report.ts";
-import type { Damage } from "../repository/verify-repository.ts";
+import { type Damage, verifyAndReport } from "../repository/verify-repository.ts";
 import { restoreStreams } from "../restore/restore-streams.ts";
 import { statesOf } from "../source/choose-state.ts";
-import { repositorySources } from "../source/repository-source.ts";
+import { repositorySources, streamSource } from "../source/repository-source.ts";
 import { selectStreams } from "../source/select-streams.ts";
-import { streamSource } from "../source/stream-source.ts";
 
 /** The credentials for a repository: a password or secret age keys. An unencrypted repository needs neither. */
 export interface OpenOptions extends Unlock {

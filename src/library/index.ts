@@ -9,7 +9,7 @@
  * for await (const { subject, payload } of repository.readMessages("ORDERS")) console.log(subject, payload.length);
  */
 
-export type { ArchivedMessage } from "../archive/read/archived-message.ts";
+export type { ArchivedMessage } from "../archive/read/message-source.ts";
 export { type ErrorCode, isRelightError, RelightError } from "../errors.ts";
 export type { HeaderField } from "../formats/header-block.ts";
 export type { ConnectionFlags } from "../jetstream/connection/resolve-connection-settings.ts";

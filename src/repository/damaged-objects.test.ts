@@ -10,7 +10,7 @@ import { entriesOf } from "../source/choose-state.ts";
 import { exportStream } from "../source/export-stream.ts";
 import { RepositorySource } from "../source/repository-source.ts";
 import { newKeyPair } from "./keys.ts";
-import { isDamage } from "./read-snapshots.ts";
+import { isDamage } from "./latest-entries.ts";
 import { writeReport } from "./reports.ts";
 import { Repository } from "./repository.ts";
 import { DiskStore } from "./store/disk-store.ts";

@@ -1,6 +1,5 @@
 import type { Catalogue } from "./catalogue.ts";
-import { keyOf } from "./latest-entries.ts";
-import { isDamage } from "./read-snapshots.ts";
+import { isDamage, keyOf } from "./latest-entries.ts";
 import { listReports, readReport, writeReport } from "./reports.ts";
 import type { StreamEntry } from "./snapshot.ts";
 

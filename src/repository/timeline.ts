@@ -1,9 +1,9 @@
 import { randomBytes } from "node:crypto";
 import { isRelightError } from "../errors.ts";
 import type { Move, SnapshotName, SnapshotOrder } from "./catalogue.ts";
+import { isDamage } from "./latest-entries.ts";
 import { placeByContent } from "./misdated-snapshots.ts";
 import { byPlace, type PiecePlace } from "./pack-writer.ts";
-import { isDamage } from "./read-snapshots.ts";
 import { decodeSnapshot, type Snapshot, timeOf } from "./snapshot.ts";
 import type { Store } from "./store/store.ts";
 import { decodeRecord } from "./stream-record.ts";

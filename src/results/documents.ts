@@ -1,4 +1,4 @@
-import type { AgentEvent } from "../agent/agent-event.ts";
+import type { AgentEvent } from "../agent/job-context.ts";
 import type { StreamBackupEvent } from "../backup/stream/backup-events.ts";
 import type { RecoveryOutcome } from "../cluster/apply/recovery-request.ts";
 import type { ChangeOutcome } from "../cluster/change/change-outcome.ts";

@@ -1,6 +1,6 @@
-import type { ArchivedMessage } from "../archive/read/archived-message.ts";
 import type { BucketObject } from "../archive/read/bucket-content.ts";
 import type { BucketKey } from "../archive/read/key-list.ts";
+import type { ArchivedMessage } from "../archive/read/message-source.ts";
 import { isoTime } from "../formats/directory/archive-facts.ts";
 import type { FoundMessage } from "../maintenance/inspect/find-everywhere.ts";
 

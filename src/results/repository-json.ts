@@ -5,8 +5,7 @@ import type { CopiedSnapshot } from "../maintenance/copy/copy-snapshots.ts";
 import type { RepositoryStats } from "../maintenance/inspect/repository-stats.ts";
 import type { ReleasePlan } from "../maintenance/release/release-stream.ts";
 import type { LiveStream } from "../maintenance/verify/compare-live.ts";
-import type { StreamEntry } from "../repository/snapshot.ts";
-import type { UnreleasedLoss } from "../repository/unreleased-losses.ts";
+import type { StreamEntry, UnreleasedLoss } from "../repository/snapshot.ts";
 import { type ErrorJson, errorJson, type FailedJson } from "./error-json.ts";
 
 export type RunResultJson = Pick<PlannedStream, "account" | "stream"> &

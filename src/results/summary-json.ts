@@ -88,7 +88,7 @@ interface Summaries {
     readonly directory: string;
     readonly streams: readonly string[];
     readonly lost: LostJson;
-    readonly warnings: readonly StreamWarning[];
+    readonly warnings: WarningsJson;
   };
   "key add": DryRun & { readonly id: string | null };
   "key remove": DryRun & { readonly id: string };
@@ -107,7 +107,7 @@ interface Summaries {
       readonly added: number;
       readonly removed: number;
     })[];
-    readonly warnings: readonly StreamWarning[];
+    readonly warnings: WarningsJson;
   };
   stats: StatsJson;
   import: DryRun & { readonly directories: readonly ImportedSetJson[] };
@@ -159,11 +159,9 @@ export type LostJson = readonly (Pick<LostMessages, "stream" | "first" | "last" 
   readonly text: string;
 })[];
 
-/** A way in which what was read may differ from the stream at that time. */
-export interface StreamWarning {
-  readonly stream: string;
-  readonly text: string;
-}
+/** How what was read may differ from the stream at that time. */
+export type WarningsJson = readonly { readonly stream: string; readonly text: string }[];
+export type StreamWarning = WarningsJson[number];
 
 interface SummaryHead<Command> {
   readonly type: "summary";

@@ -1,8 +1,7 @@
 import { join } from "node:path";
 import { ArchiveFileWriter } from "../archive/archive-file-writer.ts";
-import { archivedMessages } from "../archive/read/archived-message.ts";
 import { brokenObjectWarnings, objectListFor } from "../archive/read/bucket-content.ts";
-import type { ReadOptions } from "../archive/read/message-source.ts";
+import { archivedMessages, type ReadOptions } from "../archive/read/message-source.ts";
 import type { EntryBatch } from "../formats/archive/archive-sink.ts";
 import { archiveName, backupJsonName, formatBackupJson } from "../formats/directory/backup-json.ts";
 import { describeHead, StreamEditor, stateOf } from "../formats/edit/stream-editor.ts";

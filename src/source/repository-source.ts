@@ -1,5 +1,5 @@
 import { archivedConsumers, rolledBackNotes } from "../archive/captured-state.ts";
-import type { ReadOptions } from "../archive/read/message-source.ts";
+import type { MessageSource, ReadOptions } from "../archive/read/message-source.ts";
 import { RelightError } from "../errors.ts";
 import type { ArchivedConsumer } from "../formats/archive/archive-report.ts";
 import type { EntryBatch } from "../formats/archive/archive-sink.ts";
@@ -8,14 +8,13 @@ import type { StreamEnd } from "../formats/edit/stream-editor.ts";
 import { decodeConsumerState } from "../formats/filestore/consumer-state.ts";
 import { parseRfc3339 } from "../formats/rfc3339.ts";
 import type { SequenceRanges } from "../formats/sequence-ranges.ts";
-import { keyOf } from "../repository/latest-entries.ts";
-import { isDamage } from "../repository/read-snapshots.ts";
+import { isDamage, keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
 import { slicesOf } from "../repository/segment-outline.ts";
 import type { BackupDescription, BackupSource, ConsumerOutcome } from "./backup-source.ts";
 import type { StreamState } from "./choose-state.ts";
 import { consumersOfMoment } from "./consumers-of-moment.ts";
-import { restoreWarnings } from "./moment-warnings.ts";
+import { momentWarnings, restoreWarnings } from "./moment-warnings.ts";
 import { type LostMessages, StreamReader } from "./stream-reader.ts";
 
 /** If set, damaged messages are left out, and reported here once. */
@@ -150,3 +149,22 @@ const rolledBack = ({ record }: StreamReader): readonly ConsumerOutcome[] =>
   record.consumers
     .filter(({ exactState }) => exactState === undefined)
     .flatMap((one) => rolledBackNotes([one]).map((text) => ({ name: one.name, outcome: "behind" as const, text })));
+
+export interface StreamSource extends MessageSource {
+  /** How the messages may differ from those that the stream had at that moment. */
+  readonly warnings: readonly string[];
+}
+
+/** Presents a stream at one moment to code that also reads archives. Throws the repository's read errors. */
+export async function streamSource(repository: Repository, state: StreamState): Promise<StreamSource> {
+  const reader = await StreamReader.open(repository, state);
+  return { ...sourceOf(reader), warnings: momentWarnings(state, reader) };
+}
+
+/** The messages of a reader, or only those with some sequences. */
+export const sourceOf = (reader: StreamReader, only?: SequenceRanges): MessageSource => ({
+  name: keyOf(reader.record),
+  config: reader.record.config,
+  isPart: only !== undefined,
+  read: (take, options) => reader.read(take, { ...options, only }),
+});

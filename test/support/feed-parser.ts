@@ -1,6 +1,5 @@
 import { Kernels } from "../../src/formats/kernels/kernels.ts";
-import type { Parsing } from "../../src/formats/parsing.ts";
-import { Window } from "../../src/formats/window.ts";
+import { type Parsing, Window } from "../../src/formats/window.ts";
 
 /**
  * Feeds bytes to an incremental parser in pieces of `piece` bytes. Returns its result, or throws its error. Throws a

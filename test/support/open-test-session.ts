@@ -1,5 +1,5 @@
+import { openSettingsSession } from "../../src/jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../../src/jetstream/connection/resolve-connection-settings.ts";
-import { openSettingsSession } from "../../src/jetstream/connection/settings-session.ts";
 import type { Session } from "../../src/jetstream/session.ts";
 
 /** Opens a session like the command line, but only with a server's address: no environment and no contexts. */

@@ -7,8 +7,7 @@ import type { AccessSettings } from "../../src/web/server/access/access-settings
 import { userLine } from "../../src/web/server/access/passwords.ts";
 import type { JobDocument, SessionDocument } from "../../src/web/server/api.ts";
 import type { Servers } from "../../src/web/server/changes/servers.ts";
-import { type ServedPage, servePage } from "../../src/web/server/serve-page.ts";
-import { WebPage } from "../../src/web/server/web-page.ts";
+import { type ServedPage, servePage, WebPage } from "../../src/web/server/web-page.ts";
 import { eventually } from "./eventually.ts";
 import { openTestSession } from "./open-test-session.ts";
 import type { RepositoryStory } from "./repository-story.ts";

@@ -1,6 +1,5 @@
-import { type Parsing, skip } from "../../src/formats/parsing.ts";
 import { endTarEntry, nextTarEntry } from "../../src/formats/tar/tar-reader.ts";
-import type { Window } from "../../src/formats/window.ts";
+import { type Parsing, skip, type Window } from "../../src/formats/window.ts";
 import { feedParser } from "./feed-parser.ts";
 
 /** The offsets of a file in a tar: its headers, its content, and its end with padding. */

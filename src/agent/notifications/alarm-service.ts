@@ -1,7 +1,7 @@
 import type { AlarmChanges, AlarmNews, UnsentAlarms } from "../../maintenance/overview/alarm.ts";
 import { visibleJson } from "../../visible-text.ts";
-import type { Report } from "../agent-event.ts";
 import type { AgentSettings } from "../configuration/settings.ts";
+import type { Report } from "../job-context.ts";
 import { alertmanagerAlerts, plainMessage, slackMessage } from "./messages.ts";
 import { request } from "./request.ts";
 

@@ -5,11 +5,14 @@
 import { createHash } from "node:crypto";
 import { closeSync, openSync, readSync } from "node:fs";
 import { ArchiveInspector, type InspectOptions } from "../../formats/archive/archive-inspector.ts";
+import { skipMessages } from "../../formats/archive/archive-outline.ts";
+import { idleV1, idleV2 } from "../../formats/archive/archive-sink.ts";
+import { ArchiveWalk } from "../../formats/archive/archive-walk.ts";
+import type { Kernels } from "../../formats/kernels/kernels.ts";
 import { fileSystemError } from "../../system/files/file-system-error.ts";
 import { serveOrders } from "../../system/workers/worker-task.ts";
 import { taskKernels } from "../kept-kernels.ts";
 import { type CheckAnswer, type CheckShared, Count, consumerColumns, Flag, packReport } from "./check-protocol.ts";
-import { HoppingWalk } from "./hopping-walk.ts";
 
 export interface CheckOrder {
   readonly path: string;
@@ -71,3 +74,43 @@ serveOrders((order: CheckOrder) => {
     throw fileSystemError(`cannot read ${order.path}`, error);
   }
 }, consumerColumns);
+
+/**
+ * Finds the end of a v1 archive while its file is being hashed. It only reads the headers and skips the messages, which
+ * costs almost nothing.
+ */
+class HoppingWalk {
+  readonly #file: number;
+  readonly #walk: ArchiveWalk;
+  /** Buffer for one chunk, reused to spare the garbage collector. */
+  #chunk = new Uint8Array(1024 * 1024);
+  #at = 0;
+  #lost = false;
+
+  /** `file`: open for reading. */
+  constructor(file: number, kernels: Kernels) {
+    this.#file = file;
+    this.#walk = new ArchiveWalk({ v1: () => idleV1, v2: () => idleV2 }, kernels, { readRecords: false });
+  }
+
+  /**
+   * Continues up to `until`. Returns the position before the end; undefined once the archive has ended or is damaged.
+   */
+  advance(until: number): number | undefined {
+    if (this.#lost) return undefined;
+    const read = (at: number, length: number): Uint8Array => {
+      if (length > this.#chunk.length) this.#chunk = new Uint8Array(length);
+      const bytes = this.#chunk.subarray(0, length);
+      if (readSync(this.#file, bytes, 0, length, at) !== length) throw new Error("the file became shorter");
+      return bytes;
+    };
+    try {
+      this.#at = skipMessages({ size: until, read }, this.#walk, this.#at, until);
+    } catch {
+      // Ignore the damage: the hash will differ too.
+      this.#lost = true;
+    }
+    this.#lost ||= this.#walk.complete;
+    return this.#lost ? undefined : this.#at;
+  }
+}

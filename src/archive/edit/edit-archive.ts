@@ -16,11 +16,10 @@ import { fileSystemError, StagedDirectory, writeDurably } from "../../system/fil
 import { formatOf } from "../format-of.ts";
 import { knownMessages } from "../limited-report.ts";
 import { openArchive } from "../open-archive.ts";
-import { noConfiguration, proveArchive } from "../prove-archive.ts";
+import { noConfiguration, proveArchive, sameAsProven } from "../prove-archive.ts";
 import { readBatches } from "../read/read-messages.ts";
 import { withWholeBatches } from "../read/whole-batches.ts";
 import type { StoredStream } from "../read-backup.ts";
-import { sameAsProven } from "../same-as-proven.ts";
 import { unarchivedConsumers } from "../unarchived-consumers.ts";
 import { editAndCheck, trustingIndex } from "./edit-and-check.ts";
 import { editInWorker } from "./edit-in-worker.ts";

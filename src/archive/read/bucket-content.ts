@@ -1,11 +1,7 @@
 import { createHash, type Hash } from "node:crypto";
-import type { StreamConfig } from "../../jetstream/api-types.ts";
-import type { ArchivedMessage } from "./archived-message.ts";
+import type { ArchivedMessage, BucketConfig } from "./message-source.ts";
 
 export type BucketKind = "key-value" | "objects";
-
-/** The settings that identify a bucket. */
-export type BucketConfig = Pick<StreamConfig, "name" | "subjects" | "mirror">;
 
 /**
  * The kind of a bucket, from the name and subjects of its stream, or from the name of the bucket that it mirrors.

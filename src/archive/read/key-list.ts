@@ -2,7 +2,7 @@ import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { headerFields, headerValues } from "../../formats/header-block.ts";
 import { firstNumbers } from "../../formats/subjects/first-numbers.ts";
 import { SubjectTable } from "../../formats/subjects/subject-table.ts";
-import type { BucketConfig } from "./bucket-content.ts";
+import type { BucketConfig } from "./message-source.ts";
 
 export interface BucketKey {
   readonly key: string;

@@ -1,8 +1,19 @@
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import type { MessageSelection } from "../../formats/edit/message-filter.ts";
+import { type HeaderField, headerFields } from "../../formats/header-block.ts";
 import type { Kernels } from "../../formats/kernels/kernels.ts";
-import { type ArchivedMessage, archivedMessages } from "./archived-message.ts";
-import type { BucketConfig } from "./bucket-content.ts";
+import { type Message, messagesOf } from "../../formats/message-batches.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+
+/** One message, copied from a batch, with parsed headers. */
+export interface ArchivedMessage extends Omit<Message, "headers"> {
+  readonly headers: readonly HeaderField[];
+}
+
+/** Copies the messages of a batch. */
+export function* archivedMessages(batch: EntryBatch): Generator<ArchivedMessage> {
+  for (const message of messagesOf(batch)) yield { ...message, headers: headerFields(message.headers) };
+}
 
 export interface ReadOptions {
   readonly select?: MessageSelection | undefined;
@@ -38,3 +49,6 @@ export async function* copiedMessages(
     found = [];
   }
 }
+
+/** The settings that identify a bucket. */
+export type BucketConfig = Pick<StreamConfig, "name" | "subjects" | "mirror">;

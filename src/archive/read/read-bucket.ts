@@ -1,6 +1,6 @@
-import { type BucketConfig, type BucketObject, ObjectList } from "./bucket-content.ts";
+import { type BucketObject, ObjectList } from "./bucket-content.ts";
 import { KeyList } from "./key-list.ts";
-import { copiedMessages, type MessageSource, type ReadOptions } from "./message-source.ts";
+import { type BucketConfig, copiedMessages, type MessageSource, type ReadOptions } from "./message-source.ts";
 
 /** Reads the keys of a KV bucket. Throws what reading its messages throws. */
 export async function readKeys(

@@ -1,8 +1,6 @@
-import type { ArchiveReport } from "../../formats/archive/archive-report.ts";
+import { type ArchiveReport, refuseIncomplete } from "../../formats/archive/archive-report.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
-import { LiveReader } from "../../formats/archive/live-reader.ts";
-import { refuseHidden } from "../../formats/archive/refuse-hidden.ts";
-import { refuseIncomplete } from "../../formats/archive/refuse-incomplete.ts";
+import { LiveReader, refuseHidden } from "../../formats/archive/live-reader.ts";
 import { MessageFilter } from "../../formats/edit/message-filter.ts";
 import type { StreamEnd } from "../../formats/edit/stream-editor.ts";
 import { Kernels } from "../../formats/kernels/kernels.ts";
@@ -10,11 +8,9 @@ import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { readAhead } from "../../system/files/read-in-turns.ts";
 import { formatOf } from "../format-of.ts";
 import { outlineOf } from "../outline-of.ts";
-import { namingFile } from "../prove-archive.ts";
+import { namingFile, sameAsProven } from "../prove-archive.ts";
 import type { StoredStream } from "../read-backup.ts";
-import { sameAsProven } from "../same-as-proven.ts";
-import type { ArchivedMessage } from "./archived-message.ts";
-import { copiedMessages, type ReadOptions } from "./message-source.ts";
+import { type ArchivedMessage, copiedMessages, type ReadOptions } from "./message-source.ts";
 import { checkArchive } from "./scan-archive.ts";
 
 /** Compressed bytes to decode at once. The result is at most a few blocks of a few MiB. */

@@ -2,9 +2,8 @@ import { RelightError } from "../../errors.ts";
 import { isoTime } from "../../formats/directory/archive-facts.ts";
 import type { MessageSelection } from "../../formats/edit/message-filter.ts";
 import { isKeyMarker } from "../../formats/header-block.ts";
-import type { ArchivedMessage } from "./archived-message.ts";
-import { type BucketConfig, bucketKind, ObjectList, objectDescription } from "./bucket-content.ts";
-import { copiedMessages, type MessageSource } from "./message-source.ts";
+import { bucketKind, ObjectList, objectDescription } from "./bucket-content.ts";
+import { type ArchivedMessage, type BucketConfig, copiedMessages, type MessageSource } from "./message-source.ts";
 
 /** What a person asks for: a sequence, or the name of a key or an object. */
 export type WantedValue = { readonly sequence: number } | { readonly name: string };

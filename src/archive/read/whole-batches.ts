@@ -1,7 +1,6 @@
 import type { MessageSelection } from "../../formats/edit/message-filter.ts";
 import { batchPlaceOf } from "../../formats/header-block.ts";
-import type { ArchivedMessage } from "./archived-message.ts";
-import { copiedMessages, type MessageSource } from "./message-source.ts";
+import { type ArchivedMessage, copiedMessages, type MessageSource } from "./message-source.ts";
 
 type Read = MessageSource["read"];
 

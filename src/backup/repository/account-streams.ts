@@ -2,8 +2,7 @@ import type { RelightError } from "../../errors.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
-import { type UnreleasedLoss, unreleasedLosses } from "../../repository/unreleased-losses.ts";
+import { type StreamEntry, type UnreleasedLoss, unreleasedLosses } from "../../repository/snapshot.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { noStreams } from "../account/no-streams.ts";
 

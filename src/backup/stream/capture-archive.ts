@@ -1,5 +1,6 @@
 import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { ArchiveFileWriter } from "../../archive/archive-file-writer.ts";
 import {
   type CapturedContent,
   capturedConsumers,
@@ -10,14 +11,16 @@ import {
 } from "../../archive/captured-state.ts";
 import { ArchiveCheck, type RunningCheck } from "../../archive/check/archive-check.ts";
 import { RelightError } from "../../errors.ts";
+import { EntryBatcher } from "../../formats/archive/entry-batcher.ts";
+import type { Description } from "../../formats/natsarc/encode-natsarc.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
+import type { CaptureSink } from "../../jetstream/capture/capture-sink.ts";
 import { type Captured, captureStream } from "../../jetstream/capture/capture-stream.ts";
 import type { CaptureMethod } from "../../jetstream/capture/choose-method.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { hasSnapshots } from "../../jetstream/version-rules.ts";
 import { SpoolFile } from "../../system/files/spool-file.ts";
 import { fileSystemError } from "../../system/files/staged-directory.ts";
-import { CaptureWriter } from "./capture-writer.ts";
 import type { ReceivedArchive, ReceiveOptions } from "./receive-archive.ts";
 
 export interface CaptureArchiveOptions extends ReceiveOptions {
@@ -146,4 +149,51 @@ function captureNotes(input: {
 
 function captureChecks({ methods }: Captured): string[] {
   return methods.includes("consumer") ? ["deliveries numbered without a gap"] : [];
+}
+
+/** Writes captured messages as a v2 archive into a file. */
+class CaptureWriter implements CaptureSink {
+  readonly #archive: ArchiveFileWriter;
+  readonly #batcher: EntryBatcher;
+
+  /** Number of messages, and their first and last sequence. */
+  messages = 0;
+  first = 0;
+  last = 0;
+  firstTime: bigint | undefined;
+  lastTime: bigint | undefined;
+  /** Size of the messages as a memory store counts it. Source: nats-server server/memstore.go (`memStoreMsgSize`). */
+  storedBytes = 0;
+  /** Bytes of subjects, headers and payloads. */
+  contentBytes = 0;
+
+  /** `descriptions`: placeholders with the maximum length, which {@link finish} replaces. */
+  constructor(file: SpoolFile, descriptions: readonly Description[]) {
+    this.#archive = new ArchiveFileWriter(file, descriptions);
+    this.#batcher = new EntryBatcher(this.#archive.kernels, (batch) => this.#archive.messages(batch));
+  }
+
+  take(sequence: number, time: bigint, subject: Uint8Array, headers: Uint8Array, payload: Uint8Array): void {
+    this.#batcher.take(sequence, time, subject, headers, payload);
+    if (this.messages === 0) {
+      this.first = sequence;
+      this.firstTime = time;
+    }
+    const size = subject.length + headers.length + payload.length;
+    this.messages++;
+    this.last = sequence;
+    this.lastTime = time;
+    this.storedBytes += size + 16;
+    this.contentBytes += size;
+  }
+
+  room(): Promise<void> {
+    return this.#archive.room();
+  }
+
+  /** Writes the end of the archive, and replaces the placeholders at its beginning. */
+  async finish(descriptions: readonly Description[]): Promise<void> {
+    this.#batcher.flush();
+    await this.#archive.finish(descriptions);
+  }
 }

@@ -8,9 +8,8 @@ import { countText, formatBytes } from "../../text.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { parsePositive, parseSize } from "../options/values.ts";
 import { backupReporter } from "../output/backup-report.ts";
-import { printMessage, printText } from "../output/print-text.ts";
-import { printJson, printSummary, showProgress } from "../run-command.ts";
-import { runWithSession } from "../run-with-session.ts";
+import { printJson, printMessage, printSummary, printText } from "../output/print-text.ts";
+import { runWithSession, showProgress } from "../run-command.ts";
 import { tool } from "../version.ts";
 import { type BackupFlags, prepareCheck } from "./stream-backup.ts";
 

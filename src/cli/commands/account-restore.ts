@@ -10,11 +10,10 @@ import { keepHeapSmall } from "../keep-heap-small.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags, restoreOptionsOf } from "../options/restore-options.ts";
-import { printMessage, printText, reportError } from "../output/print-text.ts";
+import { printJson, printMessage, printSummary, printText, reportError } from "../output/print-text.ts";
 import type { ProgressLine } from "../output/progress-line.ts";
 import { reportConfiguration, restoreReporter } from "../output/restore-report.ts";
-import { printJson, printSummary, showProgress } from "../run-command.ts";
-import { runWithSession, type SessionContext } from "../run-with-session.ts";
+import { runWithSession, type SessionContext, showProgress } from "../run-command.ts";
 import { tool } from "../version.ts";
 
 interface Flags extends RestoreFlags {

@@ -1,13 +1,13 @@
 import type { Command } from "commander";
-import type { AgentEvent } from "../../agent/agent-event.ts";
 import type { AgentHost } from "../../agent/agent-host.ts";
+import type { AgentEvent } from "../../agent/job-context.ts";
 import { ExitCode } from "../../errors.ts";
 import { errorJson } from "../../results/error-json.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { openRepository } from "../options/repository-options.ts";
-import { printText } from "../output/print-text.ts";
-import { printJson, printSummary, runCommand } from "../run-command.ts";
+import { printJson, printSummary, printText } from "../output/print-text.ts";
+import { runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
 
 interface AgentFlags {

@@ -15,8 +15,7 @@ import {
   subjectRule,
 } from "../options/edit-options.ts";
 import { parsePositive } from "../options/values.ts";
-import { printConverted, printConvertedSummary } from "../output/converted-streams.ts";
-import { printEdit, readingProgress } from "../output/edit-report.ts";
+import { printConverted, printConvertedSummary, printEdit, readingProgress } from "../output/edit-report.ts";
 import { printMessage } from "../output/print-text.ts";
 import type { ProgressLine } from "../output/progress-line.ts";
 import { salvageNotes } from "../output/salvage-lines.ts";

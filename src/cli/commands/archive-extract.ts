@@ -8,10 +8,10 @@ import { salvageJson } from "../../results/salvage-json.ts";
 import { openOneBackup } from "../open-one-backup.ts";
 import { salvageHelp } from "../options/edit-options.ts";
 import { printExtracted, printExtractedSummary, renderExtracted } from "../output/extracted-streams.ts";
-import { printMessage, printText } from "../output/print-text.ts";
+import { printMessage, printSummary, printText } from "../output/print-text.ts";
 import type { ProgressLine } from "../output/progress-line.ts";
 import { salvageNotes } from "../output/salvage-lines.ts";
-import { type DryRunFlags, type ProgressFlags, printSummary, runCommand, showProgress } from "../run-command.ts";
+import { type DryRunFlags, type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
 
 interface Flags extends ProgressFlags, DryRunFlags {
   readonly account?: string;

@@ -7,9 +7,8 @@ import { visibleText } from "../../visible-text.ts";
 import { readOneBackup } from "../open-one-backup.ts";
 import { renderOverview } from "../output/archive-overview.ts";
 import { readingProgress } from "../output/edit-report.ts";
-import { printMessage, printText } from "../output/print-text.ts";
-import { writeEach } from "../output/write-stdout.ts";
-import { printJson, runCommand, showProgress } from "../run-command.ts";
+import { printJson, printMessage, printText, writeEach } from "../output/print-text.ts";
+import { runCommand, showProgress } from "../run-command.ts";
 
 export function registerArchiveInfo(parent: Command): void {
   const command = parent

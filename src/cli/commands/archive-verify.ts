@@ -6,10 +6,10 @@ import { archiveVerdictJson } from "../../results/archive-json.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { countText } from "../../text.ts";
 import { readingProgress } from "../output/edit-report.ts";
-import { printMessage, printText } from "../output/print-text.ts";
+import { printJson, printMessage, printSummary, printText } from "../output/print-text.ts";
 import type { ProgressLine } from "../output/progress-line.ts";
 import { salvageLines } from "../output/salvage-lines.ts";
-import { type ProgressFlags, printJson, printSummary, runCommand, showProgress } from "../run-command.ts";
+import { type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
 
 export function registerArchiveVerify(parent: Command): void {
   const command = parent

@@ -2,14 +2,16 @@ import type { Command } from "commander";
 import type { RecoveryOutcome } from "../../cluster/apply/recovery-request.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
-import { addClusterOptions } from "../options/account-options.ts";
-import { openBackupSources } from "../options/backup-sources.ts";
-import { addLedgerOptions } from "../options/connection-options.ts";
-import { addRecoveryOptions, operatorWords, type RecoveryFlags } from "../options/recovery-options.ts";
+import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
+import {
+  addRecoveryOptions,
+  openBackupSources,
+  operatorWords,
+  type RecoveryFlags,
+} from "../options/recovery-options.ts";
 import { durationOption } from "../options/values.ts";
-import { printMessage, printText } from "../output/print-text.ts";
-import { useColor } from "../output/terminal-text.ts";
-import { connectCluster, printJson, runCommand } from "../run-command.ts";
+import { printJson, printMessage, printText, useColor } from "../output/print-text.ts";
+import { connectCluster, runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
 import { showClusterPlan } from "./cluster-plan.ts";
 

@@ -2,12 +2,10 @@ import type { Command } from "commander";
 import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import { ExitCode } from "../../errors.ts";
 import { groupDigits } from "../../text.ts";
-import { addClusterOptions } from "../options/account-options.ts";
-import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/backup-sources.ts";
-import { addLedgerOptions } from "../options/connection-options.ts";
-import { printMessage, printNotice, printText } from "../output/print-text.ts";
-import { useColor } from "../output/terminal-text.ts";
-import { connectCluster, printJson, runCommand } from "../run-command.ts";
+import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
+import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/recovery-options.ts";
+import { printJson, printMessage, printNotice, printText, useColor } from "../output/print-text.ts";
+import { connectCluster, runCommand } from "../run-command.ts";
 import { reportReading } from "./cluster-plan.ts";
 
 interface DoctorFlags extends BackupSourceFlags {

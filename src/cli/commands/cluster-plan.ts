@@ -1,13 +1,15 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
 import { countText, formatBytes } from "../../text.ts";
-import { addClusterOptions } from "../options/account-options.ts";
-import { openBackupSources } from "../options/backup-sources.ts";
-import { addLedgerOptions } from "../options/connection-options.ts";
-import { addRecoveryOptions, operatorWords, type RecoveryFlags } from "../options/recovery-options.ts";
-import { printMessage, printNotice, printText } from "../output/print-text.ts";
-import { useColor } from "../output/terminal-text.ts";
-import { connectCluster, printJson, runCommand } from "../run-command.ts";
+import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
+import {
+  addRecoveryOptions,
+  openBackupSources,
+  operatorWords,
+  type RecoveryFlags,
+} from "../options/recovery-options.ts";
+import { printJson, printMessage, printNotice, printText, useColor } from "../output/print-text.ts";
+import { connectCluster, runCommand } from "../run-command.ts";
 
 export function registerClusterPlan(parent: Command): void {
   const command = parent
@@ -38,7 +40,7 @@ export function registerClusterPlan(parent: Command): void {
 export async function showClusterPlan(command: Command, flags: RecoveryFlags): Promise<void> {
   await runCommand(command, {}, async ({ signal }) => {
     const { planRecovery } = await import("../../cluster/apply/plan-recovery.ts");
-    const { tellNewLedger } = await import("../../cluster/status/cluster-memory.ts");
+    const { tellNewLedger } = await import("../../cluster/status/probe-request.ts");
     const { plan, clusterState, ledger, file } = await planRecovery({
       connect: () => connectCluster(command, signal),
       ledger: flags.ledger,

@@ -2,12 +2,10 @@ import type { Command } from "commander";
 import type { VerifiedCluster } from "../../cluster/verify/verify-cluster.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
 import { verifiedClusterJson } from "../../results/verified-cluster-json.ts";
-import { addClusterOptions } from "../options/account-options.ts";
-import { streamNames } from "../options/names.ts";
-import { parsePositive, parseSize } from "../options/values.ts";
-import { printMessage, printNotice, printText } from "../output/print-text.ts";
-import { useColor } from "../output/terminal-text.ts";
-import { connectCluster, type ProgressFlags, printJson, runCommand, showProgress } from "../run-command.ts";
+import { addClusterOptions } from "../options/connection-options.ts";
+import { parsePositive, parseSize, streamNames } from "../options/values.ts";
+import { printJson, printMessage, printNotice, printText, useColor } from "../output/print-text.ts";
+import { connectCluster, type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
 
 interface VerifyFlags extends ProgressFlags {
   readonly deep?: boolean;

@@ -3,12 +3,11 @@ import type { ClusterSession } from "../../cluster/apply/cluster-session.ts";
 import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import type { WatchEvent } from "../../cluster/watch/watch-request.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
-import { addClusterOptions } from "../options/account-options.ts";
-import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/backup-sources.ts";
-import { addLedgerOptions } from "../options/connection-options.ts";
+import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
+import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/recovery-options.ts";
 import { durationOption } from "../options/values.ts";
-import { printNotice, printText } from "../output/print-text.ts";
-import { connectCluster, type ProgressFlags, printJson, printSummary, runCommand } from "../run-command.ts";
+import { printJson, printNotice, printSummary, printText } from "../output/print-text.ts";
+import { connectCluster, type ProgressFlags, runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
 
 interface WatchFlags extends BackupSourceFlags, ProgressFlags {
@@ -66,7 +65,7 @@ async function watch(command: Command, flags: WatchFlags): Promise<void> {
   await runCommand(command, settings, async ({ signal }) => {
     const { watchCluster } = await import("../../cluster/watch/watch-cluster.ts");
     const { checkLedger, openLedger } = await import("../../cluster/ledger/open-ledger.ts");
-    const { tellNewLedger } = await import("../../cluster/status/cluster-memory.ts");
+    const { tellNewLedger } = await import("../../cluster/status/probe-request.ts");
     await checkLedger(flags.ledger);
     const sources = await openBackupSources(flags);
     const open = (told?: readonly string[]): Promise<ClusterSession> => connectCluster(command, signal, told);

@@ -1,9 +1,8 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { ExitCode } from "../../errors.ts";
 import { drillReportJson } from "../../results/drill-json.ts";
-import { printText } from "../output/print-text.ts";
-import { useColor } from "../output/terminal-text.ts";
-import { printJson, runCommand } from "../run-command.ts";
+import { printJson, printText, useColor } from "../output/print-text.ts";
+import { runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
 
 interface Flags {

@@ -3,11 +3,11 @@ import { formatSeconds } from "../../duration.ts";
 import { ExitCode } from "../../errors.ts";
 import { drillHistoryJson, restoreDrillJson } from "../../results/drill-json.ts";
 import { countText, groupDigits } from "../../text.ts";
-import { snapshotName, streamInRepository } from "../options/names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { printText } from "../output/print-text.ts";
+import { snapshotName, streamInRepository } from "../options/values.ts";
+import { printJson, printText } from "../output/print-text.ts";
 import { renderTable } from "../output/table.ts";
-import { printJson, runCommand } from "../run-command.ts";
+import { runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
 
 interface Flags extends RepositoryFlags {

@@ -10,21 +10,12 @@ import { runResultJson, unreleasedLossJson } from "../../results/repository-json
 import { shellCommand } from "../../shell-command.ts";
 import { countText, formatBytes, groupDigits } from "../../text.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
-import { addAccountOptions } from "../options/account-options.ts";
-import { addConnectionOptions } from "../options/connection-options.ts";
-import { streamNames, streamToBackUp } from "../options/names.ts";
+import { addAccountOptions, addConnectionOptions } from "../options/connection-options.ts";
 import { addRepositoryOptions, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { durationOption } from "../options/values.ts";
-import { printMessage, printText } from "../output/print-text.ts";
+import { durationOption, streamNames, streamToBackUp } from "../options/values.ts";
+import { printJson, printMessage, printSummary, printText } from "../output/print-text.ts";
 import { printUnreleasedLosses } from "../output/stream-entries.ts";
-import {
-  type DryRunFlags,
-  type ProgressFlags,
-  printJson,
-  printSummary,
-  runCommand,
-  showProgress,
-} from "../run-command.ts";
+import { type DryRunFlags, type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
 import { tool } from "../version.ts";
 
 interface Flags extends RepositoryFlags, ProgressFlags, DryRunFlags {
@@ -73,7 +64,7 @@ export function registerRepositoryBackup(parent: Command): void {
     keepHeapSmall();
     await runCommand(command, {}, async ({ signal }) => {
       const load = () =>
-        Promise.all([import("../open-account-sessions.ts"), import("../../backup/repository/backup-to-repository.ts")]);
+        Promise.all([import("../open-session.ts"), import("../../backup/repository/backup-to-repository.ts")]);
       const repository = await openRepository(flags, { meanwhile: load });
       const [{ openAccountSessions }, { backupToRepository }] = await load();
       const { json = false } = flags;

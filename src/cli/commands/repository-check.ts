@@ -2,8 +2,7 @@ import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
 import type { SetupCheck } from "../../maintenance/check/check-setup.ts";
 import { errorJson } from "../../results/error-json.ts";
-import { addAccountOptions } from "../options/account-options.ts";
-import { addConnectionOptions } from "../options/connection-options.ts";
+import { addAccountOptions, addConnectionOptions } from "../options/connection-options.ts";
 import {
   addRepositoryOptions,
   examples,
@@ -11,8 +10,8 @@ import {
   type RepositoryFlags,
   repositoryAddress,
 } from "../options/repository-options.ts";
-import { printText } from "../output/print-text.ts";
-import { printSummary, runCommand } from "../run-command.ts";
+import { printSummary, printText } from "../output/print-text.ts";
+import { runCommand } from "../run-command.ts";
 
 interface Flags extends RepositoryFlags {
   readonly allowEmpty?: boolean;
@@ -39,7 +38,7 @@ export function registerRepositoryCheck(parent: Command): void {
     );
   addAccountOptions(addConnectionOptions(command)).action(async ({ json, allowEmpty, ...flags }: Flags) => {
     await runCommand(command, {}, async ({ signal }) => {
-      const { openAccountSessions } = await import("../open-account-sessions.ts");
+      const { openAccountSessions } = await import("../open-session.ts");
       const { checkSetup } = await import("../../maintenance/check/check-setup.ts");
       const checks: SetupCheck[] = [];
       const setup = {

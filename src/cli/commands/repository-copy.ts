@@ -3,18 +3,10 @@ import type { Repository } from "../../repository/repository.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { copiedSnapshotJson } from "../../results/repository-json.ts";
 import { countText, formatBytes } from "../../text.ts";
-import { snapshotName } from "../options/names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { collect } from "../options/values.ts";
-import { printText } from "../output/print-text.ts";
-import {
-  type DryRunFlags,
-  type ProgressFlags,
-  printJson,
-  printSummary,
-  runCommand,
-  showProgress,
-} from "../run-command.ts";
+import { collect, snapshotName } from "../options/values.ts";
+import { printJson, printSummary, printText } from "../output/print-text.ts";
+import { type DryRunFlags, type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
 import { tool } from "../version.ts";
 
 type Flags = RepositoryFlags & TargetFlags & ProgressFlags & DryRunFlags;

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { ArchivedMessage } from "../../archive/read/archived-message.ts";
+import type { ArchivedMessage } from "../../archive/read/message-source.ts";
 import { ExitCode } from "../../errors.ts";
 import type { EntryDifference } from "../../maintenance/inspect/compare-buckets.ts";
 import type { StreamDifference } from "../../maintenance/inspect/diff-streams.ts";
@@ -7,13 +7,12 @@ import { type BucketEntryJson, bucketEntryJson } from "../../results/message-jso
 import type { StreamWarning, Summary } from "../../results/summary-json.ts";
 import { countText } from "../../text.ts";
 import { visibleJson } from "../../visible-text.ts";
-import { snapshotName, streamInRepository } from "../options/names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { snapshotName, streamInRepository } from "../options/values.ts";
 import { entryLine, messageLine } from "../output/message-lines.ts";
-import { printText, printWarnings } from "../output/print-text.ts";
-import { writeEach } from "../output/write-stdout.ts";
+import { printSummary, printText, printWarnings, writeEach } from "../output/print-text.ts";
 import { printMessages } from "../print-messages.ts";
-import { printSummary, runCommand } from "../run-command.ts";
+import { runCommand } from "../run-command.ts";
 
 interface Flags extends RepositoryFlags {
   readonly messages?: boolean;
@@ -81,7 +80,7 @@ function differenceLines({ stream, change, added, removed, config, consumers }: 
 
 /** Lists the messages, keys or objects that differ. */
 async function printContent(difference: StreamDifference, flags: Flags, signal: AbortSignal): Promise<void> {
-  const { sourceOf } = await import("../../source/stream-source.ts");
+  const { sourceOf } = await import("../../source/repository-source.ts");
   const { bucketKind } = await import("../../archive/read/bucket-content.ts");
   const { stream, before, after, added, removed } = difference;
   const { config } = (after ?? before)?.record ?? {};

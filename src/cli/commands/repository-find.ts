@@ -7,13 +7,10 @@ import { shellCommand } from "../../shell-command.ts";
 import { countText } from "../../text.ts";
 import { visibleJson } from "../../visible-text.ts";
 import { addSelectOptions, refuseEmptyRange, selectionOf } from "../options/edit-options.ts";
-import { parseMoment, snapshotName, streamInRepository } from "../options/names.ts";
 import { addRepositoryOptions, examples, openRepository } from "../options/repository-options.ts";
-import { parsePositive } from "../options/values.ts";
+import { parseMoment, parsePositive, snapshotName, streamInRepository } from "../options/values.ts";
 import { messageDetails } from "../output/message-lines.ts";
-import { printMessage } from "../output/print-text.ts";
-import { terminalWidth } from "../output/terminal-text.ts";
-import { writeStdout } from "../output/write-stdout.ts";
+import { printMessage, terminalWidth, writeStdout } from "../output/print-text.ts";
 import { runCommand, showProgress } from "../run-command.ts";
 import { printStreams, type RepositoryMessageFlags } from "./repository-messages.ts";
 

@@ -5,10 +5,10 @@ import { releaseJson } from "../../results/repository-json.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { countText } from "../../text.ts";
 import { shownName } from "../../visible-text.ts";
-import { snapshotName } from "../options/names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { printText } from "../output/print-text.ts";
-import { type DryRunFlags, printSummary, runCommand } from "../run-command.ts";
+import { snapshotName } from "../options/values.ts";
+import { printSummary, printText } from "../output/print-text.ts";
+import { type DryRunFlags, runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
 
 type Flags = RepositoryFlags & DryRunFlags;

@@ -3,15 +3,8 @@ import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { importedSetJson } from "../../results/repository-json.ts";
 import { countText, formatBytes } from "../../text.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { printText } from "../output/print-text.ts";
-import {
-  type DryRunFlags,
-  type ProgressFlags,
-  printJson,
-  printSummary,
-  runCommand,
-  showProgress,
-} from "../run-command.ts";
+import { printJson, printSummary, printText } from "../output/print-text.ts";
+import { type DryRunFlags, type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
 import { tool } from "../version.ts";
 
 interface Flags extends RepositoryFlags, ProgressFlags, DryRunFlags {

@@ -11,9 +11,9 @@ import {
   storeOf,
 } from "../options/repository-options.ts";
 import { collect } from "../options/values.ts";
-import { printText } from "../output/print-text.ts";
+import { printSummary, printText } from "../output/print-text.ts";
 import { renderTable } from "../output/table.ts";
-import { type DryRunFlags, printSummary, runCommand } from "../run-command.ts";
+import { type DryRunFlags, runCommand } from "../run-command.ts";
 import { registerKeyRotate } from "./repository-key-rotate.ts";
 
 export function registerInit(parent: Command): void {

@@ -10,8 +10,8 @@ import {
   sameHolder,
 } from "../options/repository-options.ts";
 import { collect } from "../options/values.ts";
-import { printText } from "../output/print-text.ts";
-import { type DryRunFlags, printSummary, runCommand } from "../run-command.ts";
+import { printSummary, printText } from "../output/print-text.ts";
+import { type DryRunFlags, runCommand } from "../run-command.ts";
 
 interface Flags extends RepositoryFlags, DryRunFlags {
   readonly newPasswordFile?: string;

@@ -2,11 +2,10 @@ import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { ContextJson } from "../../results/message-json.ts";
-import type { StreamSource } from "../../source/stream-source.ts";
+import type { StreamSource } from "../../source/repository-source.ts";
 import { addSelectOptions, refuseEmptyRange, selectionOf } from "../options/edit-options.ts";
-import { parseMoment, snapshotName, streamInRepository } from "../options/names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { parsePositive } from "../options/values.ts";
+import { parseMoment, parsePositive, snapshotName, streamInRepository } from "../options/values.ts";
 import { messageLine } from "../output/message-lines.ts";
 import { printMessage, printWarnings, warningsOf } from "../output/print-text.ts";
 import { printEntries } from "../output/stream-entries.ts";
@@ -101,7 +100,7 @@ export function registerRepositoryCat(parent: Command): void {
   command.action(async (snapshot: string, stream: string, text: string, flags: RepositoryMessageFlags) => {
     await runCommand(command, { endsWithReader: true }, async ({ signal }) => {
       const { selectStreams } = await import("../../source/select-streams.ts");
-      const { streamSource } = await import("../../source/stream-source.ts");
+      const { streamSource } = await import("../../source/repository-source.ts");
       const repository = await openRepository(flags);
       for (const state of await selectStreams(repository, { snapshot, at: flags.at, streams: [stream] })) {
         const source = await streamSource(repository, state);
@@ -151,6 +150,6 @@ async function* sourcesOf(
   selection: { readonly snapshot: string; readonly at: Date | undefined; readonly streams: readonly string[] },
 ): AsyncGenerator<StreamSource> {
   const { findStreams } = await import("../../source/select-streams.ts");
-  const { streamSource } = await import("../../source/stream-source.ts");
+  const { streamSource } = await import("../../source/repository-source.ts");
   for (const state of await findStreams(repository, selection)) yield await streamSource(repository, state);
 }

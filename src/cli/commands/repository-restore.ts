@@ -12,14 +12,13 @@ import { countText, nameList } from "../../text.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { salvageHelp } from "../options/edit-options.ts";
-import { parseMoment, snapshotName, streamInRepository } from "../options/names.ts";
 import { addOneStreamOptions, type OneStreamFlags, oneStreamOptions } from "../options/one-stream-options.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags } from "../options/restore-options.ts";
-import { printMessage, printText, printWarnings, warningsOf } from "../output/print-text.ts";
-import { printSummary, runCommand, showProgress } from "../run-command.ts";
-import { runWithSession } from "../run-with-session.ts";
+import { parseMoment, snapshotName, streamInRepository } from "../options/values.ts";
+import { printMessage, printSummary, printText, printWarnings, warningsOf } from "../output/print-text.ts";
+import { runCommand, runWithSession, showProgress } from "../run-command.ts";
 
 interface Flags extends RestoreFlags, OneStreamFlags, RepositoryFlags {
   readonly at?: Date;

@@ -2,20 +2,17 @@ import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
 import { readDifferences } from "../../repository/differences.ts";
 import { findSnapshot } from "../../repository/find-snapshot.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
-import { readableSnapshots } from "../../repository/read-snapshots.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
-import { unreleasedLosses } from "../../repository/unreleased-losses.ts";
+import { keyOf, readableSnapshots } from "../../repository/latest-entries.ts";
+import { type StreamEntry, unreleasedLosses } from "../../repository/snapshot.ts";
 import { unreleasedLossJson } from "../../results/repository-json.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { countText, formatBytes, groupDigits } from "../../text.ts";
-import { parseMoment, snapshotName } from "../options/names.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { durationOption, parsePositive } from "../options/values.ts";
-import { printText } from "../output/print-text.ts";
+import { durationOption, parseMoment, parsePositive, snapshotName } from "../options/values.ts";
+import { printSummary, printText } from "../output/print-text.ts";
 import { printEntries, printUnreleasedLosses } from "../output/stream-entries.ts";
 import { renderTable } from "../output/table.ts";
-import { type DryRunFlags, type ProgressFlags, printSummary, runCommand, showProgress } from "../run-command.ts";
+import { type DryRunFlags, type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
 
 interface JsonFlags extends RepositoryFlags {
   readonly json?: boolean;

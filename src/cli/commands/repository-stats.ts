@@ -5,10 +5,10 @@ import { statsJson } from "../../results/repository-json.ts";
 import { countText, formatBytes, groupDigits } from "../../text.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { parsePositive } from "../options/values.ts";
-import { printText } from "../output/print-text.ts";
+import { printSummary, printText } from "../output/print-text.ts";
 import { renderSections } from "../output/stream-details.ts";
 import { renderTable } from "../output/table.ts";
-import { printSummary, runCommand } from "../run-command.ts";
+import { runCommand } from "../run-command.ts";
 
 interface Flags extends RepositoryFlags {
   readonly limit: number;

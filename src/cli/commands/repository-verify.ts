@@ -6,12 +6,11 @@ import type { VerifiedRepository } from "../../repository/verify-repository.ts";
 import { liveStreamJson } from "../../results/repository-json.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { countText, groupDigits, shortNameList } from "../../text.ts";
-import { addAccountOptions } from "../options/account-options.ts";
-import { addConnectionOptions } from "../options/connection-options.ts";
-import { streamNames } from "../options/names.ts";
+import { addAccountOptions, addConnectionOptions } from "../options/connection-options.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { printText } from "../output/print-text.ts";
-import { type ProgressFlags, printSummary, runCommand, showProgress } from "../run-command.ts";
+import { streamNames } from "../options/values.ts";
+import { printSummary, printText } from "../output/print-text.ts";
+import { type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
 
 interface Flags extends RepositoryFlags, ProgressFlags {
   readonly readData?: boolean;
@@ -49,7 +48,7 @@ export function registerRepositoryVerify(parent: Command): void {
     );
   addAccountOptions(addConnectionOptions(command)).action(async (flags: Flags) => {
     await runCommand(command, { validate: () => validate(flags) }, async ({ signal }) => {
-      const { verifyAndReport } = await import("../../repository/verify-and-report.ts");
+      const { verifyAndReport } = await import("../../repository/verify-repository.ts");
       const share = flags.readData ? 1 : (flags.subset ?? 0);
       const repository = await openRepository(flags);
       using progress = showProgress(flags);
@@ -100,7 +99,7 @@ async function compare(
   repository: Repository,
   { flags, share, signal }: { readonly flags: Flags; readonly share: number; readonly signal: AbortSignal },
 ): Promise<readonly LiveStream[]> {
-  const { openAccountSessions } = await import("../open-account-sessions.ts");
+  const { openAccountSessions } = await import("../open-session.ts");
   const { compareLive } = await import("../../maintenance/verify/compare-live.ts");
   await using accounts = await openAccountSessions(command, signal);
   using progress = showProgress(flags, { concurrent: true });

@@ -2,9 +2,9 @@ import type { NatsConnection } from "@nats-io/nats-core";
 import type { Command } from "commander";
 import type { ClusterSession } from "../../cluster/apply/cluster-session.ts";
 import { RelightError } from "../../errors.ts";
-import { addClusterOptions } from "../options/account-options.ts";
-import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/backup-sources.ts";
-import { streamNames } from "../options/names.ts";
+import { addClusterOptions } from "../options/connection-options.ts";
+import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/recovery-options.ts";
+import { streamNames } from "../options/values.ts";
 import { addChangeOutputOptions, type ChangeFlags, runChange } from "../run-change.ts";
 import { tool } from "../version.ts";
 

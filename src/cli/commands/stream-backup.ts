@@ -1,11 +1,9 @@
 import type { Command } from "commander";
 import { addConnectionOptions } from "../options/connection-options.ts";
-import { streamName } from "../options/names.ts";
-import { parseSize } from "../options/values.ts";
+import { parseSize, streamName } from "../options/values.ts";
 import { backupExitCode, backupReporter, renderBackup } from "../output/backup-report.ts";
-import { printText } from "../output/print-text.ts";
-import { type ProgressFlags, printSummary, showProgress } from "../run-command.ts";
-import { runWithSession } from "../run-with-session.ts";
+import { printSummary, printText } from "../output/print-text.ts";
+import { type ProgressFlags, runWithSession, showProgress } from "../run-command.ts";
 import { tool } from "../version.ts";
 
 export interface BackupFlags extends ProgressFlags {

@@ -4,8 +4,7 @@ import type { StreamChange } from "../../cluster/change/group-facts.ts";
 import { RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { shownName } from "../../visible-text.ts";
-import { addSystemOptions } from "../options/account-options.ts";
-import { addConnectionOptions } from "../options/connection-options.ts";
+import { addConnectionOptions, addSystemOptions } from "../options/connection-options.ts";
 import { addChangeOutputOptions, type ChangeFlags, runChange } from "../run-change.ts";
 import { tool } from "../version.ts";
 

@@ -2,14 +2,12 @@ import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
 import { formatBytes, groupDigits, shortNameList } from "../../text.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
-import { streamName } from "../options/names.ts";
+import { streamName } from "../options/values.ts";
 import type { Column } from "../output/fit-columns.ts";
-import { printMessage, printText } from "../output/print-text.ts";
+import { printJson, printMessage, printText, writeStdout } from "../output/print-text.ts";
 import { renderStreamInfo } from "../output/stream-details.ts";
 import { renderTable } from "../output/table.ts";
-import { writeStdout } from "../output/write-stdout.ts";
-import { printJson } from "../run-command.ts";
-import { runWithSession } from "../run-with-session.ts";
+import { runWithSession } from "../run-command.ts";
 
 const columns: readonly Column[] = [
   { title: "Name" },

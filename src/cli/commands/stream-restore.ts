@@ -6,8 +6,8 @@ import { addConnectionOptions } from "../options/connection-options.ts";
 import { addOneStreamOptions, type OneStreamFlags, oneStreamOptions } from "../options/one-stream-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags } from "../options/restore-options.ts";
-import { printSummary } from "../run-command.ts";
-import { runWithSession } from "../run-with-session.ts";
+import { printSummary } from "../output/print-text.ts";
+import { runWithSession } from "../run-command.ts";
 
 type Flags = RestoreFlags & OneStreamFlags;
 

@@ -2,9 +2,9 @@ import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
 import { askSecret } from "../ask-secret.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { printText } from "../output/print-text.ts";
+import { printSummary, printText } from "../output/print-text.ts";
 import { renderTable } from "../output/table.ts";
-import { printSummary, runCommand } from "../run-command.ts";
+import { runCommand } from "../run-command.ts";
 
 export function registerUser(parent: Command): void {
   const command = parent

@@ -4,11 +4,10 @@ import type { Session } from "../../jetstream/session.ts";
 import { readOnlyStore } from "../../repository/store/guarded-store.ts";
 import type { AccessFiles } from "../../web/server/access/access-settings.ts";
 import type { Servers } from "../../web/server/changes/servers.ts";
-import { accountFlags, addClusterOptions, systemFlags } from "../options/account-options.ts";
-import { connectionFlags } from "../options/connection-options.ts";
+import { accountFlags, addClusterOptions, connectionFlags, systemFlags } from "../options/connection-options.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { printText } from "../output/print-text.ts";
-import { connectCluster, printJson, printSummary, runCommand } from "../run-command.ts";
+import { printJson, printSummary, printText } from "../output/print-text.ts";
+import { connectCluster, runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
 import { registerChanges, registerUser } from "./web-people.ts";
 
@@ -39,7 +38,7 @@ export function registerWeb(parent: Command): void {
     await runCommand(command, { stopping: "stopping" }, async ({ signal }) => {
       const { RepositoryView } = await import("../../agent/repository-view.ts");
       const { WebPage } = await import("../../web/server/web-page.ts");
-      const { listenAddress, servePage } = await import("../../web/server/serve-page.ts");
+      const { listenAddress, servePage } = await import("../../web/server/web-page.ts");
       const { readAccess, refuseOpenDoor } = await import("../../web/server/access/access-settings.ts");
       const { connectionWords, optionWords } = await import("../../web/server/agent-servers.ts");
       const [listen, access] = [listenAddress(flags.listen), await readAccess(flags)];

@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { RestoreOptions } from "../../restore/plan/restore-plan.ts";
-import { streamName } from "./names.ts";
+import { streamName } from "./values.ts";
 
 /** The flags of a restore that are for one stream. */
 export interface OneStreamFlags {

@@ -1,9 +1,7 @@
 import type { ChangeOutcome } from "../../cluster/change/change-outcome.ts";
 import { ExitCode } from "../../errors.ts";
-import { printJson } from "../run-command.ts";
-import { printText } from "./print-text.ts";
+import { paint, printJson, printText, useColor } from "./print-text.ts";
 import { readableTimes } from "./step-names.ts";
-import { paint, useColor } from "./terminal-text.ts";
 
 const ends = {
   done: ["ok", "green", ExitCode.ok],

@@ -1,6 +1,6 @@
 import type { StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";
 import { countText } from "../../text.ts";
-import { paint } from "./terminal-text.ts";
+import { paint } from "./print-text.ts";
 
 /** Prints lines under headings. */
 export class Chapters {

@@ -2,8 +2,8 @@ import type { Examination } from "../../cluster/doctor/examine.ts";
 import type { Finding, Severity } from "../../cluster/doctor/finding.ts";
 import type { BlindSpot } from "../../cluster/state/blind-spots.ts";
 import { countText } from "../../text.ts";
+import { paint } from "./print-text.ts";
 import { readableTimes } from "./step-names.ts";
-import { paint } from "./terminal-text.ts";
 
 /** A finding shows this many lines of evidence; --json has all. */
 const shownLines = 12;

@@ -3,8 +3,8 @@ import type { BlindSpot } from "../../cluster/state/blind-spots.ts";
 import { formatSeconds } from "../../duration.ts";
 import { shortNameList } from "../../text.ts";
 import { notSeenLines } from "./cluster-findings.ts";
+import { paint } from "./print-text.ts";
 import { decisionLines, readableTimes, stepName, targetOf, verbOf } from "./step-names.ts";
-import { paint } from "./terminal-text.ts";
 
 /** A step shows this many blockers and lines of evidence; --json has all. */
 const shownLines = 6;

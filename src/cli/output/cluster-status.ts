@@ -7,9 +7,9 @@ import { formatSeconds } from "../../duration.ts";
 import { countText, formatBytes, groupDigits, nameList } from "../../text.ts";
 import { notSeenLines } from "./cluster-findings.ts";
 import type { Column } from "./fit-columns.ts";
+import { paint, terminalWidth } from "./print-text.ts";
 import { readableTimes } from "./step-names.ts";
 import { renderTable } from "./table.ts";
-import { paint, terminalWidth } from "./terminal-text.ts";
 
 export interface StatusView {
   /** Lists healthy streams however many there are. */

@@ -13,7 +13,7 @@ import { formatSeconds } from "../../duration.ts";
 import { countText, groupDigits } from "../../text.ts";
 import { notSeenLines } from "./cluster-findings.ts";
 import type { StatusView } from "./cluster-status.ts";
-import { paint } from "./terminal-text.ts";
+import { paint } from "./print-text.ts";
 
 /** Up to this many streams are all listed; of more, only those with a problem. */
 const shortList = 20;

@@ -51,7 +51,7 @@ export class DrillPrinter {
           `  meanwhile ${nameList(this.#written)} got ${countText(this.#messages, "more message")}, which are in no backup`,
         );
         this.#out.line(
-          `  the cluster missed ${event.server} after ${formatSeconds(event.seconds)}; Relight probes it again 12 s later`,
+          `  the cluster missed ${event.server} after ${formatSeconds(event.seconds)}; Relight looks a second time 12 s later`,
         );
         return;
       case "declared-gone":

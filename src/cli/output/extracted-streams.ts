@@ -4,8 +4,7 @@ import type { ExtractedStream } from "../../restore/extract/extract-streams.ts";
 import { extractedStreamJson } from "../../results/edit-result-json.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { countText, formatBytes } from "../../text.ts";
-import { printJson, printSummary } from "../run-command.ts";
-import { printText, reportError } from "./print-text.ts";
+import { printJson, printSummary, printText, reportError } from "./print-text.ts";
 
 /** One extracted stream as text, or with `--dry-run` what would be extracted. */
 export function renderExtracted(report: ExtractReport, salvaged: boolean): string {

@@ -1,7 +1,7 @@
 import type { StreamBackupEvent } from "../../backup/stream/backup-events.ts";
 import type { StreamRestoreEvent } from "../../restore/plan/restore-plan.ts";
 import type { EventJson } from "../../results/documents.ts";
-import { printJson } from "../run-command.ts";
+import { printJson } from "./print-text.ts";
 
 const progressEveryMs = 1_000;
 

@@ -1,7 +1,14 @@
+import { once } from "node:events";
+import type { WriteStream } from "node:tty";
+import { styleText } from "node:util";
 import type { Notice } from "../../cluster/status/probe-request.ts";
 import type { ExitCode, RelightError } from "../../errors.ts";
-import type { StreamWarning } from "../../results/summary-json.ts";
-import { terminalText, terminalWidth } from "./terminal-text.ts";
+import type { JsonDocument } from "../../results/documents.ts";
+import { type StreamWarning, type SummaryCommand, summaryJson } from "../../results/summary-json.ts";
+import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
+import { visibleJson, visibleLines, visibleText } from "../../visible-text.ts";
+import { keepHeapSmall } from "../keep-heap-small.ts";
+import { wrapText } from "./wrap-text.ts";
 
 /** Writes text to stdout, wrapped at words on a terminal. */
 export function printText(text: string): void {
@@ -30,4 +37,88 @@ export function printWarnings(warnings: readonly StreamWarning[]): void {
 export function reportError(error: RelightError): ExitCode {
   printNotice({ text: error.message, hint: error.hint || undefined });
   return error.exitCode;
+}
+
+/** Whether text on stdout is coloured: on a terminal, unless NO_COLOR is set. */
+export const useColor = (): boolean => process.stdout.isTTY === true && !process.env.NO_COLOR;
+
+const mark = crypto
+  .getRandomValues(new Uint16Array(6))
+  .map((number) => number % 10_000)
+  .join(";");
+
+/**
+ * A name may hold the code of a colour too. So Relight's own carry random numbers until `terminalText` writes them.
+ * With them they are still colour codes, which have no width.
+ */
+const ownColor = {
+  pattern: new RegExp(`\x1b\\[${mark};(\\d+)m`),
+  marked: (code: string): string => `\x1b[${mark};${code}m`,
+};
+
+/** Styles the text if `color` is true. */
+export function paint(style: Parameters<typeof styleText>[0], text: string, color: boolean): string {
+  if (!color) return text;
+  const [begin = "", end = ""] = styleText(style, " ", { validateStream: false })
+    .replaceAll("[", `[${mark};`)
+    .split(" ");
+  return begin + text + end;
+}
+
+/** Applies `change` to the text between Relight's own colours. */
+const betweenColors = (text: string, change: (part: string) => string, color: (code: string) => string): string =>
+  text
+    .split(ownColor.pattern)
+    .map((part, at) => (at % 2 === 0 ? change(part) : color(part)))
+    .join("");
+
+/** A table's cell as it will be shown, so that it can be measured. It stays on one line, and keeps its colours. */
+export const cellText = (text: string): string => betweenColors(text, visibleText, ownColor.marked);
+
+/**
+ * Text as it is written to stdout or stderr: all text for people goes through here, once. Only line breaks and
+ * Relight's own colours control the terminal. Lines are wrapped at `width`.
+ */
+export function terminalText(text: string, width = Number.POSITIVE_INFINITY): string {
+  return wrapText(
+    betweenColors(text, visibleLines, (code) => `\x1b[${code}m`),
+    width,
+  );
+}
+
+/** The columns of the terminal that a stream writes to; infinite for pipes and files, as their text is not wrapped. */
+export function terminalWidth(stream: Partial<Pick<WriteStream, "isTTY" | "columns">> = process.stdout): number {
+  return stream.isTTY && stream.columns ? stream.columns : Number.POSITIVE_INFINITY;
+}
+
+/** Waits for a slow reader of stdout. Bytes are data, and stay as they are. JSON has to come from `visibleJson`. */
+export async function writeStdout(text: string | Uint8Array, width?: number): Promise<void> {
+  if (!process.stdout.write(typeof text === "string" ? terminalText(text, width) : text))
+    await once(process.stdout, "drain");
+}
+
+/** Writes many short texts in fewer pieces. */
+export async function writeEach(texts: Iterable<string>): Promise<void> {
+  const nudge = new GarbageNudge();
+  keepHeapSmall();
+  let text = "";
+  for (const next of texts) {
+    text += next;
+    if (text.length < 64 * 1024) continue;
+    await writeStdout(text);
+    nudge.used(text.length);
+    text = "";
+  }
+  await writeStdout(text);
+}
+
+/** Writes a JSON document to stdout, on a line of its own. */
+export function printJson(document: JsonDocument): void {
+  process.stdout.write(`${visibleJson(document)}\n`);
+}
+
+/** Writes the last line of a command's JSON output. Returns the exit code, for the command to end with. */
+export function printSummary<Name extends SummaryCommand>(...summary: Parameters<typeof summaryJson<Name>>): ExitCode {
+  printJson(summaryJson<Name>(...summary) as JsonDocument);
+  return summary[1];
 }

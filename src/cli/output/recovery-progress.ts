@@ -6,10 +6,9 @@ import { formatSeconds } from "../../duration.ts";
 import { countText, formatBytes } from "../../text.ts";
 import { visibleText } from "../../visible-text.ts";
 import { renderClusterPlan } from "./cluster-plan.ts";
-import { printText } from "./print-text.ts";
+import { printText, terminalText, terminalWidth } from "./print-text.ts";
 import { situationLine } from "./situation-line.ts";
 import { readableTimes, stepName } from "./step-names.ts";
-import { terminalText, terminalWidth } from "./terminal-text.ts";
 
 const shownSteps = 8;
 /** Elections after a step take less than this, and are not worth a line in a log. */

@@ -3,8 +3,8 @@ import { recoveryPlaces } from "../../cluster/ledger/find-ledger-path.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { timeText } from "../../text.ts";
+import { paint } from "./print-text.ts";
 import { decisionLines, readableTimes, targetOf } from "./step-names.ts";
-import { paint } from "./terminal-text.ts";
 
 const marks = {
   whole: ["ok", "green"],

@@ -2,8 +2,7 @@ import { formatSeconds } from "../../duration.ts";
 import type { RestoreDrillEvent, RestoreDrillReport } from "../../maintenance/overview/restore-drill-report.ts";
 import { countText, formatBytes } from "../../text.ts";
 import { Chapters } from "./chapters.ts";
-import { printText } from "./print-text.ts";
-import { useColor } from "./terminal-text.ts";
+import { printText, useColor } from "./print-text.ts";
 
 /** Prints a restore drill while it runs. */
 export class RestoreDrillPrinter {

@@ -5,9 +5,8 @@ import type { ConfigurationRestoreResult } from "../../restore/update/restore-co
 import type { UpdateResult } from "../../restore/update/update-streams.ts";
 import { configurationResultJson } from "../../results/restore-result-json.ts";
 import { countText, groupDigits } from "../../text.ts";
-import { printJson } from "../run-command.ts";
 import { jsonEvents } from "./json-events.ts";
-import { printMessage, printText, reportError } from "./print-text.ts";
+import { printJson, printMessage, printText, reportError } from "./print-text.ts";
 import type { ProgressLine } from "./progress-line.ts";
 import { renderStreamInfo } from "./stream-details.ts";
 

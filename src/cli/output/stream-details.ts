@@ -2,7 +2,7 @@ import stringWidth from "fast-string-width";
 import { formatDuration } from "../../duration.ts";
 import type { StreamConfig, StreamInfo, StreamState } from "../../jetstream/api-types.ts";
 import { formatBytes, groupDigits } from "../../text.ts";
-import { cellText, terminalWidth } from "./terminal-text.ts";
+import { cellText, terminalWidth } from "./print-text.ts";
 import { wrapWords } from "./wrap-text.ts";
 
 export type Row = readonly [label: string, value: string];

@@ -1,12 +1,11 @@
 import { ExitCode } from "../../errors.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
-import { type UnreleasedLoss, unreleasedLosses } from "../../repository/unreleased-losses.ts";
+import { type UnreleasedLoss, unreleasedLosses } from "../../repository/snapshot.ts";
 import { unreleasedLossJson } from "../../results/repository-json.ts";
 import { shellCommand } from "../../shell-command.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { countText, groupDigits, timeText } from "../../text.ts";
-import { printSummary } from "../run-command.ts";
-import { printMessage, printText } from "./print-text.ts";
+import { printMessage, printSummary, printText } from "./print-text.ts";
 import { renderTable } from "./table.ts";
 
 /** Prints which streams a snapshot has; returns the exit code. */

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import stringWidth from "fast-string-width";
+import { paint } from "./print-text.ts";
 import { renderTable } from "./table.ts";
-import { paint } from "./terminal-text.ts";
 
 const columns = [
   { title: "" },

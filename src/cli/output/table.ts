@@ -1,6 +1,6 @@
 import stringWidth from "fast-string-width";
 import { type Column, fitColumns, gap, measureColumns, type SizedColumn } from "./fit-columns.ts";
-import { cellText, terminalWidth } from "./terminal-text.ts";
+import { cellText, terminalWidth } from "./print-text.ts";
 import { wrapWords } from "./wrap-text.ts";
 
 /**

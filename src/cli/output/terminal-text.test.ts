@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { shellCommand } from "../../shell-command.ts";
+import { paint, terminalText } from "./print-text.ts";
 import { ProgressLine } from "./progress-line.ts";
 import { renderTable } from "./table.ts";
-import { paint, terminalText } from "./terminal-text.ts";
 
 const name = "\x1b[31mA\r\u202e";
 const shown = String.raw`\x1b[31mA\x0d\u202e`;

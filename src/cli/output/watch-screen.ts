@@ -2,8 +2,8 @@ import { isKnown } from "../../cluster/state/known.ts";
 import type { WatchEvent } from "../../cluster/watch/watch-request.ts";
 import { formatSeconds } from "../../duration.ts";
 import { renderClusterStatus } from "./cluster-status.ts";
+import { terminalText } from "./print-text.ts";
 import { type ProposalView, proposalLines } from "./proposal-lines.ts";
-import { terminalText } from "./terminal-text.ts";
 import { breakLine } from "./wrap-text.ts";
 
 /** This many lines of past events stay on the screen. */

@@ -1,8 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/nats-core";
-import { type ObserveOptions, observeCluster } from "../observe/observe-cluster.ts";
+import { defaultGapMs, type ObserveOptions, observeCluster } from "../observe/observe-cluster.ts";
 import { ProbeHistory } from "../observe/probe-history.ts";
-import { defaultGapMs } from "../observe/read-cluster-state.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import type { ClusterState, Probe } from "../state/cluster-state.ts";
 import type { RecoveryOptions, RecoveryRequest } from "./recovery-request.ts";

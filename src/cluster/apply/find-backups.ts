@@ -1,12 +1,16 @@
-import { stat } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { readdir, stat } from "node:fs/promises";
+import { resolve } from "node:path";
 import type { StoredStream } from "../../archive/read-backup.ts";
 import { withUnarchived } from "../../archive/unarchived-consumers.ts";
+import { asRelightError } from "../../errors.ts";
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { isDirectory } from "../../system/files/make-directory.ts";
 import { settingsOf } from "../observe/describe-stream.ts";
 import type { BackedUpConsumer, UsableBackup } from "../plan/plan-request.ts";
+import type { Ledger } from "../state/ledger.ts";
 import { findInRepository, type RepositoryBackup } from "./find-in-repository.ts";
 
 /** The backups that `--backups` and `--repository` offer to a plan. */
@@ -145,3 +149,42 @@ const withFacts = (backup: UsableBackup, content: ArchiveFacts): UsableBackup =>
   },
   proven: true,
 });
+
+/**
+ * Adds the backups that earlier runs made in `newBackups`, and those that a pending restore needs. The operator
+ * need not name them again. One that cannot be read does not count.
+ */
+export async function withEarlierBackups(
+  given: FoundBackups,
+  ledger: Ledger | undefined,
+  newBackups: string,
+): Promise<FoundBackups> {
+  const backups = [...given.backups];
+  const refused = [...given.refused];
+  const add = async (path: string): Promise<void> => {
+    try {
+      const found = await findBackups([path]);
+      backups.push(
+        ...found.backups.map((one): DirectoryBackup => ({ ...one, backup: { ...one.backup, role: "single" } })),
+      );
+      refused.push(...found.refused);
+    } catch (error) {
+      refused.push(asRelightError(error).message);
+    }
+  };
+  const names = await readdir(newBackups).catch(() => []);
+  if (names.some((name) => !name.startsWith("."))) await add(newBackups);
+  for (const { account, name, owed } of ledger?.streams ?? []) {
+    if (owed == null) continue;
+    const isAwaited = ({ backup }: DirectoryBackup): boolean =>
+      backup.stream === name && resolve(backup.path) === owed.backup;
+    // The plan names a backup that is not there any more.
+    if (!backups.some(isAwaited) && existsSync(owed.backup)) await add(owed.backup);
+    const at = backups.findIndex(isAwaited);
+    const found = backups[at];
+    // A directory does not name its account, and only a manifest has the creation time.
+    if (found)
+      backups[at] = { ...found, backup: { ...found.backup, account, created: found.backup.created ?? owed.created } };
+  }
+  return { ...given, backups, refused };
+}

@@ -1,8 +1,7 @@
 import { splitAccountName } from "../../backup/repository/account-name.ts";
 import { inParallel } from "../../in-parallel.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
-import { keyOf, latestEntries } from "../../repository/latest-entries.ts";
-import { isDamage } from "../../repository/read-snapshots.ts";
+import { isDamage, keyOf, latestEntries } from "../../repository/latest-entries.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";

@@ -5,7 +5,7 @@ import { RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import { ClusterObserver } from "./cluster-observer.ts";
-import { performTogether } from "./perform-together.ts";
+import { performTogether } from "./perform-step.ts";
 
 const steps = ["restore:APP/A", "restore:APP/B", "restore:APP/C"].map((id) => ({ id }) as PlanStep);
 
@@ -49,8 +49,7 @@ describe("steps that run at the same time", () => {
   });
 
   it("share their probes: requests during a probe get the next one", async () => {
-    const unused = { account: undefined, system: undefined, earlier: undefined, signal: undefined, onWait: () => {} };
-    const observer = new ClusterObserver(unused);
+    const observer = new ClusterObserver({ account: undefined, system: undefined }, {});
     const first = observer.probe();
     const [second, third] = await Promise.all([observer.probe(), observer.probe()]);
     assert.equal(second, third);

@@ -3,7 +3,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { recoveryPlaces } from "../ledger/find-ledger-path.ts";
 import { mergeLedgerFile } from "../ledger/ledger-file.ts";
 import { checkLedger, type LedgerChoice, type OpenedLedger, openLedger } from "../ledger/open-ledger.ts";
-import { readClusterState } from "../observe/read-cluster-state.ts";
+import { readClusterState } from "../observe/observe-cluster.ts";
 import type { ClusterPlan } from "../plan/cluster-plan.ts";
 import { lessThanBackups } from "../plan/less-than-backup.ts";
 import { missingHint } from "../plan/missing-streams.ts";
@@ -17,8 +17,7 @@ import { mergeLedger } from "../state/merge-ledger.ts";
 import { unsettledStreams } from "../state/pending-restores.ts";
 import { checkNames } from "./check-names.ts";
 import { type ClusterSession, observersOf } from "./cluster-session.ts";
-import { withEarlierBackups } from "./earlier-backups.ts";
-import { findBackups, savedStreams } from "./find-backups.ts";
+import { findBackups, savedStreams, withEarlierBackups } from "./find-backups.ts";
 import { usableBackups } from "./usable-backups.ts";
 
 /** The operator's request for a plan. */

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { RelightError } from "../../errors.ts";
 import type { SharedRecovery } from "../ledger/shared-recovery.ts";
-import { defaultGapMs } from "../observe/read-cluster-state.ts";
+import { defaultGapMs } from "../observe/observe-cluster.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import { type MissingStream, missingStreams } from "../plan/missing-streams.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
@@ -15,8 +15,7 @@ import { sessionOf, sessionsByAccount } from "./cluster-session.ts";
 import { Consent } from "./consent.ts";
 import { type Allowances, isForServer, leftOf, nextStep } from "./next-step.ts";
 import { manualChecks, outcomeOf } from "./outcome-of.ts";
-import { performStep } from "./perform-step.ts";
-import { inOrderOf, performTogether, type TargetOf } from "./perform-together.ts";
+import { inOrderOf, performStep, performTogether, type TargetOf } from "./perform-step.ts";
 import type { RecoveryBackups } from "./recovery-backups.ts";
 import type { LeftOver, RecoveryOptions, RecoveryOutcome, RecoveryRequest, StepRecord } from "./recovery-request.ts";
 import { rememberProbe } from "./remember-probe.ts";

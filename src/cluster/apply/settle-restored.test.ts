@@ -10,7 +10,7 @@ import {
   sketchRequest,
 } from "../../../test/support/sketch-situation.ts";
 import { findStream } from "../state/ledger.ts";
-import { settleRestored } from "./settle-restored.ts";
+import { settleRestored } from "./remember-probe.ts";
 
 /** A restore of ONE was interrupted a minute ago. The backup ends at 500. */
 function settle(

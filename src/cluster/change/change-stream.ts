@@ -8,7 +8,7 @@ import type { RecoveryOptions, RecoveryRequest, StepRecord } from "../apply/reco
 import { livingPeers } from "../diagnose/living-peers.ts";
 import { recoveryPlaces } from "../ledger/find-ledger-path.ts";
 import { mergeLedgerFile, readLedgerFile } from "../ledger/ledger-file.ts";
-import { defaultGapMs } from "../observe/read-cluster-state.ts";
+import { defaultGapMs } from "../observe/observe-cluster.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import { defaultThresholds, noWords, type PlanRequest } from "../plan/plan-request.ts";
 import { clusterStateOf, type ObservedStream, type Probe } from "../state/cluster-state.ts";

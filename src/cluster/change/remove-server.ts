@@ -13,7 +13,7 @@ import { openSharedRecovery } from "../apply/share-recovery.ts";
 import { usableBackups } from "../apply/usable-backups.ts";
 import { recoveryPlaces } from "../ledger/find-ledger-path.ts";
 import { mergeLedgerFile, readLedgerFile } from "../ledger/ledger-file.ts";
-import { defaultGapMs } from "../observe/read-cluster-state.ts";
+import { defaultGapMs } from "../observe/observe-cluster.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
 import { defaultThresholds, type OperatorWords, type PlanRequest } from "../plan/plan-request.ts";

@@ -7,8 +7,7 @@ import type { ObservedConsumer, Probe } from "../state/cluster-state.ts";
 import { isKnown, type Unknown } from "../state/known.ts";
 import { emptyLedger, type Ledger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
-import { clusterStatus, isPlainlyHealthy } from "./cluster-status.ts";
-import { vanishedStreams } from "./vanished-streams.ts";
+import { clusterStatus, isPlainlyHealthy, vanishedStreams } from "./cluster-status.ts";
 
 const three = ["n1", "n2", "n3"];
 const good = sketchStream("GOOD", { peers: ["+n1", "+n2", "+n3"], leader: "n1" });

@@ -6,7 +6,7 @@ import { Repository } from "../../repository/repository.ts";
 import { DiskStore } from "../../repository/store/disk-store.ts";
 import { emptyLedger, type Ledger, withEntry } from "../state/ledger.ts";
 import { changeLedgerFile, readLedgerFile } from "./ledger-file.ts";
-import { shareLedger, takeOverLedger } from "./shared-ledger.ts";
+import { shareLedger, takeOverLedger } from "./open-ledger.ts";
 
 const ledgerOf = (updatedAt: string, ...streams: readonly string[]): Ledger => {
   const servers = [

@@ -1,5 +1,5 @@
 import type { ClusterState, Probe } from "../state/cluster-state.ts";
-import { defaultGapMs } from "./read-cluster-state.ts";
+import { defaultGapMs } from "./observe-cluster.ts";
 
 /** The latest probes. It keeps as many as a later cluster state may still need as its earlier probe. */
 export class ProbeHistory {

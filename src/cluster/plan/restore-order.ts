@@ -1,5 +1,5 @@
+import { blockersOf, coverageOfLoss, placed } from "./coverage.ts";
 import type { Loss } from "./find-losses.ts";
-import { blockersOf, coverageOfLoss, placed } from "./loss-coverage.ts";
 import type { MissingServers } from "./missing-servers.ts";
 import type { View } from "./view.ts";
 

@@ -1,5 +1,5 @@
 import { observersOf } from "../apply/cluster-session.ts";
-import { readClusterState } from "../observe/read-cluster-state.ts";
+import { readClusterState } from "../observe/observe-cluster.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
 import {

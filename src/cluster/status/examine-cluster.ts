@@ -5,11 +5,10 @@ import { usableBackups } from "../apply/usable-backups.ts";
 import { type Examination, examine } from "../doctor/examine.ts";
 import { checkLedger } from "../ledger/open-ledger.ts";
 import { monitoringPorts } from "../observe/monitoring-ports.ts";
-import { readClusterState } from "../observe/read-cluster-state.ts";
+import { readClusterState } from "../observe/observe-cluster.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
 import { verifyCluster } from "../verify/verify-cluster.ts";
-import { openClusterMemory } from "./cluster-memory.ts";
-import { type RememberedProbeRequest, tellNoStreams } from "./probe-request.ts";
+import { openClusterMemory, type RememberedProbeRequest, tellNoStreams } from "./probe-request.ts";
 
 export interface ExamineRequest extends RememberedProbeRequest {
   /** Backups to examine, too. */

@@ -1,11 +1,9 @@
 import { observersOf } from "../apply/cluster-session.ts";
-import { type ClusterStatus, clusterStatus, isPlainlyHealthy } from "../diagnose/cluster-status.ts";
-import { vanishedStreams } from "../diagnose/vanished-streams.ts";
+import { type ClusterStatus, clusterStatus, isPlainlyHealthy, vanishedStreams } from "../diagnose/cluster-status.ts";
 import { checkLedger } from "../ledger/open-ledger.ts";
-import { readClusterState } from "../observe/read-cluster-state.ts";
+import { readClusterState } from "../observe/observe-cluster.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
-import { openClusterMemory } from "./cluster-memory.ts";
-import { type RememberedProbeRequest, tellNoStreams } from "./probe-request.ts";
+import { openClusterMemory, type RememberedProbeRequest, tellNoStreams } from "./probe-request.ts";
 
 /** Looks again only when something is wrong. Throws what connecting and reading the ledger throw. */
 export async function readClusterStatus({

@@ -17,7 +17,7 @@ import type { LocalServer } from "../../drill/servers/local-server.ts";
 import { isRelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { awaitReplicas } from "../../restore/publish/publish-restore.ts";
-import { readClusterState } from "../observe/read-cluster-state.ts";
+import { readClusterState } from "../observe/observe-cluster.ts";
 import { sequencesIn, type VerifiedStream } from "./verified-stream.ts";
 import { type VerifiedCluster, type VerifyClusterOptions, verifyCluster } from "./verify-cluster.ts";
 

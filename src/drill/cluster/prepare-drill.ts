@@ -1,11 +1,10 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { backupAccount } from "../../backup/account/backup-account.ts";
 import { mergeLedgerFile } from "../../cluster/ledger/ledger-file.ts";
-import { readClusterState } from "../../cluster/observe/read-cluster-state.ts";
+import { readClusterState } from "../../cluster/observe/observe-cluster.ts";
 import { RelightError } from "../../errors.ts";
-import { connect } from "../../jetstream/connection/connect.ts";
+import { connect, openSettingsSession } from "../../jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../../jetstream/connection/resolve-connection-settings.ts";
-import { openSettingsSession } from "../../jetstream/connection/settings-session.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { readContent, type StreamContent } from "../compare-content.ts";

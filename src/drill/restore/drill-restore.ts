@@ -1,7 +1,7 @@
 import { tmpdir } from "node:os";
 import { isRelightError, RelightError } from "../../errors.ts";
+import { openSettingsSession } from "../../jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../../jetstream/connection/resolve-connection-settings.ts";
-import { openSettingsSession } from "../../jetstream/connection/settings-session.ts";
 import { parseServerVersion } from "../../jetstream/server-version.ts";
 import type { Session } from "../../jetstream/session.ts";
 import {

@@ -1,7 +1,6 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { runProgram } from "./run-program.ts";
-import { binaryName, inScratch, type ServerSource } from "./server-source.ts";
+import { binaryName, inScratch, runProgram, type ServerSource } from "./run-program.ts";
 
 /** Builds the server with Go, which checks the source against the public checksum database. */
 export const goSource: ServerSource = {

@@ -1,7 +1,6 @@
 import { readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { runProgram } from "./run-program.ts";
-import { inScratch, type ServerSource } from "./server-source.ts";
+import { inScratch, runProgram, type ServerSource } from "./run-program.ts";
 import { zipMember } from "./zip-member.ts";
 
 const timeoutMs = 600_000;

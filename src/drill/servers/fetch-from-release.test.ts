@@ -8,8 +8,7 @@ import { versionTeller, writeProgram } from "../../../test/support/stand-in-prog
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
 import { writeZip } from "../../../test/support/zip-writer.ts";
 import { releaseArchive, releaseSource, unpackRelease } from "./fetch-from-release.ts";
-import { runProgram, serverVersionOf } from "./run-program.ts";
-import { binaryName } from "./server-source.ts";
+import { binaryName, runProgram, serverVersionOf } from "./run-program.ts";
 
 const version = "2.15.3";
 const file = releaseArchive(version, "linux");

@@ -1,8 +1,7 @@
 import { createHash } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { runProgram } from "./run-program.ts";
-import { inScratch, type ServerSource } from "./server-source.ts";
+import { inScratch, runProgram, type ServerSource } from "./run-program.ts";
 import { zipMember } from "./zip-member.ts";
 
 const officialReleases = "https://github.com/nats-io/nats-server/releases/download";

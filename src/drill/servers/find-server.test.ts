@@ -12,8 +12,7 @@ import { inTemporaryDirectory } from "../../../test/support/temporary-directory.
 import { isRelightError, type RelightError } from "../../errors.ts";
 import { releaseArchive } from "./fetch-from-release.ts";
 import { type FoundServer, findServer } from "./find-server.ts";
-import { runProgram } from "./run-program.ts";
-import { binaryName, type ServerSource } from "./server-source.ts";
+import { binaryName, runProgram, type ServerSource } from "./run-program.ts";
 
 /** A source that records its calls and returns a program that prints this version. */
 function source(version: string): ServerSource & { readonly asked: string[] } {

@@ -4,9 +4,8 @@ import { RelightError } from "../../errors.ts";
 import { goSource } from "./fetch-from-go.ts";
 import { pypiSource } from "./fetch-from-pypi.ts";
 import { releaseSource } from "./fetch-from-release.ts";
-import { serverVersionOf } from "./run-program.ts";
+import { binaryName, inScratch, type ServerSource, serverVersionOf } from "./run-program.ts";
 import { addToCache, cachedServer, serverCache } from "./server-cache.ts";
-import { binaryName, inScratch, type ServerSource } from "./server-source.ts";
 import { exactVersion, isVersion, versionFits } from "./server-versions.ts";
 
 export interface FoundServer {

@@ -2,8 +2,7 @@ import { randomBytes } from "node:crypto";
 import { access, chmod, constants, copyFile, lstat, mkdir, rename, rm } from "node:fs/promises";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
-import { serverVersionOf } from "./run-program.ts";
-import { binaryName } from "./server-source.ts";
+import { binaryName, serverVersionOf } from "./run-program.ts";
 
 /**
  * The directory for downloaded servers: below $RELIGHT_CACHE, $XDG_CACHE_HOME or ~/.cache. Without a writable home

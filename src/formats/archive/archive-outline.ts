@@ -4,8 +4,8 @@ import type { StreamMeta } from "../filestore/meta-inf.ts";
 import type { Kernels } from "../kernels/kernels.ts";
 import { ChunkType, maxChunkBytes } from "../s2/s2-frames.ts";
 import type { ArchivedConsumer } from "./archive-report.ts";
+import { idleV1, idleV2 } from "./archive-sink.ts";
 import { ArchiveWalk } from "./archive-walk.ts";
-import { idleV1, idleV2 } from "./idle-sinks.ts";
 
 /** A file of known size with random access. */
 export interface ReadAnywhere {

@@ -1,3 +1,4 @@
+import { RelightError } from "../../errors.ts";
 import type { ConsumerState } from "../filestore/consumer-state.ts";
 import type { OpenJson, StreamMeta } from "../filestore/meta-inf.ts";
 import type { StreamStateJson } from "../natsarc/natsarc-json.ts";
@@ -144,4 +145,16 @@ export interface InspectOptions {
    * nothing is proven: use false only if the archive is read again with all hashes before the result is used.
    */
   readonly verifyRecords?: boolean;
+}
+
+/**
+ * Throws ARCHIVE_DAMAGED if an archive lacks content although all its checksums are right: servers can silently skip a
+ * block. Accepting it would hide the loss in the new backup or the restored stream.
+ */
+export function refuseIncomplete(problems: readonly Pick<ArchiveProblem, "code" | "severity" | "message">[]): void {
+  const fatal = problems.filter(({ severity }) => severity === "fatal");
+  if (fatal.length === 0) return;
+  throw new RelightError("ARCHIVE_DAMAGED", fatal.map(({ message }) => message).join("; "), {
+    context: { problems: fatal.map(({ code }) => code) },
+  });
 }

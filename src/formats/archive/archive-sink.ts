@@ -5,6 +5,22 @@ import type { EntryRows, Kernels, RecordRows } from "../kernels/kernels.ts";
 import type { StreamStateJson } from "../natsarc/natsarc-json.ts";
 import type { ArchivedConsumer, ArchiveProblem } from "./archive-report.ts";
 
+const nothing = (): void => {};
+
+/** Sinks that ignore everything, as a base for sinks that need only a part. */
+export const idleV1: V1Sink = {
+  stream: nothing,
+  blockIndex: nothing,
+  blockStart: nothing,
+  records: nothing,
+  blockEnd: nothing,
+  index: nothing,
+  consumer: nothing,
+  problem: nothing,
+};
+
+export const idleV2: V2Sink = { state: nothing, messages: nothing, consumer: nothing, problem: nothing };
+
 /** Consecutive records or entries in kernel memory, valid only during the call that passes them. */
 export interface Batch<Rows> {
   readonly kernels: Kernels;

@@ -1,9 +1,8 @@
 import { isRelightError, RelightError } from "../../errors.ts";
 import { Kernels } from "../kernels/kernels.ts";
 import { natsarcMagic } from "../natsarc/entry-head.ts";
-import { need, type Parsing } from "../parsing.ts";
 import { S2Decoder } from "../s2/s2-decoder.ts";
-import { Window } from "../window.ts";
+import { need, type Parsing, Window } from "../window.ts";
 import type { V1Sink, V2Sink } from "./archive-sink.ts";
 import { WalkContext, type WalkOptions } from "./walk-context.ts";
 import { walkV1 } from "./walk-v1.ts";

@@ -1,8 +1,8 @@
 import { type ConsumerState, decodeConsumerState } from "../filestore/consumer-state.ts";
 import { checksumText, consumerKey } from "../filestore/highway-keys.ts";
 import { type ConsumerMeta, decodeConsumerMeta } from "../filestore/meta-inf.ts";
-import type { Parsing } from "../parsing.ts";
 import type { TarEntry } from "../tar/tar-reader.ts";
+import type { Parsing } from "../window.ts";
 import type { V1Sink } from "./archive-sink.ts";
 import { decodeChecksum } from "./small-files.ts";
 import type { WalkContext } from "./walk-context.ts";

@@ -1,7 +1,6 @@
 import type { SequenceRanges } from "../sequence-ranges.ts";
-import type { ArchiveReport, LiveMessages } from "./archive-report.ts";
-import { findLosses } from "./find-losses.ts";
-import { goneSequences } from "./gone-sequences.ts";
+import type { ArchiveReport, GoneSequences, LiveMessages } from "./archive-report.ts";
+import { findLosses, missingByIndex } from "./find-losses.ts";
 import { isConsistent, liveByIndex } from "./live-by-index.ts";
 import type { V1Evidence } from "./v1-evidence.ts";
 
@@ -121,4 +120,15 @@ function lastTime({ times, indexDb, blockIndexes }: V1Evidence, sequence: number
   if (block) return block.lastTime;
   for (const index of blockIndexes.values()) if (index.lastSequence === sequence) return index.lastTime;
   return times.notBefore(sequence);
+}
+
+/** Groups the sequences without a message by the reason. Pure. */
+function goneSequences(evidence: V1Evidence, live: SequenceRanges): GoneSequences {
+  const { stored, indexDb, liveByBlockIndexes } = evidence;
+  const lost = indexDb ? missingByIndex(evidence, indexDb) : liveByBlockIndexes.difference(stored);
+  const known = live.union(lost);
+  const deleted = evidence.tombstones.build().difference(known);
+  const erased = evidence.erased.build().difference(known).difference(deleted);
+  const removed = stored.difference(live).difference(deleted).difference(erased);
+  return { lost, deleted, erased, removed };
 }

@@ -5,8 +5,7 @@ import { EntryRows, type Kernels, RowFlag } from "../kernels/kernels.ts";
 import type { RangeCursor } from "../range-cursor.ts";
 import type { SequenceRanges } from "../sequence-ranges.ts";
 import type { ArchivedConsumer, ArchiveProblem } from "./archive-report.ts";
-import type { LiveSink, RecordBatch, V1Sink } from "./archive-sink.ts";
-import { idleV1 } from "./idle-sinks.ts";
+import { idleV1, type LiveSink, type RecordBatch, type V1Sink } from "./archive-sink.ts";
 
 /** Passes the live messages of a v1 archive on as entries, and everything that the archive has to `evidence`. */
 export class LiveRecords implements V1Sink {

@@ -6,8 +6,8 @@ import { isRelightError } from "../../errors.ts";
 import { withinStream } from "../edit/edit-consumers.ts";
 import { decodeConsumerJson } from "../natsarc/natsarc-json.ts";
 import { type ArchivedConsumer, ArchiveInspector } from "./archive-inspector.ts";
+import { idleV1, idleV2 } from "./archive-sink.ts";
 import { ArchiveWalk } from "./archive-walk.ts";
-import { idleV1, idleV2 } from "./idle-sinks.ts";
 
 const rows = 10_000;
 const messages = [{ sequence: 3 * rows, payload: "the last" }];

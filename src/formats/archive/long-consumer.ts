@@ -2,7 +2,7 @@ import { MalformedBytes } from "../byte-reader.ts";
 import { ByteWriter } from "../byte-writer.ts";
 import { PendingColumns } from "../filestore/pending-columns.ts";
 import { type ConsumerEntry, decodeConsumerJson } from "../natsarc/natsarc-json.ts";
-import { need, type Parsing, skip } from "../parsing.ts";
+import { need, type Parsing, skip } from "../window.ts";
 import { maxDescriptionBytes, type WalkContext } from "./walk-context.ts";
 
 const closing = 0x7d;

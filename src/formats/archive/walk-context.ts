@@ -1,7 +1,6 @@
 import { MalformedBytes } from "../byte-reader.ts";
 import { damaged } from "../damaged.ts";
-import { need, type Parsing } from "../parsing.ts";
-import type { Window } from "../window.ts";
+import { need, type Parsing, type Window } from "../window.ts";
 
 /** Maximum size of a description: a configuration, a consumer's state or the index of one block. */
 export const maxDescriptionBytes = 16 * 1024 * 1024;

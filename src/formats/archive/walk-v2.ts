@@ -2,7 +2,7 @@ import { MalformedBytes } from "../byte-reader.ts";
 import { EntryRows } from "../kernels/kernels.ts";
 import { decodeEntryHead, type EntryHead, isSentinel, maxHeadBytes, natsarcMagic } from "../natsarc/entry-head.ts";
 import { decodeConsumerJson, decodeStateJson } from "../natsarc/natsarc-json.ts";
-import { need, type Parsing, skip } from "../parsing.ts";
+import { need, type Parsing, skip } from "../window.ts";
 import type { V2Sink } from "./archive-sink.ts";
 import { readLongConsumer } from "./long-consumer.ts";
 import type { WalkContext } from "./walk-context.ts";

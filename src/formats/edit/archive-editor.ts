@@ -1,7 +1,6 @@
 import type { ArchivedConsumer } from "../archive/archive-report.ts";
 import type { EntryBatch } from "../archive/archive-sink.ts";
-import { LiveReader } from "../archive/live-reader.ts";
-import { refuseHidden } from "../archive/refuse-hidden.ts";
+import { LiveReader, refuseHidden } from "../archive/live-reader.ts";
 import { V1Writer } from "../archive/v1-writer.ts";
 import { V2Writer } from "../archive/v2-writer.ts";
 import { Kernels } from "../kernels/kernels.ts";

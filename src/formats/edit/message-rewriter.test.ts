@@ -4,7 +4,7 @@ import { entryBatch, headersOf, readBatch } from "../../../test/support/entry-ba
 import type { TestEntryV2 } from "../../../test/support/natsarc-writer.ts";
 import type { ReadMessage } from "../../../test/support/read-messages.ts";
 import { Kernels, RowFlag } from "../kernels/kernels.ts";
-import { type MessageChange, MessageRewriter } from "./message-rewriter.ts";
+import { type MessageChange, MessageRewriter } from "./message-changer.ts";
 
 const mebibyte = 1024 * 1024;
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);

@@ -1,6 +1,5 @@
 import { damaged } from "../damaged.ts";
-import type { Parsing } from "../parsing.ts";
-import type { Window } from "../window.ts";
+import type { Parsing, Window } from "../window.ts";
 import { HighwayHash } from "./highway-hash.ts";
 
 /**

@@ -1,7 +1,6 @@
 import { MalformedBytes } from "../byte-reader.ts";
-import type { Parsing } from "../parsing.ts";
 import { SequenceRanges } from "../sequence-ranges.ts";
-import type { Window } from "../window.ts";
+import type { Parsing, Window } from "../window.ts";
 import { DeletedMapBuilder, decodeDeletedMapHead, deletedMapHeadBytes } from "./deleted-map.ts";
 import { HashedEntry } from "./hashed-entry.ts";
 

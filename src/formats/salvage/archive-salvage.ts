@@ -1,10 +1,9 @@
 import { RelightError } from "../../errors.ts";
 import { Kernels } from "../kernels/kernels.ts";
 import { natsarcMagic } from "../natsarc/entry-head.ts";
-import type { Parsing } from "../parsing.ts";
+import type { Parsing } from "../window.ts";
 import { FrameSalvage } from "./frame-salvage.ts";
-import { MendedArchive } from "./mended-archive.ts";
-import { SalvageInput } from "./salvage-input.ts";
+import { MendedArchive, SalvageInput } from "./salvage-input.ts";
 import type { SalvageKnowledge, SalvageReport } from "./salvage-report.ts";
 import { salvageV1 } from "./salvage-v1.ts";
 import { salvageV2 } from "./salvage-v2.ts";

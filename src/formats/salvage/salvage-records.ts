@@ -1,6 +1,6 @@
 import { blockKey } from "../filestore/highway-keys.ts";
 import type { Kernels, RecordRows } from "../kernels/kernels.ts";
-import type { Parsing } from "../parsing.ts";
+import type { Parsing } from "../window.ts";
 import { maxHeldBytes, type SalvageInput } from "./salvage-input.ts";
 
 /** Consecutive records with right checksums. */

@@ -1,7 +1,7 @@
 import { MalformedBytes } from "../byte-reader.ts";
-import type { Parsing } from "../parsing.ts";
 import { decodePaxRecords, type PaxRecords } from "../tar/pax-records.ts";
 import { decodeTarHeader, type TarHeader, tarBlockBytes, tarPadding } from "../tar/tar-header.ts";
+import type { Parsing } from "../window.ts";
 import type { SalvageInput } from "./salvage-input.ts";
 
 /** A file of a tar whose available content is next in the window. */

@@ -3,11 +3,10 @@ import { ByteWriter } from "../byte-writer.ts";
 import { describeState, encodeNatsarcHead } from "../natsarc/encode-natsarc.ts";
 import { natsarcMagic } from "../natsarc/entry-head.ts";
 import { decodeConsumerJson, decodeStateJson, type StreamStateJson } from "../natsarc/natsarc-json.ts";
-import type { Parsing } from "../parsing.ts";
+import type { Parsing } from "../window.ts";
 import { type EntrySpan, spanAt } from "./entry-span.ts";
 import { LostSequences } from "./lost-sequences.ts";
-import type { MendedArchive } from "./mended-archive.ts";
-import { maxHeldBytes, type SalvageInput } from "./salvage-input.ts";
+import { type MendedArchive, maxHeldBytes, type SalvageInput } from "./salvage-input.ts";
 import type { SalvageKnowledge, SalvageReport } from "./salvage-report.ts";
 
 /** How many consecutive entries must be plausible before the first one counts as found. */

@@ -4,9 +4,8 @@ import { decodeConsumerState } from "../filestore/consumer-state.ts";
 import { blockKey, checksumText, consumerKey, streamKey } from "../filestore/highway-keys.ts";
 import { decodeConsumerMeta, decodeStreamMeta } from "../filestore/meta-inf.ts";
 import { serverJson } from "../json/server-json.ts";
-import type { Parsing } from "../parsing.ts";
-import type { MendedArchive } from "./mended-archive.ts";
-import type { SalvageInput } from "./salvage-input.ts";
+import type { Parsing } from "../window.ts";
+import type { MendedArchive, SalvageInput } from "./salvage-input.ts";
 import type { SalvageKnowledge } from "./salvage-report.ts";
 import type { SalvagedFile } from "./salvage-tar.ts";
 

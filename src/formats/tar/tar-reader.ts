@@ -1,7 +1,6 @@
 import { MalformedBytes } from "../byte-reader.ts";
 import { damaged } from "../damaged.ts";
-import { need, type Parsing, skipZeros } from "../parsing.ts";
-import type { Window } from "../window.ts";
+import { need, type Parsing, skipZeros, type Window } from "../window.ts";
 import { decodePaxRecords, type PaxRecords } from "./pax-records.ts";
 import { decodeTarHeader, type TarHeader, tarBlockBytes, tarPadding } from "./tar-header.ts";
 

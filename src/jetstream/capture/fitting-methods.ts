@@ -1,7 +1,6 @@
 import { isRelightError } from "../../errors.ts";
-import type { StreamInfo } from "../api-types.ts";
+import { limitOf, type StreamInfo } from "../api-types.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
-import { limitOf } from "../limit-of.ts";
 import {
   answerOverhead,
   largestPossible,

@@ -1,12 +1,17 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
+import { openSession, type Session } from "../session.ts";
+import type { Wire } from "../wire/wire.ts";
+import { announcedServers } from "./announced-servers.ts";
 import { connectError, type DialFailure } from "./connect-error.ts";
-import type { ConnectionSettings } from "./connection-settings.ts";
+import { type ConnectionSettings, jetStreamApiOptions } from "./connection-settings.ts";
 import { dial } from "./dial.ts";
+import { dialWire } from "./dial-wire.ts";
 import type { Dialling } from "./dialling.ts";
 import type { Environment } from "./file-reference.ts";
 import { loadCredentials } from "./load-credentials.ts";
 import { loadTls } from "./load-tls.ts";
+import { orAnnouncedServers } from "./with-announced-servers.ts";
 
 export interface ConnectOptions {
   /** Cancels the attempt with CANCELLED. It has no effect once connected. */
@@ -111,4 +116,39 @@ export function shuffled<T>(items: readonly T[]): T[] {
     [result[i], result[j]] = [result[j] as T, result[i] as T];
   }
   return result;
+}
+
+/**
+ * Opens a session with the settings of `resolveConnectionSettings`. Throws the errors of {@link connect}. The signal
+ * cancels only the first connection, as cleaning up after a cancellation needs further ones.
+ */
+export async function openSettingsSession(
+  settings: ConnectionSettings,
+  options: Pick<ConnectOptions, "environment" | "signal"> = {},
+): Promise<Session> {
+  const { signal: _, ...later } = options;
+  const session: Session = await openSession({
+    ...jetStreamApiOptions(settings),
+    connect: (): Promise<NatsConnection> => connect(settings, options),
+    // The given servers may be down, but the session's own connection knows others.
+    dedicate: () =>
+      orAnnouncedServers(
+        settings,
+        () => announcedServers(session.api.connection),
+        (to) => dedicate(to, later),
+      ),
+  });
+  return session;
+}
+
+/**
+ * Returns a connection for one snapshot or restore: a {@link WireConnection} if possible, else one of the NATS client.
+ */
+async function dedicate(settings: ConnectionSettings, options: ConnectOptions): Promise<Wire> {
+  const dialling = await prepareDialling(settings, { ...options, dedicated: true });
+  for (const server of shuffled(settings.servers)) {
+    const wire = await dialWire(server, dialling);
+    if (wire) return wire;
+  }
+  return connectPrepared(dialling);
 }

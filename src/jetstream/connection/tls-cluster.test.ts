@@ -11,8 +11,8 @@ import { backupStream } from "../../backup/stream/backup-stream.ts";
 import { LocalCluster } from "../../drill/servers/local-cluster.ts";
 import { restoreStreams } from "../../restore/restore-streams.ts";
 import { directorySources } from "../../source/directory-source.ts";
+import { openSettingsSession } from "./connect.ts";
 import { resolveConnectionSettings } from "./resolve-connection-settings.ts";
-import { openSettingsSession } from "./settings-session.ts";
 
 const pem = (name: string): string => fileURLToPath(new URL(`../../../testdata/tls/${name}.pem`, import.meta.url));
 

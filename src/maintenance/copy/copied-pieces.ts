@@ -1,9 +1,8 @@
 import { randomBytes } from "node:crypto";
 import type { SnapshotName } from "../../repository/catalogue.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
+import { isDamage, keyOf } from "../../repository/latest-entries.ts";
 import type { PiecePlace } from "../../repository/pack-writer.ts";
 import { pendingPrefix } from "../../repository/prune-notes.ts";
-import { isDamage } from "../../repository/read-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Segment } from "../../repository/stream-record.ts";
 

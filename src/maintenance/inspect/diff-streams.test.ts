@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { publishAll } from "../../../test/support/publish.ts";
 import { objectName, openShop, orders, user } from "../../../test/support/shop.ts";
 import { createConsumer, createStream, deleteMessage } from "../../../test/support/stream-setup.ts";
-import { sourceOf } from "../../source/stream-source.ts";
+import { sourceOf } from "../../source/repository-source.ts";
 import { compareBuckets } from "./compare-buckets.ts";
 import { diffStreams } from "./diff-streams.ts";
 

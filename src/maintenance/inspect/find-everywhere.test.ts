@@ -5,8 +5,8 @@ import { openShop, orders, user } from "../../../test/support/shop.ts";
 import { createStream, deleteMessage, purgeStream } from "../../../test/support/stream-setup.ts";
 import { copiedMessages } from "../../archive/read/message-source.ts";
 import { isRelightError } from "../../errors.ts";
+import { streamSource } from "../../source/repository-source.ts";
 import { findStreams } from "../../source/select-streams.ts";
-import { streamSource } from "../../source/stream-source.ts";
 import { findEverywhere } from "./find-everywhere.ts";
 
 describe("a search in all snapshots", () => {

@@ -1,10 +1,9 @@
-import { type ArchivedMessage, archivedMessages } from "../../archive/read/archived-message.ts";
+import { type ArchivedMessage, archivedMessages } from "../../archive/read/message-source.ts";
 import { RelightError } from "../../errors.ts";
 import { MessageFilter, type MessageSelection } from "../../formats/edit/message-filter.ts";
 import type { SnapshotName } from "../../repository/catalogue.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
+import { keyOf, readableSnapshots } from "../../repository/latest-entries.ts";
 import type { PiecePlace } from "../../repository/pack-writer.ts";
-import { readableSnapshots } from "../../repository/read-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { SegmentReader } from "../../repository/segment-reader.ts";
 import type { Segment, StreamRecord } from "../../repository/stream-record.ts";

@@ -4,16 +4,19 @@ import { publishAll } from "../../../test/support/publish.ts";
 import type { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { objectBytes, objectName, openShop, orders, user } from "../../../test/support/shop.ts";
 import { deleteMessage } from "../../../test/support/stream-setup.ts";
-import type { ArchivedMessage } from "../../archive/read/archived-message.ts";
-import { copiedMessages, type MessageSource, type ReadOptions } from "../../archive/read/message-source.ts";
+import {
+  type ArchivedMessage,
+  copiedMessages,
+  type MessageSource,
+  type ReadOptions,
+} from "../../archive/read/message-source.ts";
 import { readMessages } from "../../archive/read/read-messages.ts";
 import { findValue, objectContent, type WantedValue } from "../../archive/read/stored-value.ts";
 import { readBackup } from "../../archive/read-backup.ts";
 import { isRelightError } from "../../errors.ts";
 import { exportStream } from "../../source/export-stream.ts";
-import { RepositorySource } from "../../source/repository-source.ts";
+import { RepositorySource, streamSource } from "../../source/repository-source.ts";
 import { selectStreams } from "../../source/select-streams.ts";
-import { streamSource } from "../../source/stream-source.ts";
 
 async function all<Part>(parts: AsyncIterable<Part>): Promise<readonly Part[]> {
   const found: Part[] = [];

@@ -1,8 +1,7 @@
 import { dayMs } from "../../duration.ts";
-import { keyOf, latestEntries } from "../../repository/latest-entries.ts";
+import { keyOf, latestEntries, readableSnapshots } from "../../repository/latest-entries.ts";
 import { byPlace, type PiecePlace } from "../../repository/pack-writer.ts";
 import { splitPacks } from "../../repository/prune.ts";
-import { readableSnapshots } from "../../repository/read-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { decodeRecord, type Segment } from "../../repository/stream-record.ts";
 

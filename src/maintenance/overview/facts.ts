@@ -1,6 +1,5 @@
 import { isRelightError } from "../../errors.ts";
-import { keyOf, mergeEntries, newestRuns } from "../../repository/latest-entries.ts";
-import { readUndamaged } from "../../repository/read-snapshots.ts";
+import { keyOf, mergeEntries, newestRuns, readUndamaged } from "../../repository/latest-entries.ts";
 import { listReports, type ReportName, readReport, writeReport } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshot.ts";
@@ -8,8 +7,7 @@ import { type CopyTarget, coverage, type Targets } from "../../repository/target
 import type { VerifiedRepository } from "../../repository/verify-repository.ts";
 import type { RaisedAlarm, UnsentAlarms } from "./alarm.ts";
 import { type FoundDrills, findDrills } from "./last-drills.ts";
-import type { RestoreDrillReport } from "./restore-drill-report.ts";
-import { restoreDrill } from "./restore-drill-report.ts";
+import { type RestoreDrillReport, restoreDrill } from "./restore-drill-report.ts";
 
 /** The reports that an agent writes, by their kind. */
 export interface AgentReports {

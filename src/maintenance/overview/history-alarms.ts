@@ -1,7 +1,6 @@
 import { dayMs } from "../../duration.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
-import { isLoss } from "../../repository/snapshot.ts";
-import { type UnreleasedLoss, unreleasedLosses } from "../../repository/unreleased-losses.ts";
+import { isLoss, type UnreleasedLoss, unreleasedLosses } from "../../repository/snapshot.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { timeText } from "../../text.ts";
 import type { Alarm } from "./alarm.ts";

@@ -4,10 +4,9 @@ import { inParallel } from "../../in-parallel.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { reportSuspects } from "../../repository/differences.ts";
-import { keyOf, latestEntries } from "../../repository/latest-entries.ts";
-import { readableSnapshots } from "../../repository/read-snapshots.ts";
+import { keyOf, latestEntries, readableSnapshots } from "../../repository/latest-entries.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { ifWritable } from "../../repository/verify-and-report.ts";
+import { ifWritable } from "../../repository/verify-repository.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { compareLiveStream, type LiveStreamOptions, noFindings, type StreamFindings } from "./live-stream.ts";
 

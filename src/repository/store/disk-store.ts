@@ -5,8 +5,16 @@ import { RelightError } from "../../errors.ts";
 import { fileSystemError } from "../../system/files/file-system-error.ts";
 import { makeDirectory } from "../../system/files/make-directory.ts";
 import { syncDirectory, writeDurably } from "../../system/files/staged-directory.ts";
-import { gatherPaced, type Pace, pacedParts } from "./paced-bytes.ts";
-import { type ByteRange, objectExists, objectMissing, type Store, type StoredObject } from "./store.ts";
+import {
+  type ByteRange,
+  gatherPaced,
+  objectExists,
+  objectMissing,
+  type Pace,
+  pacedParts,
+  type Store,
+  type StoredObject,
+} from "./store.ts";
 
 /** The suffix of a file that is being written. Listings skip such files. */
 const partial = ".partial";

@@ -1,7 +1,6 @@
 import { type Clock, systemClock } from "../../system/clock.ts";
 import { changedStore } from "./guarded-store.ts";
-import type { Pace } from "./paced-bytes.ts";
-import type { Store } from "./store.ts";
+import type { Pace, Store } from "./store.ts";
 
 /** In bytes per second. */
 export interface StoreLimits {

@@ -4,10 +4,18 @@ import type { S3Client, S3ServiceException } from "@aws-sdk/client-s3";
 import { isRelightError, RelightError } from "../../errors.ts";
 import { inParallel } from "../../in-parallel.ts";
 import { type Clock, systemClock } from "../../system/clock.ts";
-import { gatherPaced, type Pace, pacedParts } from "./paced-bytes.ts";
 import { isTransient, NotS3, otherRegion, storeError, TruncatedBody } from "./s3-errors.ts";
 import { lockObject, lockOfBucket } from "./s3-locks.ts";
-import { type ByteRange, objectExists, objectMissing, type Store, type StoredObject } from "./store.ts";
+import {
+  type ByteRange,
+  gatherPaced,
+  objectExists,
+  objectMissing,
+  type Pace,
+  pacedParts,
+  type Store,
+  type StoredObject,
+} from "./store.ts";
 
 export interface S3Options {
   /** The URL of a server other than Amazon's, such as "http://127.0.0.1:9000". */

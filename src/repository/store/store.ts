@@ -1,5 +1,4 @@
 import { RelightError } from "../../errors.ts";
-import type { Pace } from "./paced-bytes.ts";
 
 export interface StoredObject {
   readonly name: string;
@@ -44,3 +43,28 @@ export const objectMissing = ({ address }: Store, name: string): RelightError =>
 
 export const objectExists = ({ address }: Store, name: string): RelightError =>
   new RelightError("OBJECT_EXISTS", `${address} has an object ${name} already`, { context: { name } });
+
+/** Resolves when the rate limit allows this many more bytes. */
+export type Pace = (bytes: number) => Promise<void>;
+
+/** How many bytes are sent at a time. */
+const partBytes = 64 * 1024;
+
+/** Yields the data in parts, as fast as the rate limit allows. */
+export async function* pacedParts(bytes: Uint8Array, pace: Pace): AsyncGenerator<Uint8Array> {
+  for (let at = 0; at < bytes.length; at += partBytes) {
+    const part = bytes.subarray(at, at + partBytes);
+    await pace(part.length);
+    yield part;
+  }
+}
+
+/** Collects incoming data at the limited rate, which slows down the sender. */
+export async function gatherPaced(parts: AsyncIterable<Uint8Array>, pace: Pace): Promise<Uint8Array> {
+  const gathered: Uint8Array[] = [];
+  for await (const part of parts) {
+    await pace(part.length);
+    gathered.push(part);
+  }
+  return Buffer.concat(gathered);
+}

@@ -13,8 +13,8 @@ import { readBackup } from "../../archive/read-backup.ts";
 import { backupStream } from "../../backup/stream/backup-stream.ts";
 import { LocalServer } from "../../drill/servers/local-server.ts";
 import { isRelightError } from "../../errors.ts";
+import { openSettingsSession } from "../../jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../../jetstream/connection/resolve-connection-settings.ts";
-import { openSettingsSession } from "../../jetstream/connection/settings-session.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { type ExtractOptions, extractArchive } from "./extract-archive.ts";
 

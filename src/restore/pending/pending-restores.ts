@@ -7,7 +7,7 @@ import { shellCommand } from "../../shell-command.ts";
 import { hostMark, isAlive } from "../../system/files/dead-leftovers.ts";
 import { fileNameOf } from "../../system/files/file-name-of.ts";
 import { makeDirectory } from "../../system/files/make-directory.ts";
-import { placeFile } from "../../system/files/place-file.ts";
+import { placeFile } from "../../system/files/staged-directory.ts";
 import { findNotes, notePath, type StoredNote } from "./note-files.ts";
 import {
   formatNote,

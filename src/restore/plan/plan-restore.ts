@@ -13,10 +13,9 @@ import { runChecks } from "./plan-checks.ts";
 import { planConfig } from "./plan-config.ts";
 import { planConsumers, planPushCopies } from "./plan-consumers.ts";
 import { planLifetimes } from "./plan-lifetimes.ts";
-import { restoreChecks } from "./restore-checks.ts";
+import { restoreChecks, wayBackRefusals } from "./restore-checks.ts";
 import type { RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
 import { targetStreams } from "./target-streams.ts";
-import { wayBackRefusals } from "./way-back-refusals.ts";
 
 /**
  * Plans the restore of one stream, and finds every reason why it would fail or lose something. It replaces a stream

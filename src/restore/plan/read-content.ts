@@ -1,8 +1,8 @@
 import { isUtf8 } from "node:buffer";
 import { editNotes } from "../../archive/edit/edit-notes.ts";
 import type { ProveOptions } from "../../archive/prove-archive.ts";
-import { archivedMessages } from "../../archive/read/archived-message.ts";
 import { brokenObjectWarnings, objectListFor } from "../../archive/read/bucket-content.ts";
+import { archivedMessages } from "../../archive/read/message-source.ts";
 import { withWholeBatches } from "../../archive/read/whole-batches.ts";
 import { AcknowledgedCounter } from "../../formats/archive/acknowledged-counter.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";

@@ -2,8 +2,7 @@ import { nuid } from "@nats-io/nats-core";
 import { readBackup } from "../../archive/read-backup.ts";
 import { isRelightError } from "../../errors.ts";
 import { requestError } from "../../jetstream/api-error.ts";
-import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
-import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { ApiErrorCode, type StreamInfo } from "../../jetstream/api-types.ts";
 import { interimNames, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { DirectorySource } from "../../source/directory-source.ts";
@@ -15,9 +14,9 @@ import { gapBytes } from "../plan/plan-by-message.ts";
 import { planWayBack } from "../plan/plan-restore.ts";
 import { type PreparedRestore, prepareRestore, refusal, setsMaxBytesLast } from "../plan/prepare-restore.ts";
 import { readContent } from "../plan/read-content.ts";
+import { noWayBack } from "../plan/restore-checks.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import { originNames } from "../plan/schedule.ts";
-import { noWayBack } from "../plan/way-back-refusals.ts";
 import { interimConfig } from "../publish/interim-config.ts";
 
 /**

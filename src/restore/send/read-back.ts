@@ -1,6 +1,5 @@
 import { isRelightError, RelightError } from "../../errors.ts";
-import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
-import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import { ApiErrorCode, type StreamConfig, type StreamInfo } from "../../jetstream/api-types.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";

@@ -1,6 +1,6 @@
+import { createCipheriv, randomBytes } from "node:crypto";
 import { type FileHandle, open } from "node:fs/promises";
 import { freeMemory } from "../free-memory.ts";
-import { ScratchCipher } from "./scratch-cipher.ts";
 import { fileSystemError } from "./staged-directory.ts";
 
 /** Bytes after which a background flush starts, so that the last one is short. */
@@ -92,5 +92,24 @@ export class SpoolFile implements AsyncDisposable {
     this.#closed = true;
     await this.#flushing;
     await this.#file.close();
+  }
+}
+
+const blockBytes = 16;
+
+/**
+ * Encrypts one temporary file with a key that exists only in this object, so what a crash leaves behind is unreadable.
+ * It does not detect changes: the content must have checksums of its own.
+ */
+class ScratchCipher {
+  readonly #key = randomBytes(32);
+
+  /** Encrypts the bytes that belong at `position` of the file, or decrypts those that were read there. */
+  apply(bytes: Uint8Array, position: number): Buffer {
+    const counter = Buffer.alloc(blockBytes);
+    counter.writeBigUInt64BE(BigInt(Math.floor(position / blockBytes)), 8);
+    const cipher = createCipheriv("aes-256-ctr", this.#key, counter);
+    cipher.update(new Uint8Array(position % blockBytes));
+    return cipher.update(bytes);
   }
 }

@@ -191,3 +191,17 @@ export async function syncDirectory(path: string): Promise<void> {
     if (!["EISDIR", "EPERM", "EACCES", "EINVAL"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
   }
 }
+
+/** Writes a small file completely or not at all, even if the power fails. Throws FILE_SYSTEM. */
+export async function placeFile(path: string, content: string): Promise<void> {
+  const staged = join(dirname(path), `.${basename(path)}.${process.pid}.partial`);
+  try {
+    await rm(staged, { force: true });
+    await writeDurably(staged, content);
+    await rename(staged, path);
+    await syncDirectory(dirname(path));
+  } catch (error) {
+    await rm(staged, { force: true }).catch(() => {});
+    throw error instanceof RelightError ? error : fileSystemError(`cannot write ${path}`, error);
+  }
+}

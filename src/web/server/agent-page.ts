@@ -2,8 +2,7 @@ import type { PreparedPage } from "../../agent/agent-host.ts";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import { readAccess, refuseOpenDoor } from "./access/access-settings.ts";
 import { agentServers } from "./agent-servers.ts";
-import { addressOf } from "./serve-page.ts";
-import { WebPage } from "./web-page.ts";
+import { addressOf, WebPage } from "./web-page.ts";
 
 /**
  * The page as the agent serves it. Without users it answers only those who come from the agent's own host, wherever the

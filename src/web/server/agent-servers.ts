@@ -1,6 +1,6 @@
+import { openAccount } from "../../agent/agent-host.ts";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import { openCluster } from "../../agent/open-cluster.ts";
-import { openAccount } from "../../agent/open-repository.ts";
 import type { RepositoryView } from "../../agent/repository-view.ts";
 import { RelightError } from "../../errors.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";

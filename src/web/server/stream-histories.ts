@@ -1,8 +1,7 @@
 import { hourMs } from "../../duration.ts";
 import type { SnapshotName } from "../../repository/catalogue.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
+import { keyOf, readableSnapshots } from "../../repository/latest-entries.ts";
 import { byPlace, type PiecePlace } from "../../repository/pack-writer.ts";
-import { readableSnapshots } from "../../repository/read-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Snapshot, Unexpected } from "../../repository/snapshot.ts";
 import { decodeRecord } from "../../repository/stream-record.ts";

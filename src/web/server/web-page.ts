@@ -1,10 +1,11 @@
-import type { IncomingMessage, ServerResponse } from "node:http";
+import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { setTimeout as wait } from "node:timers/promises";
+import { type ListenAddress, listen, parseListenAddress } from "../../agent/listen.ts";
 import type { RepositoryView } from "../../agent/repository-view.ts";
-import { asRelightError, type ErrorCode, ExitCode, type RelightError } from "../../errors.ts";
+import { asRelightError, type ErrorCode, ExitCode, RelightError } from "../../errors.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { pageFile } from "../page-files.ts";
-import { type AccessSettings, localAccess } from "./access/access-settings.ts";
+import { type AccessSettings, localAccess, refuseOpenDoor } from "./access/access-settings.ts";
 import { Door } from "./access/door.ts";
 import type { ErrorDocument, JobDocument } from "./api.ts";
 import { changeRoutes } from "./change-routes.ts";
@@ -129,4 +130,37 @@ const statuses: Partial<Record<ErrorCode, number>> = {
 function statusOf({ code, exitCode }: RelightError): number {
   if (exitCode === ExitCode.usage) return 400;
   return statuses[code] ?? (exitCode === ExitCode.unreachable ? 502 : 500);
+}
+
+export interface ServedPage extends AsyncDisposable {
+  /** "http://127.0.0.1:8421/" */
+  readonly address: string;
+}
+
+/** See `parseListenAddress`. Throws USAGE. */
+export function listenAddress(typed: string): ListenAddress {
+  const address = parseListenAddress(typed);
+  if (address) return address;
+  throw new RelightError("USAGE", `"${typed}" is not an address such as 127.0.0.1:8421`);
+}
+
+/** Where people find the page. */
+export function addressOf({ host, port }: ListenAddress, { tls, proxy }: AccessSettings): string {
+  return proxy?.href ?? `${tls ? "https" : "http"}://${host.includes(":") ? `[${host}]` : host}:${port}/`;
+}
+
+/** Throws USAGE where the port is taken, and where others could come in without signing in. */
+export async function servePage(
+  page: WebPage,
+  { host, port }: ListenAddress,
+  access: AccessSettings = localAccess,
+): Promise<ServedPage> {
+  refuseOpenDoor(host, access);
+  const { tls } = access;
+  const answer: RequestListener = (request, response) => void page.handle(request, response);
+  const server = await listen(answer, { host, port, tls, hint: "Choose another port with --listen." });
+  return {
+    address: addressOf({ host, port: server.port }, access),
+    [Symbol.asyncDispose]: () => server[Symbol.asyncDispose](),
+  };
 }

@@ -7,7 +7,7 @@ import { DrillReport } from "./drills/drill-report.tsx";
 import { listen } from "./live.ts";
 import { Overview } from "./overview/overview.tsx";
 import { PageHeader } from "./page-header.tsx";
-import { Pending } from "./parts/pending.tsx";
+import { Pending } from "./parts/mark.tsx";
 import { place, scrollBack } from "./place.ts";
 import { SignIn } from "./sign-in.tsx";
 import { StreamPage } from "./stream/stream-page.tsx";

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { TroubleNote } from "./parts/pending.tsx";
+import { TroubleNote } from "./parts/mark.tsx";
 import { ask } from "./server.ts";
 import { useAction } from "./use-document.ts";
 

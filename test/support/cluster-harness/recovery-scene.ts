@@ -10,8 +10,7 @@ import type { RecoveryOutcome, RecoveryRequest } from "../../../src/cluster/appl
 import { clusterStatus } from "../../../src/cluster/diagnose/cluster-status.ts";
 import type { ServerVerdict } from "../../../src/cluster/diagnose/diagnose-server.ts";
 import { mergeLedgerFile, readLedgerFile } from "../../../src/cluster/ledger/ledger-file.ts";
-import { observeCluster } from "../../../src/cluster/observe/observe-cluster.ts";
-import { readClusterState } from "../../../src/cluster/observe/read-cluster-state.ts";
+import { observeCluster, readClusterState } from "../../../src/cluster/observe/observe-cluster.ts";
 import type { ClusterPlan } from "../../../src/cluster/plan/cluster-plan.ts";
 import { planCluster } from "../../../src/cluster/plan/plan-cluster.ts";
 import { defaultThresholds, noWords, type OperatorWords } from "../../../src/cluster/plan/plan-request.ts";

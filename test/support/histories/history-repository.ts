@@ -1,12 +1,12 @@
 import { join } from "node:path";
 import { backupToRepository } from "../../../src/backup/repository/backup-to-repository.ts";
+import { openSettingsSession } from "../../../src/jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../../../src/jetstream/connection/resolve-connection-settings.ts";
-import { openSettingsSession } from "../../../src/jetstream/connection/settings-session.ts";
 import type { Session } from "../../../src/jetstream/session.ts";
 import { newKeyPair } from "../../../src/repository/keys.ts";
 import { Repository } from "../../../src/repository/repository.ts";
 import { DiskStore } from "../../../src/repository/store/disk-store.ts";
-import { verifyAndReport } from "../../../src/repository/verify-and-report.ts";
+import { verifyAndReport } from "../../../src/repository/verify-repository.ts";
 import type { RestoreOptions } from "../../../src/restore/plan/restore-plan.ts";
 import { restoreStreams } from "../../../src/restore/restore-streams.ts";
 import { exitCodeOfRun } from "../../../src/results/exit-code-of.ts";

@@ -9,7 +9,7 @@ import { RecoveryScene } from "../../../../test/support/cluster-harness/recovery
 import { fillStream } from "../../../../test/support/fill.ts";
 import { jsRequest } from "../../../../test/support/js-request.ts";
 import { changeStream } from "../../change/change-stream.ts";
-import { readClusterState } from "../../observe/read-cluster-state.ts";
+import { readClusterState } from "../../observe/observe-cluster.ts";
 import { repairSteps } from "../../verify/repair-steps.ts";
 import type { VerifiedStream } from "../../verify/verified-stream.ts";
 import { verifyCluster } from "../../verify/verify-cluster.ts";

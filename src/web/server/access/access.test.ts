@@ -9,8 +9,7 @@ import { RepositoryView } from "../../../agent/repository-view.ts";
 import { isRelightError } from "../../../errors.ts";
 import { Repository } from "../../../repository/repository.ts";
 import { DiskStore } from "../../../repository/store/disk-store.ts";
-import { servePage } from "../serve-page.ts";
-import { WebPage } from "../web-page.ts";
+import { servePage, WebPage } from "../web-page.ts";
 import { type AccessFiles, readAccess, refuseOpenDoor } from "./access-settings.ts";
 import { userLine } from "./passwords.ts";
 

@@ -1,20 +1,19 @@
-import type { ArchivedMessage } from "../../../archive/read/archived-message.ts";
 import {
   type BucketKind,
   brokenObjectWarnings,
   bucketKind,
   objectDescription,
 } from "../../../archive/read/bucket-content.ts";
-import { copiedMessages } from "../../../archive/read/message-source.ts";
+import { type ArchivedMessage, copiedMessages } from "../../../archive/read/message-source.ts";
 import { readKeys, readObjects } from "../../../archive/read/read-bucket.ts";
 import { isoTime } from "../../../formats/directory/archive-facts.ts";
 import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import type { StreamState } from "../../../source/choose-state.ts";
 import { momentWarnings } from "../../../source/moment-warnings.ts";
+import { sourceOf } from "../../../source/repository-source.ts";
 import { findStreams } from "../../../source/select-streams.ts";
 import { StreamReader } from "../../../source/stream-reader.ts";
-import { sourceOf } from "../../../source/stream-source.ts";
 import type { MessageDocument, MessagesDocument } from "../api.ts";
 
 export interface WantedMessages {

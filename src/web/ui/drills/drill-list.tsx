@@ -2,8 +2,7 @@ import { formatSeconds } from "../../../duration.ts";
 import { groupDigits } from "../../../text.ts";
 import type { DrillsDocument } from "../../server/api.ts";
 import { Command } from "../parts/command.tsx";
-import { Mark, Time } from "../parts/mark.tsx";
-import { Pending } from "../parts/pending.tsx";
+import { Mark, Pending, Time } from "../parts/mark.tsx";
 import { linkTo } from "../place.ts";
 import { useDocument } from "../use-document.ts";
 

@@ -1,8 +1,7 @@
 import { formatSeconds } from "../../../duration.ts";
 import { groupDigits } from "../../../text.ts";
 import type { DrillDocument } from "../../server/api.ts";
-import { Mark, Time } from "../parts/mark.tsx";
-import { Pending } from "../parts/pending.tsx";
+import { Mark, Pending, Time } from "../parts/mark.tsx";
 import { useDocument } from "../use-document.ts";
 
 interface Props {

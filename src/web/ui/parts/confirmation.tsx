@@ -1,7 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { useAction } from "../use-document.ts";
-import { TroubleNote } from "./pending.tsx";
+import { TroubleNote } from "./mark.tsx";
 
 interface Props {
   /** What has to be typed. */

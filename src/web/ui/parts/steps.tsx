@@ -1,7 +1,7 @@
 import type { ClusterStep, JobDocument } from "../../server/api.ts";
 import { jobs } from "../live.ts";
 import { useDocument } from "../use-document.ts";
-import { TroubleNote } from "./pending.tsx";
+import { TroubleNote } from "./mark.tsx";
 
 const signs: Readonly<Record<ClusterStep["state"], string>> = {
   ...{ planned: "", running: "…", done: "✓", failed: "✗", blocked: "–" },

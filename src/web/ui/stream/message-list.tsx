@@ -1,8 +1,7 @@
 import { useEffect, useState } from "preact/hooks";
 import { formatBytes } from "../../../text.ts";
 import type { MessageDocument, MessagesDocument, StreamDocument } from "../../server/api.ts";
-import { Time } from "../parts/mark.tsx";
-import { TroubleNote } from "../parts/pending.tsx";
+import { Time, TroubleNote } from "../parts/mark.tsx";
 import { ask } from "../server.ts";
 import { useAction } from "../use-document.ts";
 

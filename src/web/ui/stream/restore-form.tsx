@@ -1,7 +1,6 @@
 import { useState } from "preact/hooks";
 import type { RestorePlanDocument, RestoreRequest, StreamRow } from "../../server/api.ts";
-import { Time } from "../parts/mark.tsx";
-import { TroubleNote } from "../parts/pending.tsx";
+import { Time, TroubleNote } from "../parts/mark.tsx";
 import { ask } from "../server.ts";
 import { useAction } from "../use-document.ts";
 import { RestorePlan } from "./restore-plan.tsx";
