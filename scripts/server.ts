@@ -8,7 +8,7 @@ import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { findServer } from "../src/drill/servers/find-server.ts";
-import { startServer } from "../src/drill/servers/local-server.ts";
+import { LocalServer } from "../src/drill/servers/local-server.ts";
 import { isRelightError } from "../src/errors.ts";
 
 const usualPort = 4222;
@@ -29,7 +29,12 @@ try {
   const storeAt = args.findIndex((arg) => /^--?(sd|store_dir)$/.test(arg));
   const [, store] = storeAt < 0 ? [] : args.splice(storeAt, 2);
   const storeDirectory = store === undefined ? undefined : resolve(store);
-  await using server = await startServer({ binary: found.path, args, port: await freePort(usualPort), storeDirectory });
+  await using server = await LocalServer.start({
+    binary: found.path,
+    args,
+    port: await freePort(usualPort),
+    storeDirectory,
+  });
   console.error(`store: ${storeDirectory ?? `${server.storeDirectory} (temporary)`}`);
   console.error(`log:   ${server.logPath}`);
   console.error("Press Ctrl-C to stop the server and remove its temporary files.");

@@ -7,7 +7,7 @@ import type { TestEvent } from "./test-process.ts";
 export interface TestFileResult {
   readonly file: string;
   readonly seconds: number;
-  /** Names of tests with their suites: "startServer > starts 2.9 ...". */
+  /** Names of tests with their suites: "LocalServer > starts 2.9 ...". */
   readonly passed: readonly string[];
   readonly skipped: readonly string[];
   readonly failed: readonly { readonly name: string; readonly reason: string }[];

@@ -360,6 +360,13 @@ export function asRelightError(error: unknown): RelightError {
 }
 
 /** True for an error of Relight; with `code` only for that one. */
-export function isRelightError(error: unknown, code?: ErrorCode): error is RelightError {
-  return error instanceof RelightError && (code === undefined || error.code === code);
+export function isRelightError(error: unknown, ...codes: readonly (ErrorCode | undefined)[]): error is RelightError {
+  return error instanceof RelightError && (codes[0] === undefined || codes.includes(error.code));
+}
+
+/** For `catch`: gives undefined for an error with one of these codes, or with any if none is named. Throws all others. */
+export function ignoring(...codes: readonly ErrorCode[]): (error: unknown) => undefined {
+  return (error) => {
+    if (!isRelightError(error, ...codes)) throw error;
+  };
 }

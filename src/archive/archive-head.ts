@@ -51,7 +51,7 @@ export function archiveHead(archive: string, readConsumers: true | "positions" =
     });
   } catch (error) {
     // Ignore the damage: it is reported when the whole archive is read.
-    if (!isRelightError(error, "ARCHIVE_DAMAGED") && !isRelightError(error, "SNAPSHOT_INCOMPLETE")) throw error;
+    if (!isRelightError(error, "ARCHIVE_DAMAGED", "SNAPSHOT_INCOMPLETE")) throw error;
     return { stream, consumers: [] };
   }
   return { stream, state, consumers };

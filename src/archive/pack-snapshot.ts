@@ -3,6 +3,7 @@ import { readFile, stat } from "node:fs/promises";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { RelightError } from "../errors.ts";
+import { jsonIn } from "../formats/json/server-json.ts";
 import { S2Encoder } from "../formats/s2/s2-encoder.ts";
 import { tarPadding } from "../formats/tar/tar-header.ts";
 import { tarEnd, tarFileHeader } from "../formats/tar/tar-writer.ts";
@@ -67,12 +68,8 @@ async function* snapshotOf(files: readonly KeptFile[]): AsyncGenerator<Uint8Arra
 }
 
 function streamName(text: string, source: string): string {
-  try {
-    const { name } = JSON.parse(text) as { name?: unknown };
-    if (typeof name === "string") return name;
-  } catch {
-    // Reported below.
-  }
+  const name = jsonIn<{ name?: unknown } | null>(text)?.name;
+  if (typeof name === "string") return name;
   throw new RelightError("ARCHIVE_DAMAGED", `${source}: meta.inf does not name a stream`, {
     context: { path: source },
     hint: "Create a stream with the same name and settings on any server, and copy its meta.inf and meta.sum here.",

@@ -22,11 +22,7 @@ export interface ConfigurationBackup {
 
 /** True for a directory in the layout of the older `nats` CLI. */
 export async function isConfigurationLayout(directory: string): Promise<boolean> {
-  try {
-    return (await readdir(directory)).some((name) => /^stream_.+\.json$/.test(name));
-  } catch {
-    return false;
-  }
+  return (await readdir(directory).catch(() => [])).some((name) => /^stream_.+\.json$/.test(name));
 }
 
 /**

@@ -2,20 +2,14 @@ import { readFile } from "node:fs/promises";
 import type { ClusterPlan } from "../cluster/plan/cluster-plan.ts";
 import { RelightError } from "../errors.ts";
 import { savedText } from "../formats/json/read-edited-json.ts";
-import { fileSystemError } from "../system/files/file-system-error.ts";
+import { jsonIn } from "../formats/json/server-json.ts";
+import { fileSystemFailure } from "../system/files/file-system-error.ts";
 
 /** Reads a plan that `cluster plan --json` printed. Throws USAGE for anything else, and FILE_SYSTEM. */
 export async function readPlanFile(path: string): Promise<ClusterPlan> {
-  const bytes = await readFile(path).catch((error: unknown) => {
-    throw fileSystemError(`cannot read ${path}`, error);
-  });
+  const bytes = await readFile(path).catch(fileSystemFailure(`cannot read ${path}`));
   const text = savedText(bytes, { name: path, code: "USAGE" });
-  let plan: Partial<ClusterPlan> | null;
-  try {
-    plan = JSON.parse(text) as Partial<ClusterPlan> | null;
-  } catch {
-    plan = null;
-  }
+  const plan = jsonIn<Partial<ClusterPlan> | null>(text);
   const isPlan =
     plan?.format === "relight-cluster-plan" &&
     plan.formatVersion === 1 &&

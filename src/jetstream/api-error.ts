@@ -1,6 +1,7 @@
 import { RequestError, TimeoutError } from "@nats-io/nats-core";
 import { RelightError } from "../errors.ts";
-import { type ApiErrorBody, ApiErrorCode } from "./api-types.ts";
+import { ApiErrorCode } from "./api-error-codes.ts";
+import type { ApiErrorBody } from "./api-types.ts";
 import { hintFor } from "./error-hints.ts";
 import { permissionDenied, refusedSubject } from "./permission-denied.ts";
 

@@ -1,4 +1,3 @@
-import type { EntryBatch } from "../formats/archive/archive-sink.ts";
 /**
  * The JSON shapes of the JetStream API that Relight reads and writes.
  *
@@ -142,53 +141,4 @@ export interface ApiErrorBody {
   readonly code: number;
   readonly err_code?: number;
   readonly description?: string;
-}
-
-/** The JetStream `err_code`s that Relight acts upon (nats-server `server/errors.json`). */
-export const ApiErrorCode = {
-  jetStreamNotEnabledForAccount: 10039,
-  jetStreamNotEnabled: 10076,
-  insufficientResources: 10023,
-  noQuorumOrUnavailable: 10008,
-  storageExceeded: 10047,
-  memoryExceeded: 10028,
-  accountResourcesExceeded: 10002,
-  streamsLimit: 10027,
-  consumersLimit: 10026,
-  maxBytesRequired: 10113,
-  invalidStreamConfig: 10052,
-  streamNotFound: 10059,
-  streamNotAssigned: 10048,
-  streamNotCreated: 10049,
-  streamNameInUse: 10058,
-  streamRestoreFailed: 10062,
-  snapshotFailed: 10064,
-  subjectOverlap: 10065,
-  replicasNotSupported: 10074,
-  noPeers: 10005,
-  nameExistsCannotRestore: 10130,
-  streamOffline: 10118,
-  streamOfflineReason: 10194,
-  consumerOffline: 10119,
-  consumerOfflineReason: 10195,
-  consumerNotFound: 10014,
-  badJson: 10025,
-  notAMember: 10044,
-  peerRemapFailed: 10075,
-  memberChangeInProgress: 10202,
-  noLimitsForReplicas: 10120,
-} as const;
-
-/** A limit of a stream's configuration as a number to compare with. Servers write 0 or -1 for "none". */
-export const limitOf = (value: unknown): number => (Number(value) > 0 ? Number(value) : Number.POSITIVE_INFINITY);
-
-/** Whether a new message can remove one that is not the oldest. */
-export const overwritesMessages = (config: StreamConfig): boolean =>
-  Number.isFinite(limitOf(config.max_msgs_per_subject)) || config.allow_rollup_hdrs === true;
-
-/** How a server counts a message. Source: nats-server `fileStoreMsgSize` and `memStoreMsgSize`. */
-export function storedBytes({ rows }: EntryBatch, row: number, { storage }: Pick<StreamConfig, "storage">): number {
-  const headers = rows.headerLength[row] as number;
-  const overhead = storage === "memory" ? 16 : 30 + (headers > 0 ? 4 : 0);
-  return overhead + (rows.nameLength[row] as number) + headers + (rows.payloadLength[row] as number);
 }

@@ -1,4 +1,5 @@
-import { type ApiErrorBody, ApiErrorCode as Code } from "./api-types.ts";
+import { ApiErrorCode as Code } from "./api-error-codes.ts";
+import type { ApiErrorBody } from "./api-types.ts";
 
 interface Hint {
   readonly codes?: readonly number[];

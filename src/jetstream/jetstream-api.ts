@@ -1,15 +1,9 @@
 import type { NatsConnection } from "@nats-io/nats-core";
-import { RelightError } from "../errors.ts";
+import { ignoring, RelightError } from "../errors.ts";
 import { serverJson } from "../formats/json/server-json.ts";
 import { apiError, requestError } from "./api-error.ts";
-import {
-  type AccountInfo,
-  type ApiErrorBody,
-  ApiErrorCode,
-  type ConsumerInfo,
-  type StreamConfig,
-  type StreamInfo,
-} from "./api-types.ts";
+import { ApiErrorCode } from "./api-error-codes.ts";
+import type { AccountInfo, ApiErrorBody, ConsumerInfo, StreamConfig, StreamInfo } from "./api-types.ts";
 import { linkLimit, listLimit } from "./link-limit.ts";
 import { readLimitedList } from "./read-limited-list.ts";
 import type { List, ListPage, ListSource } from "./read-list.ts";
@@ -118,12 +112,7 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
 
   /** Returns the stream, or undefined if it does not exist. */
   async findStream(name: string): Promise<StreamInfo | undefined> {
-    try {
-      return await this.streamInfo(name);
-    } catch (error) {
-      if (error instanceof RelightError && error.code === "STREAM_NOT_FOUND") return undefined;
-      throw error;
-    }
+    return await this.streamInfo(name).catch(ignoring("STREAM_NOT_FOUND"));
   }
 
   createStream(config: StreamConfig): Promise<StreamInfo> {

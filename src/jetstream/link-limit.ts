@@ -1,5 +1,5 @@
 import type { ServerInfo } from "@nats-io/nats-core";
-import { isRelightError, RelightError } from "../errors.ts";
+import { ignoring, RelightError } from "../errors.ts";
 import { groupDigits } from "../text.ts";
 import type { StreamInfo } from "./api-types.ts";
 
@@ -77,7 +77,4 @@ export function tooLargeForLink(stream: string, maxPayload: number, is: "is" | "
 
 /** Resolves with undefined if the messages cannot be read one by one. */
 export const unlessTooLarge = <Value>(reading: Promise<Value>): Promise<Value | undefined> =>
-  reading.catch((error: unknown) => {
-    if (isRelightError(error, "SNAPSHOT_UNSUPPORTED")) return undefined;
-    throw error;
-  });
+  reading.catch(ignoring("SNAPSHOT_UNSUPPORTED"));

@@ -40,4 +40,4 @@ export async function readLimitedList<Info>(
 
 /** Nobody answers a subject that an account has not imported. */
 const isRefusal = (error: unknown): error is RelightError =>
-  isRelightError(error, "PERMISSION_DENIED") || isRelightError(error, "JETSTREAM_UNAVAILABLE");
+  isRelightError(error, "PERMISSION_DENIED", "JETSTREAM_UNAVAILABLE");

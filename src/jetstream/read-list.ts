@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { isRelightError, type RelightError } from "../errors.ts";
+import { ignoring, isRelightError, type RelightError } from "../errors.ts";
 import { inParallel } from "../in-parallel.ts";
-import { ApiErrorCode } from "./api-types.ts";
+import { ApiErrorCode } from "./api-error-codes.ts";
 
 /** One page of a server's list. Its totals count everything that is assigned, including what does not answer. */
 export interface ListPage<Info> {
@@ -144,12 +144,7 @@ export async function askEach<Info>(
 
 /** Returns the names, or undefined if the user lacks the permission for them. */
 async function allowedNames({ names }: Pick<Inventory<unknown>, "names">): Promise<readonly string[] | undefined> {
-  try {
-    return await names();
-  } catch (error) {
-    if (isRelightError(error, "PERMISSION_DENIED")) return undefined;
-    throw error;
-  }
+  return await names().catch(ignoring("PERMISSION_DENIED"));
 }
 
 function isNotFound(error: RelightError): boolean {

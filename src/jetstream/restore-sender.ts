@@ -1,7 +1,8 @@
 import { createInbox } from "@nats-io/nats-core";
 import { RelightError } from "../errors.ts";
 import { groupDigits } from "../text.ts";
-import { type ApiErrorBody, ApiErrorCode, type StreamConfig, type StreamInfo } from "./api-types.ts";
+import { ApiErrorCode } from "./api-error-codes.ts";
+import type { ApiErrorBody, StreamConfig, StreamInfo } from "./api-types.ts";
 import { hintFor } from "./error-hints.ts";
 import { permissionDenied, subscriptionError } from "./permission-denied.ts";
 import { Silence } from "./silence.ts";

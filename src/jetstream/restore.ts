@@ -1,5 +1,6 @@
 import { isRelightError, RelightError } from "../errors.ts";
-import { ApiErrorCode, type StreamConfig, type StreamInfo } from "./api-types.ts";
+import { ApiErrorCode } from "./api-error-codes.ts";
+import type { StreamConfig, StreamInfo } from "./api-types.ts";
 import { hintFor } from "./error-hints.ts";
 import { JetStreamApi, type JetStreamApiOptions } from "./jetstream-api.ts";
 import {

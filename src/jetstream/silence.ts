@@ -7,18 +7,18 @@ const everyMs = 250;
  */
 export class Silence implements Disposable {
   readonly #timer: NodeJS.Timeout;
-  #looks = 0;
+  #checks = 0;
 
-  constructor(limitMs: number, look: (tooLong: boolean) => void) {
+  constructor(limitMs: number, check: (tooLong: boolean) => void) {
     const pause = Math.min(everyMs, Math.max(1, limitMs / 4));
     this.#timer = setInterval(() => {
-      this.#looks++;
-      look(this.#looks * pause > limitMs);
+      this.#checks++;
+      check(this.#checks * pause > limitMs);
     }, pause);
   }
 
   heard(): void {
-    this.#looks = 0;
+    this.#checks = 0;
   }
 
   [Symbol.dispose](): void {

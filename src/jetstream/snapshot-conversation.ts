@@ -23,7 +23,7 @@ export interface ConversationOptions {
 
 /** How the server ended the snapshot. This is only a hint: the archive itself proves whether it is complete. */
 export interface SnapshotEnd {
-  /** Status header of the last message: 204 done, 408 gave up, 500 failed; 0 if there was none (see formats §1). */
+  /** Status header of the last message: 204 done, 408 gave up, 500 failed; 0 if there was none . */
   readonly status: number;
   readonly description: string;
   readonly bytes: number;
@@ -36,7 +36,8 @@ const defaultBufferBytes = 4 * 1024 * 1024;
 /** The receiving side of a snapshot: one subscription, acknowledgements, the idle timer and the end. */
 export class SnapshotConversation {
   readonly queue: ChunkQueue | BlockQueue;
-  readonly ended: Promise<SnapshotEnd>;
+  readonly #end = Promise.withResolvers<SnapshotEnd>();
+  readonly ended = this.#end.promise;
   readonly #stream: string;
   readonly #options: ConversationOptions;
   readonly #idleMs: number;
@@ -56,8 +57,6 @@ export class SnapshotConversation {
   #chunks = 0;
   #done = false;
   #silence: Silence | undefined;
-  #resolve!: (end: SnapshotEnd) => void;
-  #reject!: (error: unknown) => void;
 
   constructor(connection: Wire, stream: string, subject: string, options: ConversationOptions) {
     this.#connection = connection;
@@ -70,10 +69,6 @@ export class SnapshotConversation {
     const onTaken = (): void => this.#releaseAcks();
     this.queue = options.reuseMemory ? new BlockQueue(onTaken) : new ChunkQueue(onTaken);
     this.#copies = Boolean(connection.transient) && !options.reuseMemory;
-    this.ended = new Promise((resolve, reject) => {
-      this.#resolve = resolve;
-      this.#reject = reject;
-    });
     // Prevents an unhandled rejection: reading the chunks throws the same error.
     this.ended.catch(() => {});
     this.#subscription = connection.subscribe(subject, {
@@ -154,7 +149,7 @@ export class SnapshotConversation {
     // Versions 2.12.5 to 2.14 send a 500 without a description after complete archives, so the archive decides.
     this.#close();
     this.queue.end();
-    this.#resolve({ status, description, bytes: this.#bytes, chunks: this.#chunks });
+    this.#end.resolve({ status, description, bytes: this.#bytes, chunks: this.#chunks });
   }
 
   /** Ends the conversation with an error. Has no effect after its end. */
@@ -165,7 +160,7 @@ export class SnapshotConversation {
     const stalled = error instanceof RelightError && error.code === "SNAPSHOT_STALLED";
     const why =
       stalled && subject !== undefined ? permissionDenied({ operation: "publish", subject }, { cause: error }) : error;
-    this.#reject(why);
+    this.#end.reject(why);
     this.queue.fail(why);
   }
 

@@ -1,4 +1,4 @@
-import { isRelightError, type RelightError } from "../errors.ts";
+import { ignoring, isRelightError, type RelightError } from "../errors.ts";
 import { readAhead } from "../in-parallel.ts";
 import type { Catalogue, SnapshotName } from "./catalogue.ts";
 import { retryIfForgotten } from "./find-snapshot.ts";
@@ -52,14 +52,11 @@ export const keyOf = ({ account, stream }: Pick<StreamEntry, "account" | "stream
 
 /** Whether the error means that an object is missing or corrupt. */
 export const isDamage = (error: unknown): error is RelightError =>
-  isRelightError(error, "REPOSITORY_DAMAGED") || isRelightError(error, "OBJECT_MISSING");
+  isRelightError(error, "REPOSITORY_DAMAGED", "OBJECT_MISSING");
 
 /** Returns undefined for a damaged snapshot. Throws OBJECT_MISSING for one that was forgotten since it was listed. */
 export function readUndamaged(catalogue: Catalogue, name: SnapshotName): Promise<Snapshot | undefined> {
-  return catalogue.readSnapshot(name).catch((error: unknown) => {
-    if (isRelightError(error, "REPOSITORY_DAMAGED")) return undefined;
-    throw error;
-  });
+  return catalogue.readSnapshot(name).catch(ignoring("REPOSITORY_DAMAGED"));
 }
 
 /** Reads snapshots in order. Skips those that are damaged, or were forgotten since they were listed. */

@@ -1,4 +1,4 @@
-import { isRelightError, RelightError } from "../errors.ts";
+import { ignoring, isRelightError, RelightError } from "../errors.ts";
 import { type Clock, systemClock } from "../system/clock.ts";
 import type { Store, StoredObject } from "./store/store.ts";
 
@@ -68,9 +68,7 @@ export class Lease {
     await this.#asking?.catch(() => {});
     if (this.#since === undefined) return;
     this.#since = undefined;
-    await this.#store.put(nameOf(this.#number + 1), new Uint8Array()).catch((error: unknown) => {
-      if (!isRelightError(error, "OBJECT_EXISTS")) throw error;
-    });
+    await this.#store.put(nameOf(this.#number + 1), new Uint8Array()).catch(ignoring("OBJECT_EXISTS"));
   }
 
   async #ask(): Promise<boolean> {

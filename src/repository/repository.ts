@@ -1,5 +1,5 @@
 import { createHash, randomBytes } from "node:crypto";
-import { isRelightError, RelightError } from "../errors.ts";
+import { ignoring, isRelightError, RelightError } from "../errors.ts";
 import { shellCommand } from "../shell-command.ts";
 import type { Catalogue, PackObject, SnapshotName } from "./catalogue.ts";
 import { compress } from "./compress.ts";
@@ -89,9 +89,7 @@ export class Repository implements Catalogue {
    * of a lost volume would accept backups that nobody can read.
    */
   async checkPlace(): Promise<void> {
-    const found = await readConfig(this.store).catch((error: unknown) => {
-      if (!isRelightError(error, "REPOSITORY_NOT_FOUND")) throw error;
-    });
+    const found = await readConfig(this.store).catch(ignoring("REPOSITORY_NOT_FOUND"));
     if (found?.id === this.config.id) return;
     const what = found ? "another repository now" : "not a repository any more";
     throw new RelightError("REPOSITORY_NOT_FOUND", `${this.store.address} is ${what}`, {

@@ -1,6 +1,7 @@
 import { crc32 } from "node:zlib";
 import type { EntryBatch } from "../formats/archive/archive-sink.ts";
-import { limitOf, type StreamConfig } from "../jetstream/api-types.ts";
+import type { StreamConfig } from "../jetstream/api-types.ts";
+import { limitOf } from "../jetstream/limit-of.ts";
 
 /**
  * What a segment says about its messages, so that a backup can tell what the stream's limits have removed. A write-only

@@ -1,4 +1,5 @@
-import { asRelightError, type ErrorCode, isRelightError } from "../errors.ts";
+import { randomInt } from "node:crypto";
+import { asRelightError, type ErrorCode, ignoring, isRelightError } from "../errors.ts";
 import { groupDigits } from "../text.ts";
 import { isDamage, readableSnapshots } from "./latest-entries.ts";
 import type { PiecePlace } from "./pack-writer.ts";
@@ -9,7 +10,7 @@ import type { Segment } from "./stream-record.ts";
 import { correctionPrefix } from "./timeline.ts";
 
 export interface VerifyOptions {
-  /** The share of packs whose messages are verified too. They are chosen at random. Default: 0. */
+  /** The share of packs whose messages are verified too. They are chosen at random, at least one. Default: 0. */
   readonly share?: number | undefined;
   /** Previously damaged objects, such as "packs/5f1c...". Their messages are always read. */
   readonly suspects?: ReadonlySet<string> | undefined;
@@ -69,6 +70,8 @@ export async function verifyRepository(
   const chosen = new Set(
     [...segments.keys()].filter((pack) => Math.random() < share || suspects?.has(`packs/${pack}`)),
   );
+  // A small repository must not pass a check of its messages with none of them read.
+  if (share > 0 && chosen.size === 0 && segments.size > 0) chosen.add([...segments.keys()][randomInt(segments.size)]!);
   const total = [...chosen].reduce((sum, pack) => sum + bytesOf(segments.get(pack)), 0);
   let done = 0;
   let messages = 0;
@@ -199,13 +202,7 @@ export async function verifyAndReport(
 
 /** Verification must also work with read-only access. Returns whether the report was written. */
 export async function ifWritable(writing: Promise<unknown>): Promise<boolean> {
-  try {
-    await writing;
-    return true;
-  } catch (error) {
-    if (isRelightError(error, "STORE_DENIED") || isRelightError(error, "FILE_SYSTEM")) return false;
-    throw error;
-  }
+  return (await writing.then(() => true, ignoring("STORE_DENIED", "FILE_SYSTEM"))) ?? false;
 }
 
 /** Packs that the last verification found damaged. */

@@ -1,6 +1,7 @@
 import type { EntryBatch } from "../formats/archive/archive-sink.ts";
 import { SequenceRanges } from "../formats/sequence-ranges.ts";
-import { limitOf, type StreamConfig, storedBytes } from "../jetstream/api-types.ts";
+import type { StreamConfig } from "../jetstream/api-types.ts";
+import { limitOf, storedBytes } from "../jetstream/limit-of.ts";
 
 /** A stream at a moment between two backups. */
 export interface BetweenBackups {

@@ -5,7 +5,7 @@ import type { EntryBatch } from "../formats/archive/archive-sink.ts";
 import { MessageFilter } from "../formats/edit/message-filter.ts";
 import { moveRow } from "../formats/edit/move-row.ts";
 import { SequenceRanges } from "../formats/sequence-ranges.ts";
-import { limitOf } from "../jetstream/api-types.ts";
+import { limitOf } from "../jetstream/limit-of.ts";
 import { isDamage } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
 import { onlySequences, SegmentReader } from "../repository/segment-reader.ts";

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { readBackup } from "../../src/archive/read-backup.ts";
 import { backupStream } from "../../src/backup/stream/backup-stream.ts";
 import { apiError } from "../../src/jetstream/api-error.ts";
-import { ApiErrorCode } from "../../src/jetstream/api-types.ts";
+import { ApiErrorCode } from "../../src/jetstream/api-error-codes.ts";
 import { JetStreamApi } from "../../src/jetstream/jetstream-api.ts";
 import { restoreStreams } from "../../src/restore/restore-streams.ts";
 import { directorySources } from "../../src/source/directory-source.ts";

@@ -3,8 +3,9 @@ import { join } from "node:path";
 import { asRelightError, RelightError } from "../../errors.ts";
 import { configFileName, formatConfigEntry } from "../../formats/directory/config-layout.ts";
 import type { SalvageReport } from "../../formats/salvage/salvage-report.ts";
+import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { makeDirectory } from "../../system/files/make-directory.ts";
-import { fileSystemError, writeDurably } from "../../system/files/staged-directory.ts";
+import { writeDurably } from "../../system/files/staged-directory.ts";
 import type { StoredStream } from "../read-backup.ts";
 import { openSalvaged } from "../salvage/salvage-stored.ts";
 import { type EditOptions, type EditResult, editArchive } from "./edit-archive.ts";
@@ -41,11 +42,7 @@ export async function convertAccount(
   options: ConvertAccountOptions,
 ): Promise<ConvertedStream[]> {
   if (!options.dryRun) {
-    try {
-      await makeDirectory(options.target);
-    } catch (error) {
-      throw fileSystemError(`cannot create ${options.target}`, error);
-    }
+    await makeDirectory(options.target).catch(fileSystemFailure(`cannot create ${options.target}`));
   }
   const results: ConvertedStream[] = [];
   const settle = (result: ConvertedStream): void => {

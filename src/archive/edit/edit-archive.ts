@@ -1,5 +1,6 @@
-import { createHash, randomBytes } from "node:crypto";
-import { readFile, rename, rm, stat } from "node:fs/promises";
+import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
+import { readFile, rename, rm } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { RelightError } from "../../errors.ts";
 import { stateAtStart } from "../../formats/archive/losses-at-start.ts";
@@ -12,7 +13,8 @@ import { savedText } from "../../formats/json/read-edited-json.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { shellCommand } from "../../shell-command.ts";
-import { fileSystemError, StagedDirectory, writeDurably } from "../../system/files/staged-directory.ts";
+import { fileSystemError, type StagedDirectory, writeDurably } from "../../system/files/staged-directory.ts";
+import { backupJsonFile, stageBackup, timesSince } from "../backup-directory.ts";
 import { formatOf } from "../format-of.ts";
 import { knownMessages } from "../limited-report.ts";
 import { openArchive } from "../open-archive.ts";
@@ -100,19 +102,10 @@ export async function editArchive(source: StoredStream, options: EditOptions): P
   if (options.target === undefined) {
     const { report, unnoted } = await trustingIndex(order, (tried) => editInWorker(tried, running));
     sameAsProven(stored, report.sourceMessages);
-    return {
-      plan,
-      report,
-      notes: [...(options.notes ?? []), ...editNotes(plan, report, unnoted)],
-      directory: undefined,
-      keyFile: undefined,
-      manifest: undefined,
-    };
+    const notes = [...(options.notes ?? []), ...editNotes(plan, report, unnoted)];
+    return { plan, report, notes, directory: undefined, keyFile: undefined, manifest: undefined };
   }
-  await using staged = await StagedDirectory.create(options.target, {
-    replace: options.force ?? false,
-    isReplaceable: (names) => names.includes(backupJsonName) || names.includes(manifestName),
-  });
+  await using staged = await stageBackup(options.target, options.force);
   const name = archiveName(plan.format);
   const out = join(staged.path, name);
   const { done, checked } = await trustingIndex({ ...order, out }, (tried) => editAndCheck(tried, running));
@@ -134,17 +127,12 @@ export async function editArchive(source: StoredStream, options: EditOptions): P
     created: done.created,
     state,
     archive: { name, bytes: checked.bytes, sha256: checked.sha256 },
-    backupJson: {
-      name: backupJsonName,
-      bytes: Buffer.byteLength(json),
-      sha256: createHash("sha256").update(json).digest("hex"),
-    },
+    backupJson: backupJsonFile(json),
     report: checked.report,
     edit: done.report,
     obfuscated: obfuscator !== undefined,
     notes,
-    started,
-    finished: new Date(),
+    times: timesSince(started),
   });
   await writeDurably(join(staged.path, manifestName), formatManifest(manifest));
   options.signal?.throwIfAborted();
@@ -160,7 +148,7 @@ const keyFileOf = (target: string): string => `${resolve(target)}.keys.json`;
 async function refuseOtherKeys(target: string, given: string | undefined): Promise<void> {
   const path = keyFileOf(target);
   if (given !== undefined && resolve(given) === path) return;
-  if (!(await stat(path).catch(() => undefined))) return;
+  if (!existsSync(path)) return;
   throw new RelightError("BACKUP_EXISTS", `${path} has the keys of another backup`, {
     context: { path },
     hint: `To use the same keys, pass ${shellCommand`--obfuscation-key ${path}`}. Otherwise move the file away, or choose another directory.`,
@@ -173,7 +161,7 @@ async function refuseOtherKeys(target: string, given: string | undefined): Promi
  */
 async function commitWithKeys(staged: StagedDirectory, path: string, keys: Uint8Array): Promise<void> {
   const fresh = `${path}.${process.pid}.partial`;
-  const isNew = !(await stat(path).catch(() => undefined));
+  const isNew = !existsSync(path);
   await rm(fresh, { force: true });
   await writeDurably(fresh, keys);
   try {

@@ -1,8 +1,10 @@
-import { mkdtemp, rename, rm, stat } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { mkdtemp, rename, rm } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { RelightError } from "../../errors.ts";
 import { archiveName } from "../../formats/directory/backup-json.ts";
-import { fileSystemError, syncDirectory } from "../../system/files/staged-directory.ts";
+import { fileSystemFailure } from "../../system/files/file-system-error.ts";
+import { syncDirectory } from "../../system/files/staged-directory.ts";
 import { packTgz } from "../pack-tgz.ts";
 import type { StoredStream } from "../read-backup.ts";
 import { type EditOptions, type EditResult, editArchive } from "./edit-archive.ts";
@@ -17,31 +19,21 @@ export async function editToTgz(
   options: EditOptions & { readonly target: string },
 ): Promise<EditResult> {
   const target = resolve(options.target);
-  if (!options.force && (await stat(target).catch(() => undefined))) {
+  if (!options.force && existsSync(target)) {
     throw new RelightError("BACKUP_EXISTS", `${options.target} exists already`, { context: { path: target } });
   }
-  let work: string;
-  try {
-    work = await mkdtemp(join(dirname(target), ".relight-tgz-"));
-  } catch (error) {
-    throw fileSystemError(`cannot create a directory beside ${options.target}`, error);
-  }
+  const work = await mkdtemp(join(dirname(target), ".relight-tgz-")).catch(
+    fileSystemFailure(`cannot create a directory beside ${options.target}`),
+  );
   try {
     const result = await editArchive(source, { ...options, format: "v1", target: join(work, "v1") });
     const packed = join(work, "stream.tgz");
     await packTgz(join(work, "v1", archiveName("v1")), packed);
-    await moveInto(packed, target);
+    await rename(packed, target)
+      .then(() => syncDirectory(dirname(target)))
+      .catch(fileSystemFailure(`cannot move the backup to ${target}`));
     return { ...result, directory: target };
   } finally {
     await rm(work, { recursive: true, force: true });
-  }
-}
-
-async function moveInto(packed: string, target: string): Promise<void> {
-  try {
-    await rename(packed, target);
-    await syncDirectory(dirname(target));
-  } catch (error) {
-    throw fileSystemError(`cannot move the backup to ${target}`, error);
   }
 }

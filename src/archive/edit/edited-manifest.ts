@@ -23,13 +23,12 @@ export interface EditedManifestInput {
   readonly edit: EditReport;
   readonly obfuscated: boolean;
   readonly notes: readonly string[];
-  readonly started: Date;
-  readonly finished: Date;
+  readonly times: Manifest["times"];
 }
 
 /** Builds the manifest of an edited backup: its content, its source, and the checks that passed. Pure. */
 export function editedManifest(input: EditedManifestInput): Manifest {
-  const { source, config, report, edit, started, finished } = input;
+  const { source, config, report, edit, times } = input;
   const { manifest } = source;
   const created = report.stream?.created ?? input.created;
   return {
@@ -57,14 +56,10 @@ export function editedManifest(input: EditedManifestInput): Manifest {
         archived: "exact",
       };
     }),
-    times: {
-      started: started.toISOString(),
-      finished: finished.toISOString(),
-      seconds: (finished.getTime() - started.getTime()) / 1000,
-    },
+    times,
     attempts: 1,
     verified: {
-      at: finished.toISOString(),
+      at: times.finished,
       checks: [
         "every checksum of the source, while it was read",
         "read back from disk and decoded to the end",

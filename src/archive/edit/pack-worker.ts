@@ -26,7 +26,7 @@ function pack({ path, counters }: PackOrder, reader: PipeReader): void {
     const packer = new S2Packer(taskKernels(), (chunk) => file?.write(chunk));
     reader.begin();
     for (let piece = reader.next(); piece; piece = reader.next()) {
-      file ??= PieceFile.append(path, (bytes) => storeWritten(shared, bytes));
+      file ??= new PieceFile(path, "a", (bytes) => storeWritten(shared, bytes));
       packer.push(piece);
     }
     file?.flush();

@@ -26,7 +26,7 @@ export class PackedFile {
   /** `kernels`: not shared with others. `counters`: see {@link EditCounter}. */
   constructor(path: string, kernels: Kernels, { pipe, format }: PackedFileOptions, counters: Int32Array) {
     this.#counters = counters;
-    this.#file = PieceFile.create(path, (bytes) => storeWritten(counters, bytes));
+    this.#file = new PieceFile(path, "wx", (bytes) => storeWritten(counters, bytes));
     this.#pipe = new PipeWriter(pipe);
     this.#packer = new S2Packer(kernels, (chunk) => this.#file.write(chunk));
     if (format === "v1") this.#readable();

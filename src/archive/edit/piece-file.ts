@@ -11,21 +11,12 @@ export class PieceFile {
   #written: number;
   #open = true;
 
-  private constructor(path: string, flags: "wx" | "a", onWritten: (bytes: number) => void) {
+  /** "wx" creates the file, and "a" appends to one. `onWritten` is called with its size. */
+  constructor(path: string, flags: "wx" | "a", onWritten: (bytes: number) => void) {
     this.#path = path;
     this.#onWritten = onWritten;
     this.#file = this.#guarded(() => openSync(path, flags, 0o600));
     this.#written = this.#guarded(() => fstatSync(this.#file).size);
-  }
-
-  /** Creates a file. `onWritten` is called with its size. */
-  static create(path: string, onWritten: (bytes: number) => void): PieceFile {
-    return new PieceFile(path, "wx", onWritten);
-  }
-
-  /** Appends to an existing file. */
-  static append(path: string, onWritten: (bytes: number) => void): PieceFile {
-    return new PieceFile(path, "a", onWritten);
   }
 
   write(piece: Uint8Array): void {

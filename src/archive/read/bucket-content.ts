@@ -1,4 +1,5 @@
 import { createHash, type Hash } from "node:crypto";
+import { jsonIn } from "../../formats/json/server-json.ts";
 import type { ArchivedMessage, BucketConfig } from "./message-source.ts";
 
 export type BucketKind = "key-value" | "objects";
@@ -56,11 +57,7 @@ interface ObjectMeta {
 
 /** The description of an object; undefined where the message is none. */
 export function objectDescription({ payload }: Pick<ArchivedMessage, "payload">): ObjectMeta | undefined {
-  try {
-    return JSON.parse(Buffer.from(payload).toString("utf8")) as ObjectMeta;
-  } catch {
-    return undefined;
-  }
+  return jsonIn<ObjectMeta>(Buffer.from(payload).toString("utf8"));
 }
 
 /** Collects the objects of an object store from its messages, and checks their digests. */

@@ -1,4 +1,4 @@
-import { isRelightError, type RelightError } from "../../errors.ts";
+import { ignoring, isRelightError, type RelightError } from "../../errors.ts";
 import type { ArchiveReport } from "../../formats/archive/archive-inspector.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { StoredStream } from "../read-backup.ts";
@@ -50,7 +50,7 @@ export async function verifyArchive(
       findings.push({ severity: "fatal", message });
     }
   } catch (error) {
-    if (!isRelightError(error, "ARCHIVE_DAMAGED") && !isRelightError(error, "SNAPSHOT_INCOMPLETE")) throw error;
+    if (!isRelightError(error, "ARCHIVE_DAMAGED", "SNAPSHOT_INCOMPLETE")) throw error;
     findings.push({ severity: "fatal", message: placed(error) });
     return { sound: false, findings, report: undefined, readable: await readable(stored, signal), hashed: false };
   }
@@ -74,12 +74,7 @@ function placed(error: RelightError): string {
 }
 
 async function readable(stored: StoredStream, signal: AbortSignal | undefined): Promise<Readable | undefined> {
-  try {
-    return await whatIsReadable(stored, signal);
-  } catch (error) {
-    if (isRelightError(error, "ARCHIVE_DAMAGED")) return undefined;
-    throw error;
-  }
+  return await whatIsReadable(stored, signal).catch(ignoring("ARCHIVE_DAMAGED"));
 }
 
 async function objectFindings(

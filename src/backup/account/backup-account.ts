@@ -10,20 +10,16 @@ import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { fileNameOf } from "../../system/files/file-name-of.ts";
+import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { makeDirectory } from "../../system/files/make-directory.ts";
 import { fileSystemError, tidyDirectory } from "../../system/files/staged-directory.ts";
-import type { StreamBackupEvent } from "../stream/backup-events.ts";
 import { backupStream, type StreamBackupResult } from "../stream/backup-stream.ts";
 import { backupSmall } from "./backup-small.ts";
 import { noStreams } from "./no-streams.ts";
-import { isSmall } from "./take-small.ts";
+import { isSmall, type TakeSmallOptions } from "./take-small.ts";
 
-export interface AccountBackupOptions {
+export interface AccountBackupOptions extends TakeSmallOptions {
   readonly directory: string;
-  readonly consumers?: boolean;
-  readonly check?: boolean | undefined;
-  readonly chunkSize?: number | undefined;
-  readonly windowSize?: number | undefined;
   /** Replace existing backups in the directory, each once the new one is verified. */
   readonly force?: boolean | undefined;
   /** Succeed for an account without streams. */
@@ -31,8 +27,6 @@ export interface AccountBackupOptions {
   /** Streams to back up in parallel. Default 3, and 16 small ones: a single stream does not keep a disk busy. */
   readonly parallel?: number | undefined;
   readonly tool: string;
-  readonly signal?: AbortSignal | undefined;
-  readonly onEvent?: ((event: StreamBackupEvent) => void) | undefined;
 }
 
 export type AccountBackupResult =
@@ -76,11 +70,7 @@ export async function backupEachStream(
       context: { path: options.directory },
     });
   }
-  try {
-    await makeDirectory(options.directory);
-  } catch (error) {
-    throw fileSystemError(`cannot create ${options.directory}`, error);
-  }
+  await makeDirectory(options.directory).catch(fileSystemFailure(`cannot create ${options.directory}`));
   for (const stream of missing) {
     onResult({ stream, status: "failed", error: silentStream(stream, offline[stream]) });
   }

@@ -9,22 +9,19 @@ import { leftoverText, restoreLeftover } from "../../jetstream/restore-leftovers
 import type { Session } from "../../jetstream/session.ts";
 import { DirectorySource } from "../../source/directory-source.ts";
 import { encodeArchive } from "../../source/encode-archive.ts";
+import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { SpoolFile } from "../../system/files/spool-file.ts";
-import { fileSystemError, StagedDirectory, writeDurably } from "../../system/files/staged-directory.ts";
+import { StagedDirectory, writeDurably } from "../../system/files/staged-directory.ts";
 import { missingConsumers } from "../stream/listed-consumers.ts";
 import { takeProvenArchive } from "../stream/take-proven-archive.ts";
+import type { AccountBackupOptions } from "./backup-account.ts";
 import { keepVanished } from "./keep-vanished.ts";
 import { noStreams } from "./no-streams.ts";
 
-export interface ConfigurationBackupOptions {
-  readonly directory: string;
+export interface ConfigurationBackupOptions
+  extends Pick<AccountBackupOptions, "directory" | "force" | "check" | "allowEmpty" | "signal"> {
   /** Also the data, as `stream_<S>.tgz`. */
   readonly data: boolean;
-  readonly force?: boolean | undefined;
-  readonly check?: boolean | undefined;
-  /** Succeed for an account without streams. */
-  readonly allowEmpty?: boolean | undefined;
-  readonly signal?: AbortSignal | undefined;
   /** Called with the streams that are no longer in the account. Their older backups are kept. */
   readonly onVanished?: (streams: readonly string[]) => void;
   readonly onResult?: (result: ConfigurationBackupResult) => void;
@@ -101,9 +98,9 @@ export async function backupConfiguration(
   if (results.some((result) => result.status === "backed-up") || results.length === 0) {
     if (options.force) {
       const present = new Set(streams.map((info) => info.config.name));
-      const vanished = await keepVanished(staged.target, staged.path, present).catch((error: unknown) => {
-        throw fileSystemError(`cannot keep older backups from ${staged.target}`, error);
-      });
+      const vanished = await keepVanished(staged.target, staged.path, present).catch(
+        fileSystemFailure(`cannot keep older backups from ${staged.target}`),
+      );
       if (vanished.length > 0) options.onVanished?.(vanished);
     }
     await staged.commit();

@@ -123,19 +123,7 @@ let placing: Promise<unknown> = Promise.resolve();
 
 /** Writes one batch after the other: a second worker would only wait for the same disk. */
 function place(order: PlaceOrder): Promise<PlaceAnswer> {
-  const placed = placing.then(() => send(order));
+  const placed = placing.then(() => pool.run(order)).then((answer) => ("kind" in answer ? [] : answer));
   placing = placed;
   return placed;
-}
-
-function send(order: PlaceOrder): Promise<PlaceAnswer> {
-  const lease = pool.lease();
-  return new Promise((resolve) => {
-    lease.onMessage = (placed) => {
-      lease.release();
-      resolve(placed);
-    };
-    lease.onFailure = () => resolve([]);
-    lease.send(order);
-  });
 }

@@ -70,7 +70,7 @@ export async function takeSmall(
     snapshot.cancel();
     return undefined;
   }
-  const end = await snapshot.ended;
+  await snapshot.ended;
   const after = await api.findStream(stream);
   const archive = chunks.length === 1 && chunks[0] ? chunks[0] : Buffer.concat(chunks);
   const inspector = new ArchiveInspector({ streamName: stream }, taskKernels());
@@ -87,7 +87,7 @@ export async function takeSmall(
     messages: report.live.messages,
   });
   const sha256 = createHash("sha256").update(archive).digest("hex");
-  const received = { fileName: archiveName(report.format), config, state, end, checked: { report, sha256, bytes } };
+  const received = { fileName: archiveName(report.format), config, state, checked: { report, sha256, bytes } };
   // Changes between the list and the snapshot are not changes during the backup.
   const first: StreamInfo = { ...listed, cluster: listed.cluster ?? after.cluster ?? null, config, state };
   return { taken: { received, verdict, before: first, after, attempts: 1, consumers }, first, archive, started };

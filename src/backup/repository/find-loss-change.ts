@@ -1,5 +1,6 @@
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { limitOf, type StreamInfo } from "../../jetstream/api-types.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { limitOf } from "../../jetstream/limit-of.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
 
 /** A stream now. A dry run has no segments, because it reads no messages. */

@@ -1,4 +1,4 @@
-import { limitOf } from "../../jetstream/api-types.ts";
+import { limitOf } from "../../jetstream/limit-of.ts";
 import { slicesOf } from "../../repository/segment-outline.ts";
 import { countBetween, type StreamChange, strictest } from "./find-loss-change.ts";
 

@@ -1,5 +1,5 @@
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { limitOf } from "../../jetstream/api-types.ts";
+import { limitOf } from "../../jetstream/limit-of.ts";
 import { type Rollup, rollupsOf } from "../../repository/segment-outline.ts";
 import type { Segment } from "../../repository/stream-record.ts";
 import { countBetween, type StreamChange, strictest } from "./find-loss-change.ts";

@@ -1,7 +1,8 @@
 import { isRelightError, RelightError } from "../../errors.ts";
 import { sequenceDifference } from "../../formats/compare-outlines.ts";
-import { overwritesMessages, type StreamInfo } from "../../jetstream/api-types.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { chooseMethods } from "../../jetstream/capture/choose-method.ts";
+import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import { unlessTooLarge } from "../../jetstream/link-limit.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
 import { ContinuityCheck, compareEnd, continuationOf, fromTheStart, otherStream } from "./continue-stream.ts";

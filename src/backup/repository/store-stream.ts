@@ -1,4 +1,5 @@
-import { overwritesMessages, type StreamInfo, type StreamState } from "../../jetstream/api-types.ts";
+import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
+import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import { unlessTooLarge } from "../../jetstream/link-limit.ts";
 import { markDifference } from "../../repository/differences.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshot.ts";

@@ -1,6 +1,7 @@
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { type StreamInfo, storedBytes } from "../../jetstream/api-types.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { storedBytes } from "../../jetstream/limit-of.ts";
 import { marked } from "../../repository/keyed-hash.ts";
 import { firstRowAfter, rowsOf } from "../../repository/segment-reader.ts";
 import type { MessageMark, StreamRecord } from "../../repository/stream-record.ts";

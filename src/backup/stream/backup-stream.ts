@@ -1,14 +1,14 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { stageBackup } from "../../archive/backup-directory.ts";
 import { RelightError } from "../../errors.ts";
 import { archiveName, backupJsonName } from "../../formats/directory/backup-json.ts";
-import { formatManifest, type Manifest, manifestName } from "../../formats/directory/manifest.ts";
+import { formatManifest, manifestName } from "../../formats/directory/manifest.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { StagedDirectory, writeDurably } from "../../system/files/staged-directory.ts";
+import { writeDurably } from "../../system/files/staged-directory.ts";
 import { whileConnecting } from "./backup-events.ts";
-import { describeBackup, restoreOrigins } from "./describe-backup.ts";
-import type { StreamMovement } from "./stream-movement.ts";
+import { type BackupDescription, describeBackup, restoreOrigins } from "./describe-backup.ts";
 import { type TakeOptions, takeProvenArchive } from "./take-proven-archive.ts";
 
 export interface StreamBackupOptions extends Omit<TakeOptions, "connection" | "path" | "fileName"> {
@@ -19,13 +19,8 @@ export interface StreamBackupOptions extends Omit<TakeOptions, "connection" | "p
   readonly tool: string;
 }
 
-export interface StreamBackupResult {
+export interface StreamBackupResult extends Omit<BackupDescription, "backupJson"> {
   readonly directory: string;
-  readonly manifest: Manifest;
-  readonly movements: readonly StreamMovement[];
-  readonly notes: readonly string[];
-  /** A killed restore left the stream half-made, so the backup is incomplete. */
-  readonly halfMade: boolean;
 }
 
 /**
@@ -45,12 +40,7 @@ export async function backupStream(session: Session, options: StreamBackupOption
   const connection = session.dedicate();
   const before = await whileConnecting(connection, () => session.api.streamInfo(stream));
   refuseLargeSequences(before);
-  await using staged = await whileConnecting(connection, () =>
-    StagedDirectory.create(options.directory, {
-      replace: options.force ?? false,
-      isReplaceable: (names) => names.includes(backupJsonName) || names.includes(manifestName),
-    }),
-  );
+  await using staged = await whileConnecting(connection, () => stageBackup(options.directory, options.force));
   const taken = await takeProvenArchive(
     session,
     { ...options, connection, path: staged.path, fileName: archiveName },

@@ -1,29 +1,22 @@
+import { backupJsonFile, timesSince } from "../../archive/backup-directory.ts";
 import type { ArchivedConsumer } from "../../formats/archive/archive-inspector.ts";
 import { archiveFacts } from "../../formats/directory/archive-facts.ts";
-import { backupJsonName } from "../../formats/directory/backup-json.ts";
 import { type Manifest, type ManifestConsumer, manifestVersion } from "../../formats/directory/manifest.ts";
-import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
+import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
-import type { BackupVerdict } from "./judge-backup.ts";
-import { type ListedConsumers, missingConsumers } from "./listed-consumers.ts";
-import type { ReceivedArchive } from "./receive-archive.ts";
+import { missingConsumers } from "./listed-consumers.ts";
 import type { StreamMovement } from "./stream-movement.ts";
+import type { Taken } from "./take-proven-archive.ts";
 
-export interface ManifestInput {
+export interface ManifestInput extends Taken {
   readonly tool: string;
   readonly session: Session;
-  readonly before: StreamInfo;
-  readonly after: StreamInfo;
-  readonly received: ReceivedArchive;
-  readonly verdict: BackupVerdict;
   readonly movements: readonly StreamMovement[];
   readonly notes: string[];
-  readonly attempts: number;
   readonly started: Date;
-  readonly finished: Date;
-  readonly consumers: ListedConsumers;
   readonly consumersRequested: boolean;
-  readonly backupJson: { readonly bytes: number; readonly sha256: string };
+  /** Its text. */
+  readonly backupJson: string;
 }
 
 /** Builds the manifest: what was backed up and verified. Adds notes about consumers to `notes`. */
@@ -50,6 +43,7 @@ export function buildManifest(input: ManifestInput): Manifest {
   }
   input.notes.push(...missingConsumers(input.consumers));
   const info = session.api.connection.info;
+  const times = timesSince(input.started);
   const leader = before.cluster?.leader;
   const archive = {
     name: received.fileName,
@@ -69,18 +63,14 @@ export function buildManifest(input: ManifestInput): Manifest {
       domain: session.apiOptions.domain || undefined,
     },
     archive: { ...archive, format: report.format },
-    files: [archive, { name: backupJsonName, ...input.backupJson }],
+    files: [archive, backupJsonFile(input.backupJson)],
     config: received.config,
     state: received.state,
     content: archiveFacts(report),
     consumers,
-    times: {
-      started: input.started.toISOString(),
-      finished: input.finished.toISOString(),
-      seconds: (input.finished.getTime() - input.started.getTime()) / 1000,
-    },
+    times,
     attempts: input.attempts,
-    verified: { at: input.finished.toISOString(), checks: checksPassed(input) },
+    verified: { at: times.finished, checks: checksPassed(input) },
     moved: input.movements.map((movement) => movement.text),
     notes: input.notes,
   };

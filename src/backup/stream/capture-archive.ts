@@ -2,7 +2,6 @@ import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { ArchiveFileWriter } from "../../archive/archive-file-writer.ts";
 import {
-  type CapturedContent,
   capturedConsumers,
   capturedState,
   longestState,
@@ -19,8 +18,8 @@ import { type Captured, captureStream } from "../../jetstream/capture/capture-st
 import type { CaptureMethod } from "../../jetstream/capture/choose-method.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { hasSnapshots } from "../../jetstream/version-rules.ts";
+import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { SpoolFile } from "../../system/files/spool-file.ts";
-import { fileSystemError } from "../../system/files/staged-directory.ts";
 import type { ReceivedArchive, ReceiveOptions } from "./receive-archive.ts";
 
 export interface CaptureArchiveOptions extends ReceiveOptions {
@@ -94,27 +93,17 @@ export async function captureArchive(session: Session, options: CaptureArchiveOp
       throw new RelightError("FILE_SYSTEM", `${file.bytes} bytes were written, ${checked.bytes} read back`);
     }
     const fileName = options.fileName("v2");
-    try {
-      await rename(partial, join(options.path, fileName));
-    } catch (error) {
-      throw fileSystemError(`cannot rename ${partial}`, error);
-    }
+    await rename(partial, join(options.path, fileName)).catch(fileSystemFailure(`cannot rename ${partial}`));
     done = true;
+    const { why = `because nats-server ${api.serverVersion.text} cannot make a snapshot of a stream in memory` } =
+      options;
     return {
       fileName,
       config: withoutServersMetadata(info.config),
       state,
-      end: { status: 0, description: "", bytes: checked.bytes, chunks: 0 },
       checked,
-      notes: captureNotes({
-        captured,
-        writer,
-        began,
-        consumerInfos,
-        why:
-          options.why ?? `because nats-server ${api.serverVersion.text} cannot make a snapshot of a stream in memory`,
-      }),
-      checks: captureChecks(captured),
+      notes: captureNotes(captured, began, consumerInfos, why),
+      checks: captured.methods.includes("consumer") ? ["deliveries numbered without a gap"] : [],
     };
   } finally {
     clearInterval(ticker);
@@ -125,14 +114,7 @@ export async function captureArchive(session: Session, options: CaptureArchiveOp
   }
 }
 
-function captureNotes(input: {
-  readonly captured: Captured;
-  readonly writer: CapturedContent;
-  readonly began: Date;
-  readonly consumerInfos: readonly ConsumerInfo[];
-  readonly why: string;
-}): string[] {
-  const { captured, began, consumerInfos, why } = input;
+function captureNotes(captured: Captured, began: Date, consumerInfos: readonly ConsumerInfo[], why: string): string[] {
   const seconds = ((Date.now() - began.getTime()) / 1000).toFixed(1);
   const notes = [
     `captured message by message (${captured.methods.join(", ") || "no messages"}), ${why}: messages after ${began.toISOString()} are not included; deletes and acks are ` +
@@ -145,10 +127,6 @@ function captureNotes(input: {
     );
   }
   return notes;
-}
-
-function captureChecks({ methods }: Captured): string[] {
-  return methods.includes("consumer") ? ["deliveries numbered without a gap"] : [];
 }
 
 /** Writes captured messages as a v2 archive into a file. */

@@ -1,4 +1,3 @@
-import { createHash } from "node:crypto";
 import { formatBackupJson } from "../../formats/directory/backup-json.ts";
 import type { Manifest } from "../../formats/directory/manifest.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
@@ -38,8 +37,8 @@ export interface BackupDescription {
 
 /** Builds the two files next to the archive: `backup.json` and the manifest. */
 export function describeBackup(session: Session, options: DescribeOptions): BackupDescription {
-  const { first, taken, started, origins } = options;
-  const { received, verdict, after, attempts, consumers } = taken;
+  const { first, taken, origins } = options;
+  const { received, verdict, after } = taken;
   const notes = [
     ...(received.notes ?? []),
     ...verdict.notes,
@@ -48,25 +47,7 @@ export function describeBackup(session: Session, options: DescribeOptions): Back
   ];
   const movements = streamMovements(first, after);
   const backupJson = formatBackupJson({ config: received.config, state: received.state });
-  const manifest = buildManifest({
-    tool: options.tool,
-    session,
-    before: taken.before,
-    after,
-    received,
-    verdict,
-    movements,
-    notes,
-    attempts,
-    started,
-    finished: new Date(),
-    consumers,
-    consumersRequested: options.consumersRequested,
-    backupJson: {
-      bytes: Buffer.byteLength(backupJson),
-      sha256: createHash("sha256").update(backupJson).digest("hex"),
-    },
-  });
+  const manifest = buildManifest({ ...options, ...taken, session, movements, notes, backupJson });
   const halfMade = restoreLeftover(first.config)?.kind === "half-made";
   return { backupJson, manifest, movements, notes, halfMade };
 }
@@ -95,7 +76,9 @@ export function serverNotes(config: StreamConfig, rules: VersionRules): readonly
         "work-queue and interest streams differ; upgrade to 2.11.12, 2.12.3 or newer",
     );
   }
-  if (rules.limitsWaitForSnapshot && isLimited(config)) {
+  const limits = [config.max_bytes, config.max_msgs, config.max_age, config.max_msgs_per_subject];
+  // -1 and 0 mean no limit.
+  if (rules.limitsWaitForSnapshot && limits.some((limit) => Number(limit ?? 0) > 0)) {
     notes.push(
       "this server version lets a stream grow past its limits while a snapshot runs, and trims it afterwards; leave " +
         "room in the server's storage for messages published meanwhile, or upgrade to 2.10 or newer",
@@ -109,9 +92,4 @@ export function serverNotes(config: StreamConfig, rules: VersionRules): readonly
     );
   }
   return notes;
-}
-
-/** Limits whose number is above zero are set; -1 and 0 mean none. */
-function isLimited({ max_bytes, max_msgs, max_age, max_msgs_per_subject }: StreamConfig): boolean {
-  return [max_bytes, max_msgs, max_age, max_msgs_per_subject].some((limit) => Number(limit ?? 0) > 0);
 }

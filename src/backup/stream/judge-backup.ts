@@ -1,6 +1,7 @@
 import type { ArchiveReport } from "../../formats/archive/archive-inspector.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { overwritesMessages, type StreamInfo, type StreamState } from "../../jetstream/api-types.ts";
+import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
+import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import { countText } from "../../text.ts";
 
 export interface BackupEvidence {

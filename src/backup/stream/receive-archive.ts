@@ -6,14 +6,14 @@ import { RelightError } from "../../errors.ts";
 import { ConsumerInserter } from "../../formats/archive/consumer-inserter.ts";
 import type { ConsumerInfo, StreamConfig, StreamState } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { type SnapshotEnd, snapshotStream } from "../../jetstream/snapshot.ts";
+import { type SnapshotOptions, snapshotStream } from "../../jetstream/snapshot.ts";
 import type { Wire } from "../../jetstream/wire/wire.ts";
+import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { SpoolFile } from "../../system/files/spool-file.ts";
-import { fileSystemError } from "../../system/files/staged-directory.ts";
 import type { StreamBackupEvent } from "./backup-events.ts";
 
-export interface ReceiveOptions {
+export interface ReceiveOptions extends Pick<SnapshotOptions, "check" | "chunkSize" | "windowSize"> {
   /** The connection to use. It is closed at the end. Default: a new one. */
   readonly connection?: Promise<Wire>;
   readonly stream: string;
@@ -25,9 +25,6 @@ export interface ReceiveOptions {
   readonly consumers?: boolean;
   /** Insert these consumers into the archive, because the server fails if one of them does not answer. */
   readonly listedConsumers?: readonly ConsumerInfo[] | undefined;
-  readonly check?: boolean | undefined;
-  readonly chunkSize?: number | undefined;
-  readonly windowSize?: number | undefined;
   readonly idleTimeoutMs?: number | undefined;
   /**
    * Replaces {@link ArchiveCheck} for a caller that reads the messages while it verifies the file. The file is
@@ -42,7 +39,6 @@ export interface ReceivedArchive {
   readonly fileName: string;
   readonly config: StreamConfig;
   readonly state: StreamState;
-  readonly end: SnapshotEnd;
   readonly checked: CheckedArchive;
   /** Notes about how the archive was made. */
   readonly notes?: readonly string[];
@@ -118,13 +114,9 @@ export async function receiveArchive(session: Session, options: ReceiveOptions):
       throw new RelightError("FILE_SYSTEM", `${end.bytes} bytes were received, but ${checked.bytes} were read back`);
     }
     const fileName = options.fileName(checked.report.format);
-    try {
-      await rename(partial, join(options.path, fileName));
-    } catch (error) {
-      throw fileSystemError(`cannot rename ${partial}`, error);
-    }
+    await rename(partial, join(options.path, fileName)).catch(fileSystemFailure(`cannot rename ${partial}`));
     done = true;
-    return { fileName, config: snapshot.config, state: snapshot.state, end, checked };
+    return { fileName, config: snapshot.config, state: snapshot.state, checked };
   } catch (error) {
     throw damagedOnArrival(stream, error);
   } finally {

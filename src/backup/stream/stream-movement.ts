@@ -1,6 +1,6 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
-import { groupDigits } from "../../text.ts";
+import { countText } from "../../text.ts";
 
 /**
  * A change to a stream during its backup. The server's documentation says that there is none, but configuration,
@@ -10,8 +10,6 @@ export interface StreamMovement {
   readonly kind: "recreated" | "configuration" | "published" | "removed" | "purged" | "leader" | "went-back";
   readonly text: string;
 }
-
-const count = (number: number, one: string): string => `${groupDigits(number)} ${one}${number === 1 ? "" : "s"}`;
 
 /** Compares the stream before and after the snapshot. Pure. */
 export function streamMovements(before: StreamInfo, after: StreamInfo): StreamMovement[] {
@@ -31,7 +29,7 @@ export function streamMovements(before: StreamInfo, after: StreamInfo): StreamMo
     });
   }
   const published = Math.max(0, after.state.last_seq - before.state.last_seq);
-  if (published > 0) movements.push({ kind: "published", text: `${count(published, "message")} arrived` });
+  if (published > 0) movements.push({ kind: "published", text: `${countText(published, "message")} arrived` });
   const removed = before.state.messages + published - after.state.messages;
   if (removed > 0) {
     const everything = after.state.messages === 0 && before.state.messages > 0;
@@ -41,7 +39,7 @@ export function streamMovements(before: StreamInfo, after: StreamInfo): StreamMo
       kind: everything ? "purged" : "removed",
       text: everything
         ? `the stream was emptied${where}`
-        : `${count(removed, "message")} removed by limits, acks, deletes or a purge${where}`,
+        : `${countText(removed, "message")} removed by limits, acks, deletes or a purge${where}`,
     });
   }
   const [leaderBefore, leaderAfter] = [before.cluster?.leader, after.cluster?.leader];

@@ -126,7 +126,7 @@ export async function takeProvenArchive(session: Session, options: TakeOptions, 
         continue;
       }
       const transient = attempt > 1 ? [...retryableErrors, ...restartErrors] : retryableErrors;
-      if (attempt >= limit || !transient.some((code) => isRelightError(known, code))) throw known;
+      if (attempt >= limit || !isRelightError(known, ...transient)) throw known;
       if (isRelightError(known, "SNAPSHOT_STALLED")) stalls++;
       options.onEvent?.({ kind: "retry", stream, attempt: attempt + 1, reason: (known as Error).message });
       await sleep(250 * attempt, undefined, { signal: options.signal });
@@ -204,7 +204,7 @@ async function waitForStream(
     try {
       return await session.api.streamInfo(stream);
     } catch (error) {
-      const away = [...restartErrors, "CONNECTION_LOST" as const].some((code) => isRelightError(error, code));
+      const away = isRelightError(error, ...restartErrors, "CONNECTION_LOST");
       if (!away) throw error;
       if (session.api.connection.isClosed() || Date.now() >= until) throw lost;
       await sleep(250, undefined, { signal });
@@ -225,7 +225,7 @@ function isInProgress(error: unknown): boolean {
 
 /** Finds the cause if a server stops sending or gives up: the stream may have been deleted or purged. */
 async function explain(session: Session, before: StreamInfo, error: unknown): Promise<unknown> {
-  if (!isRelightError(error, "SNAPSHOT_STALLED") && !isRelightError(error, "SNAPSHOT_FAILED")) return error;
+  if (!isRelightError(error, "SNAPSHOT_STALLED", "SNAPSHOT_FAILED")) return error;
   const stream = before.config.name;
   let now: StreamInfo | undefined;
   try {

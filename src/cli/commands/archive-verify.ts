@@ -83,7 +83,7 @@ async function verify(source: StoredStream, signal: AbortSignal, progress: Progr
     return await verifyArchive(opened.stored, signal, readingProgress(progress, opened.stored));
   } catch (error) {
     // A .tgz that cannot be unpacked.
-    if (isRelightError(error, "ARCHIVE_DAMAGED") || isRelightError(error, "BACKUP_INVALID")) return unreadable(error);
+    if (isRelightError(error, "ARCHIVE_DAMAGED", "BACKUP_INVALID")) return unreadable(error);
     throw error;
   }
 }

@@ -6,7 +6,7 @@ import { RelightError } from "../../errors.ts";
 import type { KeyHolder, Unlock } from "../../repository/keys.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Store } from "../../repository/store/store.ts";
-import { fileSystemError } from "../../system/files/file-system-error.ts";
+import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { askSecret } from "../ask-secret.ts";
 import { collect, parseRate } from "./values.ts";
 
@@ -144,8 +144,6 @@ async function readIdentities(path: string): Promise<readonly string[]> {
 
 /** Windows saves text with a byte-order mark, often as UTF-16. Other bytes may be a random password, and stay. */
 async function readText(path: string): Promise<string> {
-  const bytes = await readFile(path).catch((error: unknown) => {
-    throw fileSystemError(`cannot read ${path}`, error);
-  });
+  const bytes = await readFile(path).catch(fileSystemFailure(`cannot read ${path}`));
   return new TextDecoder(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf-16le" : "utf-8").decode(bytes);
 }

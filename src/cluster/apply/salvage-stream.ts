@@ -1,4 +1,3 @@
-import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { buildManifest } from "../../backup/stream/build-manifest.ts";
 import { captureArchive } from "../../backup/stream/capture-archive.ts";
@@ -74,13 +73,9 @@ export async function salvageStream(session: Session, options: SalvageOptions): 
     notes: [...(received.notes ?? []), ...verdict.notes],
     attempts: 1,
     started,
-    finished: new Date(),
     consumers: { consumers: [], missing: [] },
     consumersRequested: false,
-    backupJson: {
-      bytes: Buffer.byteLength(backupJson),
-      sha256: createHash("sha256").update(backupJson).digest("hex"),
-    },
+    backupJson,
   });
   await writeDurably(join(staged.path, manifestName), formatManifest(manifest));
   signal?.throwIfAborted();

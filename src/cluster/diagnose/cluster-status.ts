@@ -1,6 +1,6 @@
 import { shellCommand } from "../../shell-command.ts";
 import { type BlindSpot, blindSpots } from "../state/blind-spots.ts";
-import { allStreams, type ClusterState, type Probe, streamIn } from "../state/cluster-state.ts";
+import { allStreams, type ClusterState, clusterStateOf, type Probe, streamIn } from "../state/cluster-state.ts";
 import { deletedStreams } from "../state/deleted-streams.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { emptyLedger, type Ledger, streamKey } from "../state/ledger.ts";
@@ -110,12 +110,7 @@ function streamStatus(verdict: StreamVerdict, { earlier, later }: ClusterState):
 
 /** Whether one probe already shows that all is well, so that a second one is not needed. */
 export function isPlainlyHealthy(probe: Probe, ledger: Ledger = emptyLedger): boolean {
-  const clusterState: ClusterState = {
-    format: "relight-cluster-picture",
-    formatVersion: 1,
-    earlier: null,
-    later: probe,
-  };
+  const clusterState = clusterStateOf(probe);
   return clusterStatus(clusterState, ledger, vanishedStreams(ledger, clusterState)).light === "green";
 }
 

@@ -1,7 +1,9 @@
 import { readFile, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { RelightError } from "../../errors.ts";
+import { jsonIn } from "../../formats/json/server-json.ts";
 import { FileLock } from "../../system/files/file-lock.ts";
+import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { makeDirectory } from "../../system/files/make-directory.ts";
 import { fileSystemError, syncDirectory, writeDurably } from "../../system/files/staged-directory.ts";
 import { acceptStreams } from "../state/accept-streams.ts";
@@ -23,12 +25,7 @@ export async function readLedgerFile(path: string): Promise<Ledger | undefined> 
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
     throw fileSystemError(`cannot read ${path}`, error);
   }
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch {
-    value = undefined;
-  }
+  const value = jsonIn<unknown>(text);
   if (!isLedger(value)) {
     throw new RelightError("USAGE", `${path} is not a cluster ledger that this version of Relight can read`, {
       hint: "The file was not changed. Give the ledger of an earlier run, or a file that does not exist yet.",
@@ -43,11 +40,7 @@ export async function readLedgerFile(path: string): Promise<Ledger | undefined> 
  */
 export async function changeLedgerFile(path: string, change: (ledger: Ledger) => Ledger): Promise<Ledger> {
   const directory = dirname(path);
-  try {
-    await makeDirectory(directory);
-  } catch (error) {
-    throw fileSystemError(`cannot create ${directory}`, error);
-  }
+  await makeDirectory(directory).catch(fileSystemFailure(`cannot create ${directory}`));
   await using _ = await FileLock.take(`${path}.lock`, { waitMs: 10_000, what: `the ledger ${path}` });
   const changed = change((await readLedgerFile(path)) ?? emptyLedger);
   const staged = `${path}.${process.pid}.partial`;

@@ -1,7 +1,8 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { isRelightError } from "../../errors.ts";
 import { inParallel } from "../../in-parallel.ts";
-import { ApiErrorCode, type ConsumerInfo, type StreamInfo } from "../../jetstream/api-types.ts";
+import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
+import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { askEach } from "../../jetstream/read-list.ts";
 import { type Known, knownOr, type Unknown } from "../state/known.ts";

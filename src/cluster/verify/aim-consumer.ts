@@ -1,5 +1,5 @@
 import { nuid } from "@nats-io/nats-core";
-import { isRelightError, RelightError } from "../../errors.ts";
+import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import { readerConfig, verifyConsumerDescription } from "../../jetstream/capture/own-consumers.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
@@ -91,11 +91,8 @@ export class AimedConsumer implements AsyncDisposable {
 
   /** If the removal fails, the server removes the consumer later. */
   async remove(): Promise<void> {
-    try {
-      await this.api.request(`CONSUMER.DELETE.${this.stream}.${this.name}`, undefined, { timeoutMs: 2_000 });
-    } catch (error) {
-      if (!(error instanceof RelightError)) throw error;
-    }
+    const subject = `CONSUMER.DELETE.${this.stream}.${this.name}`;
+    await this.api.request(subject, undefined, { timeoutMs: 2_000 }).catch(ignoring());
   }
 
   [Symbol.asyncDispose](): Promise<void> {

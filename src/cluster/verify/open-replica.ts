@@ -1,6 +1,7 @@
 import { isRelightError } from "../../errors.ts";
-import { type AccountInfo, limitOf, type StreamInfo } from "../../jetstream/api-types.ts";
+import type { AccountInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { limitOf } from "../../jetstream/limit-of.ts";
 import { answerOverhead, largestPossible, linkLimit } from "../../jetstream/link-limit.ts";
 import { isAtLeast } from "../../jetstream/server-version.ts";
 import { clusterRules } from "../state/version-hazards.ts";

@@ -4,6 +4,7 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { describe, it } from "node:test";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { connectAsSystem } from "../../../test/support/recovery-cluster.ts";
+import { pauseServer, resumeServer } from "../../../test/support/server-signals.ts";
 import { LocalCluster } from "../../drill/servers/local-cluster.ts";
 import { ServerAddresses } from "./server-addresses.ts";
 import { signOfLife } from "./sign-of-life.ts";
@@ -74,9 +75,9 @@ describe("the addresses of servers", () => {
         }
         assert.deepEqual(addresses.of("n9"), []);
         const node = cluster.node("n3");
-        await node.pause();
+        await pauseServer(node);
         assert.match((await signOfLife("n3", addresses.of("n3"))) ?? "", /accepts connections but sends nothing$/);
-        node.resume();
+        resumeServer(node);
         assert.match((await signOfLife("n3", addresses.of("n3"))) ?? "", /^it answers at/);
         await node.kill();
         assert.equal(await signOfLife("n3", addresses.of("n3")), null);

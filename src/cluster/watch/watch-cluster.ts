@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { asRelightError } from "../../errors.ts";
 import { announcedServers } from "../../jetstream/connection/announced-servers.ts";
-import { clusterStatus } from "../diagnose/cluster-status.ts";
+import { clusterStatus, vanishedStreams } from "../diagnose/cluster-status.ts";
 import { mergeLedgerFile } from "../ledger/ledger-file.ts";
 import { observeCluster } from "../observe/observe-cluster.ts";
 import { ProbeHistory } from "../observe/probe-history.ts";
@@ -129,7 +129,9 @@ class Watch implements AsyncDisposable {
     const clusterState = this.#history.clusterState(probe);
     this.#history.add(probe);
     const ledger = await this.#remember(clusterState, system !== undefined);
-    const status = clusterStatus(clusterState, ledger ?? undefined);
+    // Only a ledger in a file learns of `--accept`, which ends such a report.
+    const vanished = ledger && this.#request.ledger !== null ? vanishedStreams(ledger, clusterState) : [];
+    const status = clusterStatus(clusterState, ledger ?? undefined, vanished);
     const things = watchedThings(status);
     const changes = watchedChanges(this.#things, things);
     this.#things = things;

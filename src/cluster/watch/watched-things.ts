@@ -16,7 +16,7 @@ export interface WatchedThing {
 export interface WatchedChange extends Omit<WatchedThing, "state"> {
   /** null: it was not there before. */
   readonly was: Light | null;
-  /** It is does not exist any more. */
+  /** It does not exist any more. */
   readonly vanished: boolean;
 }
 

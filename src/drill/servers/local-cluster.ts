@@ -18,8 +18,6 @@ export interface LocalClusterOptions
   readonly size?: 1 | 2 | 3 | 4 | 5 | undefined;
   /** The cluster's name. Default: "relight". */
   readonly name?: string | undefined;
-  /** How long the cluster may take to be ready. Default: three minutes. A few seconds are usual. */
-  readonly readyTimeoutMs?: number | undefined;
   /** Options of single nodes by their name, including nodes that are added later. */
   readonly node?: ((name: string) => NodeOptions) | undefined;
   /** Default: nodes connect directly to each other. */
@@ -50,7 +48,7 @@ const foundingMs = 20_000;
  * sys).
  *
  * Without `accounts`, clients without credentials use the account APP. Nodes keep their ports while they are down. You
- * can kill, launch, pause and restart each of `servers`, then wait with `ready` until the cluster has recovered.
+ * can kill, launch and restart each of `servers`, then wait with `ready` until the cluster has recovered.
  */
 export class LocalCluster implements AsyncDisposable {
   readonly name: string;
@@ -74,7 +72,7 @@ export class LocalCluster implements AsyncDisposable {
       const cluster = new LocalCluster(name, path, options);
       try {
         await cluster.#startNodes(size);
-        await cluster.#waitUntilReady(options.readyTimeoutMs, { canRestart: attempt < attempts });
+        await cluster.#waitUntilReady(undefined, { canRestart: attempt < attempts });
         return cluster;
       } catch (error) {
         await cluster.stop();
@@ -96,15 +94,7 @@ export class LocalCluster implements AsyncDisposable {
   }
 
   async #startNode(name: string): Promise<LocalServer> {
-    const {
-      size: _size,
-      name: _name,
-      readyTimeoutMs: _timeout,
-      node,
-      wiring,
-      onStep: _onStep,
-      ...shared
-    } = this.#options;
+    const { size: _size, name: _name, node, wiring, onStep: _onStep, ...shared } = this.#options;
     const port = this.#routePorts.get(name) ?? 0;
     const { version, ...own } = node?.(name) ?? {};
     const routes = wiring
@@ -171,7 +161,7 @@ export class LocalCluster implements AsyncDisposable {
    * Waits until every node is healthy and a current member of the meta group, except those in `without`, which are
    * down. Throws SERVER_START_FAILED with the reason when the time is over.
    */
-  async ready(timeoutMs = this.#options.readyTimeoutMs, without: readonly string[] = []): Promise<void> {
+  async ready(timeoutMs?: number, without: readonly string[] = []): Promise<void> {
     await this.#waitUntilReady(timeoutMs, { without });
   }
 

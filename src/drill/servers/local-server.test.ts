@@ -10,8 +10,9 @@ import { fileURLToPath } from "node:url";
 import { wsconnect } from "@nats-io/nats-core";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { eventually } from "../../../test/support/eventually.ts";
+import { pauseServer, resumeServer } from "../../../test/support/server-signals.ts";
 import { isRelightError } from "../../errors.ts";
-import { type LocalServer, longestEndMs, startServer } from "./local-server.ts";
+import { LocalServer, longestEndMs } from "./local-server.ts";
 
 async function connected<Result>(
   server: LocalServer,
@@ -42,16 +43,15 @@ const alive = (pid: number): boolean => {
   }
 };
 
-describe("startServer", () => {
+describe("LocalServer", () => {
   for (const version of ["2.9", "2.10", "2.15"]) {
     it(`starts ${version} on a loopback port with JetStream ready, and leaves no files`, async () => {
-      const server = await startServer({ version });
+      const server = await LocalServer.start({ version });
       try {
         assert.match(server.version, new RegExp(`^${version}\\.\\d+$`));
         const info = await connected(server, (connection) => api(connection, "INFO"));
         assert.equal(info.type, "io.nats.jetstream.api.v1.account_info_response");
         assert.ok(alive(server.pid));
-        if (process.platform === "linux") assert.ok(((await server.rss()) ?? 0) > 5_000_000);
       } finally {
         await server.stop();
       }
@@ -62,7 +62,7 @@ describe("startServer", () => {
   }
 
   it("keeps its store and port after a crash and after a restart", async () => {
-    await using server = await startServer({ version: "2.15", webSocket: true, monitor: true });
+    await using server = await LocalServer.start({ version: "2.15", webSocket: true, monitor: true });
     const urls = [server.url, server.webSocketUrl, server.monitorUrl];
     await connected(server, async (connection) => {
       await api(connection, "STREAM.CREATE.KEPT", { name: "KEPT", subjects: ["kept"] });
@@ -79,7 +79,7 @@ describe("startServer", () => {
   });
 
   it("waits for its port when another process uses it for a moment", async () => {
-    await using server = await startServer({ version: "2.15" });
+    await using server = await LocalServer.start({ version: "2.15" });
     await server.kill();
     const { createServer } = await import("node:net");
     const squatter = createServer().listen(server.port, "127.0.0.1");
@@ -92,7 +92,7 @@ describe("startServer", () => {
   it("keeps a given store directory", async () => {
     const storeDirectory = await mkdtemp(join(tmpdir(), "relight-test-store-"));
     try {
-      const server = await startServer({ version: "2.15", storeDirectory });
+      const server = await LocalServer.start({ version: "2.15", storeDirectory });
       await connected(server, (connection) => api(connection, "STREAM.CREATE.KEPT", { name: "KEPT" }));
       await server.stop();
       assert.ok((await readdir(join(storeDirectory, "jetstream", "$G", "streams"))).includes("KEPT"));
@@ -102,25 +102,25 @@ describe("startServer", () => {
   });
 
   it("pauses and resumes without ending connections", async () => {
-    await using server = await startServer({ version: "2.15" });
+    await using server = await LocalServer.start({ version: "2.15" });
     await connected(server, async (connection) => {
-      await server.pause();
+      await pauseServer(server);
       await assert.rejects(connection.request("$JS.API.INFO", "", { timeout: 150 }), /timeout/i);
-      server.resume();
+      resumeServer(server);
       await api(connection, "INFO");
     });
   });
 
   it("stops a paused server too", async () => {
-    const server = await startServer({ version: "2.15" });
-    await server.pause();
+    const server = await LocalServer.start({ version: "2.15" });
+    await pauseServer(server);
     const began = performance.now();
     await server.stop();
     assert.ok(performance.now() - began < longestEndMs, "it took the long way, by SIGKILL");
   });
 
   it("sets up accounts, users with permissions, and a system account", async () => {
-    await using server = await startServer({
+    await using server = await LocalServer.start({
       version: "2.15",
       systemAccount: true,
       accounts: [
@@ -148,7 +148,7 @@ describe("startServer", () => {
   });
 
   it("accepts clients without credentials when only the system account is configured", async () => {
-    await using server = await startServer({ version: "2.9", systemAccount: true });
+    await using server = await LocalServer.start({ version: "2.9", systemAccount: true });
     await connected(server, (connection) => api(connection, "INFO"));
     await connected(server, (connection) => connection.request("$SYS.REQ.SERVER.PING", ""), {
       user: "sys",
@@ -157,7 +157,7 @@ describe("startServer", () => {
   });
 
   it("encrypts the store, limits payloads and storage, and takes a domain, tags and a sync interval", async () => {
-    await using server = await startServer({
+    await using server = await LocalServer.start({
       version: "2.15",
       name: "full",
       domain: "hub",
@@ -198,7 +198,7 @@ describe("startServer", () => {
 
   it("requires TLS and a client certificate, and accepts WebSockets as well", async () => {
     const pem = (name: string): string => fileURLToPath(new URL(`../../../testdata/tls/${name}.pem`, import.meta.url));
-    await using server = await startServer({
+    await using server = await LocalServer.start({
       version: "2.15",
       webSocket: true,
       tls: { cert: pem("name-only"), key: pem("name-only-key"), ca: pem("ca"), verify: true },
@@ -215,22 +215,25 @@ describe("startServer", () => {
   });
 
   it("includes the server's log in SERVER_START_FAILED", async () => {
-    await assert.rejects(startServer({ version: "2.15", config: "no_such_field: 1" }), (error: Error) => {
+    await assert.rejects(LocalServer.start({ version: "2.15", config: "no_such_field: 1" }), (error: Error) => {
       assert.ok(isRelightError(error, "SERVER_START_FAILED"));
       assert.match(error.message, /unknown field "no_such_field"/);
       return true;
     });
-    await assert.rejects(startServer({ version: "2.15", args: ["-m", "no-port"] }), (error: Error) => {
+    await assert.rejects(LocalServer.start({ version: "2.15", args: ["-m", "no-port"] }), (error: Error) => {
       assert.ok(isRelightError(error, "SERVER_START_FAILED"));
       assert.match(error.message, /invalid value "no-port"/);
       return true;
     });
-    await using other = await startServer({ version: "2.15" });
-    await assert.rejects(startServer({ version: "2.15", port: other.port, startTimeoutMs: 1_500 }), /already in use/);
+    await using other = await LocalServer.start({ version: "2.15" });
+    await assert.rejects(
+      LocalServer.start({ version: "2.15", port: other.port, startTimeoutMs: 1_500 }),
+      /already in use/,
+    );
   });
 
   it("names a given binary that is not a server", async () => {
-    await assert.rejects(startServer({ binary: "/no/such/nats-server" }), (error: Error) => {
+    await assert.rejects(LocalServer.start({ binary: "/no/such/nats-server" }), (error: Error) => {
       assert.ok(isRelightError(error, "SERVER_START_FAILED"));
       assert.match(error.message, /\/no\/such\/nats-server/);
       return true;
@@ -245,8 +248,8 @@ describe("startServer", () => {
         const local = new URL("./local-server.ts", import.meta.url).href;
         await writeFile(
           script,
-          `import { startServer } from ${JSON.stringify(local)};
-           const server = await startServer({ version: "2.15" });
+          `import { LocalServer } from ${JSON.stringify(local)};
+           const server = await LocalServer.start({ version: "2.15" });
            console.log(JSON.stringify({ pid: server.pid, directory: server.directory }));
            if (${JSON.stringify(signal)} === "process.exit") process.exit(0);
            setInterval(() => {}, 1_000_000);`,

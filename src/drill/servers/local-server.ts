@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RelightError } from "../../errors.ts";
 import { findServer } from "./find-server.ts";
-import { pauseProcess, serverVersionOf } from "./run-program.ts";
+import { serverVersionOf } from "./run-program.ts";
 import { readPortsFile, type ServerConfig, type ServerPorts, serverConfigText } from "./server-config.ts";
 import { guardServer } from "./server-guard.ts";
 
@@ -20,11 +20,6 @@ export interface LocalServerOptions extends ServerConfig {
   /** How long the server may take to start. Default: two minutes. */
   readonly startTimeoutMs?: number | undefined;
   readonly onStep?: ((text: string) => void) | undefined;
-}
-
-/** Starts a nats-server with JetStream on loopback; resolves when JetStream answers. See {@link LocalServer.start}. */
-export function startServer(options: LocalServerOptions = {}): Promise<LocalServer> {
-  return LocalServer.start(options);
 }
 
 /** A nats-server on loopback. Its store survives restarts of the server; the server ends with this process. */
@@ -97,13 +92,6 @@ export class LocalServer implements AsyncDisposable {
 
   get logPath(): string {
     return join(this.directory, "server.log");
-  }
-
-  /** Resident memory in bytes; undefined while the server is down, and on systems other than Linux. */
-  async rss(): Promise<number | undefined> {
-    const status = await readFile(`/proc/${this.pid}/status`, "utf8").catch(() => "");
-    const kibibytes = /^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1];
-    return kibibytes === undefined ? undefined : Number(kibibytes) * 1024;
   }
 
   /**
@@ -193,20 +181,6 @@ export class LocalServer implements AsyncDisposable {
     const timer = setTimeout(() => child.kill("SIGKILL"), longestEndMs);
     await ended;
     clearTimeout(timer);
-  }
-
-  /** Starts lame-duck mode: the server gives up its leaderships and clients, then ends within `lame_duck_duration`. */
-  lameDuck(): void {
-    this.#child?.kill("SIGUSR2");
-  }
-
-  /** Pauses the process: its connections stay open, but it does not answer. */
-  async pause(): Promise<void> {
-    if (this.running) await pauseProcess(this.pid);
-  }
-
-  resume(): void {
-    this.#child?.kill("SIGCONT");
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -1,8 +1,7 @@
+import { isAtLeast, parseServerVersion } from "../../jetstream/server-version.ts";
+
 /** The version that is fetched when nobody asks for another. */
 export const defaultServerVersion = "2.15.3";
-
-/** The oldest minor version that Relight works with. */
-const oldestServerVersion = "2.9";
 
 /** The patch that is downloaded for each minor version: the newest one that Relight is tested with. */
 export const pinnedVersions: Readonly<Record<string, string>> = {
@@ -33,13 +32,8 @@ export function exactVersion(wanted: string | undefined): string | undefined {
  * one.
  */
 export function versionFits(version: string, wanted: string | undefined): boolean {
-  if (wanted === undefined) return !isOlder(version, oldestServerVersion);
+  const parsed = parseServerVersion(version);
+  if (wanted === undefined) return parsed !== undefined && isAtLeast(parsed, 2, 9);
   const family = minor.exec(wanted)?.[1];
   return family === undefined ? version === exact.exec(wanted)?.[1] : version.startsWith(`${family}.`);
-}
-
-function isOlder(version: string, than: string): boolean {
-  const [major = 0, minor = 0] = version.split(".").map(Number);
-  const [otherMajor = 0, otherMinor = 0] = than.split(".").map(Number);
-  return major < otherMajor || (major === otherMajor && minor < otherMinor);
 }

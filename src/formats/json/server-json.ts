@@ -11,3 +11,12 @@ export function serverJson(value: unknown, indent?: number): string {
   const json = JSON.stringify(value, undefined, indent);
   return json.includes(rounded) ? json.replace(textOrNumber, (token) => (token === rounded ? largest : token)) : json;
 }
+
+/** Undefined if the text is not JSON. */
+export function jsonIn<Value>(text: string): Value | undefined {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}

@@ -29,8 +29,6 @@ export interface CaptureRange {
   readonly consumer?: ConsumerConfig | undefined;
   readonly from: number;
   readonly through: number;
-  /** The stream's last sequence when the reading began, if `through` lies after it. */
-  readonly written?: number | undefined;
   /** Behind a leaf connection: messages after this sequence may be too large to request. Otherwise Infinity. */
   readonly fitsThrough: number;
   /** Average size of a message, which decides how much is requested at a time. */

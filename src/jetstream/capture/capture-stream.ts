@@ -2,7 +2,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../api-types.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
-import type { Wire } from "../wire/wire.ts";
 import type { CaptureEnd, CaptureRange, CaptureReader, CaptureSink } from "./capture-sink.ts";
 import { type CaptureMethod, chooseMethods, isImported } from "./choose-method.ts";
 import { type Fitting, fittingMethods } from "./fitting-methods.ts";
@@ -11,11 +10,7 @@ import { readByDirectGet } from "./read-by-direct-get.ts";
 import { readByMessageGet } from "./read-by-message-get.ts";
 import { readBySingleDirectGet } from "./read-by-single-direct-get.ts";
 
-export interface CaptureOptions {
-  readonly sink: CaptureSink;
-  readonly inboxPrefix?: string | undefined;
-  /** Opens a connection of its own for the messages, which is faster for many. */
-  readonly dedicate?: (() => Promise<Wire>) | undefined;
+export interface CaptureOptions extends Pick<CaptureRange, "sink" | "inboxPrefix" | "dedicate" | "signal"> {
   /** Methods to try, instead of those that suit a stream with a leader. Any replica or mirror may then answer. */
   readonly methods?: readonly CaptureMethod[] | undefined;
   /** Use no direct gets, which lose an empty header block. */
@@ -26,7 +21,6 @@ export interface CaptureOptions {
   readonly silenceMs?: number | undefined;
   /** How long a server may take to come back, in milliseconds. Default 30,000. */
   readonly comingBackMs?: number | undefined;
-  readonly signal?: AbortSignal | undefined;
 }
 
 export interface Captured {
@@ -113,21 +107,13 @@ async function read(api: JetStreamApi, info: StreamInfo, options: Reading): Prom
     }
     if (methods.at(-1) !== method) methods.push(method);
     const end = await readers[method]({
+      ...options,
       api,
       stream: name,
       config: info.config,
-      anyCopy: options.anyCopy,
-      consumer: options.consumer,
       from: next,
-      fitsThrough: options.fitsThrough,
-      through,
-      written: state.last_seq,
       averageBytes: state.bytes / state.messages,
-      sink: options.sink,
-      dedicate: options.dedicate,
       silenceMs: options.silenceMs ?? 4_000,
-      inboxPrefix: options.inboxPrefix,
-      signal,
     }).catch((error: unknown) => interruptionOf(error, next));
     if (end.next > next || end.outcome === "done") until = undefined;
     next = end.next;
@@ -150,18 +136,12 @@ async function read(api: JetStreamApi, info: StreamInfo, options: Reading): Prom
   return { methods, interruptions, after };
 }
 
+const passing = ["TIMEOUT", "CONNECT_FAILED", "CONNECTION_LOST", "STREAM_OFFLINE", "JETSTREAM_UNAVAILABLE"] as const;
+
 /** Turns errors of a server that is briefly away into an interruption, and throws all others again. */
 function interruptionOf(error: unknown, next: number): CaptureEnd {
-  for (const code of [
-    "TIMEOUT",
-    "CONNECT_FAILED",
-    "CONNECTION_LOST",
-    "STREAM_OFFLINE",
-    "JETSTREAM_UNAVAILABLE",
-  ] as const) {
-    if (isRelightError(error, code)) return { outcome: "interrupted", next, reason: error.message };
-  }
-  throw error;
+  if (!isRelightError(error, ...passing)) throw error;
+  return { outcome: "interrupted", next, reason: error.message };
 }
 
 /** Waits until the server answers again, and checks that it is still the same stream. */

@@ -1,6 +1,7 @@
 import { isRelightError } from "../../errors.ts";
-import { limitOf, type StreamInfo } from "../api-types.ts";
+import type { StreamInfo } from "../api-types.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
+import { limitOf } from "../limit-of.ts";
 import {
   answerOverhead,
   largestPossible,
@@ -93,7 +94,7 @@ async function measure({ readHeaders, through }: FittingOptions, last: number): 
   try {
     await readHeaders({ take, room: () => Promise.resolve() }, last);
   } catch (error) {
-    if (isRelightError(error, "SNAPSHOT_UNSUPPORTED") || isRelightError(error, "PERMISSION_DENIED")) return undefined;
+    if (isRelightError(error, "SNAPSHOT_UNSUPPORTED", "PERMISSION_DENIED")) return undefined;
     if (error !== enough) throw error;
   }
   return sizes;

@@ -80,7 +80,7 @@ async function createConsumer(
       },
     });
   } catch (error) {
-    if (isRelightError(error, "API_ERROR") || isRelightError(error, "PERMISSION_DENIED")) return error;
+    if (isRelightError(error, "API_ERROR", "PERMISSION_DENIED")) return error;
     throw error;
   }
 }
@@ -108,7 +108,7 @@ class OrderedReading {
     this.#next = range.from;
     // Prevents an unhandled rejection if it fails before anyone awaits it.
     this.#end.promise.catch(() => {});
-    this.#silence = new Silence(range.silenceMs, (tooLong) => this.#look(tooLong));
+    this.#silence = new Silence(range.silenceMs, (tooLong) => this.#check(tooLong));
   }
 
   ended(): Promise<CaptureEnd> {
@@ -251,7 +251,7 @@ class OrderedReading {
     }
   }
 
-  #look(tooLong: boolean): void {
+  #check(tooLong: boolean): void {
     const { signal, silenceMs } = this.#range;
     if (signal?.aborted) this.#interrupt("cancelled");
     else if (this.#connection.isClosed()) this.#interrupt("the connection was closed");

@@ -66,8 +66,7 @@ export async function readByMessageGet(range: CaptureRange): Promise<CaptureEnd>
     }
     return { outcome: "done", next: through + 1 };
   } catch (error) {
-    const passing = isRelightError(error, "TIMEOUT") || isRelightError(error, "CONNECTION_LOST");
-    if (passing || isRelightError(error, "JETSTREAM_UNAVAILABLE") || isRelightError(error, "STREAM_OFFLINE")) {
+    if (isRelightError(error, "TIMEOUT", "CONNECTION_LOST", "JETSTREAM_UNAVAILABLE", "STREAM_OFFLINE")) {
       return { outcome: "interrupted", next, reason: error.message };
     }
     if (isRelightError(error, "PERMISSION_DENIED")) {

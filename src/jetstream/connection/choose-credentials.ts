@@ -4,15 +4,9 @@ import type { Sourced } from "./file-reference.ts";
 import type { ServerAddress } from "./server-url.ts";
 
 /** All credentials that were given, from any source. */
-export interface GivenCredentials {
-  readonly user: Sourced<string> | undefined;
-  readonly password: Sourced<string> | undefined;
-  readonly token: Sourced<string> | undefined;
-  readonly creds: Sourced<string> | undefined;
-  readonly nkey: Sourced<string> | undefined;
-  readonly jwt: Sourced<string> | undefined;
-  readonly seed: Sourced<string> | undefined;
-}
+export type GivenCredentials = {
+  readonly [Kind in "user" | "password" | "token" | "creds" | "nkey" | "jwt" | "seed"]?: Sourced<string> | undefined;
+};
 
 const ranking = ["user", "creds", "nkey", "jwt"] as const;
 

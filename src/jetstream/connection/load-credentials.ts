@@ -8,6 +8,7 @@ import {
   usernamePasswordAuthenticator,
 } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
+import { jsonIn } from "../../formats/json/server-json.ts";
 import type { ConnectionSettings } from "./connection-settings.ts";
 import { type Environment, readReference, readSecret, type Sourced } from "./file-reference.ts";
 import type { UserInfo } from "./server-url.ts";
@@ -112,13 +113,11 @@ function userSeed(seed: string | undefined, what: string, from: Sourced<string>)
 }
 
 function expiry(jwt: string): Date | undefined {
-  try {
-    const claims: unknown = JSON.parse(Buffer.from(jwt.split(".")[1] ?? "", "base64url").toString("utf8"));
-    const seconds = (claims as { readonly exp?: unknown }).exp;
-    return typeof seconds === "number" && seconds > 0 ? new Date(seconds * 1_000) : undefined;
-  } catch {
-    return undefined; // the server will judge it
-  }
+  // The server will judge a JWT that cannot be read.
+  const seconds = jsonIn<{ readonly exp?: unknown } | null>(
+    Buffer.from(jwt.split(".")[1] ?? "", "base64url").toString(),
+  )?.exp;
+  return typeof seconds === "number" && seconds > 0 ? new Date(seconds * 1_000) : undefined;
 }
 
 /** Messages must not show a secret, but may show a reference to one. */

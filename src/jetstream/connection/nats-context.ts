@@ -5,24 +5,9 @@ import { readEditedJson } from "../../formats/json/read-edited-json.ts";
 import { type Environment, fileProblem, homeDirectory } from "./file-reference.ts";
 
 /** The fields of a context that Relight uses, named as in the file. Empty fields are left out. */
-export interface ContextFields {
-  readonly url?: string;
-  readonly user?: string;
-  readonly password?: string;
-  readonly token?: string;
-  readonly creds?: string;
-  readonly nkey?: string;
-  readonly user_jwt?: string;
-  readonly user_seed?: string;
-  readonly cert?: string;
-  readonly key?: string;
-  readonly ca?: string;
+export type ContextFields = { readonly [Field in (typeof textFields)[number]]?: string } & {
   readonly tls_first?: boolean;
-  readonly jetstream_domain?: string;
-  readonly jetstream_api_prefix?: string;
-  readonly inbox_prefix?: string;
-  readonly socks_proxy?: string;
-}
+};
 
 /** A context of the nats CLI. */
 export interface NatsContext {
@@ -47,7 +32,7 @@ const textFields = [
   "jetstream_api_prefix",
   "inbox_prefix",
   "socks_proxy",
-] as const satisfies readonly (keyof ContextFields)[];
+] as const;
 
 /**
  * Fields that change how the CLI connects and that Relight does not support. Ignoring them could reach another server.

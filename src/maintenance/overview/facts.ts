@@ -1,4 +1,4 @@
-import { isRelightError } from "../../errors.ts";
+import { ignoring } from "../../errors.ts";
 import { keyOf, mergeEntries, newestRuns, readUndamaged } from "../../repository/latest-entries.ts";
 import { listReports, type ReportName, readReport, writeReport } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -155,12 +155,8 @@ export async function readIntactReport<Content>(
   repository: Repository,
   report: ReportName,
 ): Promise<Content | undefined> {
-  try {
-    return (await readReport(repository, report)) as Content;
-  } catch (error) {
-    if (isRelightError(error, "REPOSITORY_DAMAGED") || isRelightError(error, "OBJECT_MISSING")) return undefined;
-    throw error;
-  }
+  const content = await readReport(repository, report).catch(ignoring("REPOSITORY_DAMAGED", "OBJECT_MISSING"));
+  return content as Content | undefined;
 }
 
 function streamDrills({ latest, proven }: FoundDrills): StreamDrills {

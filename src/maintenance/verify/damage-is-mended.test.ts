@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { describe, it } from "node:test";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
-import { verifyAndReport } from "../../repository/verify-repository.ts";
+import { verifyAndReport, verifyRepository } from "../../repository/verify-repository.ts";
 
 describe("a backup after damage", () => {
   it("RP-31: stores the data of damaged packs and damaged records again", async () => {
@@ -20,6 +20,9 @@ describe("a backup after damage", () => {
       bytes[at] = (bytes[at] as number) ^ 1;
       await writeFile(path, bytes);
     };
+
+    const sample = await verifyRepository(repository, { share: Number.MIN_VALUE });
+    assert.equal(sample.read, 1, "even the smallest share reads a pack");
 
     await flip(messages);
     const { damages } = await verifyAndReport(repository, { share: 1 });

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { link, open, readdir, rm, stat } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
 import { RelightError } from "../../errors.ts";
-import { fileSystemError } from "../../system/files/file-system-error.ts";
+import { fileSystemError, fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { makeDirectory } from "../../system/files/make-directory.ts";
 import { syncDirectory, writeDurably } from "../../system/files/staged-directory.ts";
 import {
@@ -83,11 +83,7 @@ export class DiskStore implements Store {
   }
 
   async delete(name: string): Promise<void> {
-    try {
-      await rm(join(this.address, name), { force: true });
-    } catch (error) {
-      throw fileSystemError(`cannot delete ${name}`, error);
-    }
+    await rm(join(this.address, name), { force: true }).catch(fileSystemFailure(`cannot delete ${name}`));
   }
 
   /** Returns the file system's time, which may come from another host. */

@@ -2,18 +2,14 @@ import { readdir, readFile, realpath, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { MalformedBytes } from "../../formats/byte-reader.ts";
 import { decodeStreamMeta } from "../../formats/filestore/meta-inf.ts";
-import { fileSystemError } from "../../system/files/staged-directory.ts";
+import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import type { StorePicture, StoreStream } from "./extract-plan.ts";
 import { findStoreUsers } from "./find-store-users.ts";
 import { jetStreamDirectory, raftDirectory, streamsDirectory } from "./store-layout.ts";
 
 /** Reads the state of a store directory. Throws FILE_SYSTEM. */
 export async function observeStore(path: string, account: string): Promise<StorePicture> {
-  try {
-    return await observe(path, account);
-  } catch (error) {
-    throw fileSystemError(`cannot look into ${path}`, error);
-  }
+  return await observe(path, account).catch(fileSystemFailure(`cannot look into ${path}`));
 }
 
 async function observe(path: string, account: string): Promise<StorePicture> {

@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
-import { access, rm } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { type ConnectedAs, connectedAs, isSameServer } from "../../jetstream/connected-as.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
@@ -147,8 +148,7 @@ export class PendingRestores {
       const running = await mayRun(restore);
       if (!running) this.noted.add(restore.stream);
       // Another run restored the stream, or a person removed the note because the stream should stay deleted.
-      const settled =
-        restore.note !== null && !(await exists(restore.note)) && (await exists(restore.before?.backup ?? ""));
+      const settled = restore.note !== null && !existsSync(restore.note) && existsSync(restore.before?.backup ?? "");
       const state = settled ? "stands" : await streamProgress(this.#api, restore);
       if (state === "missing" || state === "half-made") found.push({ restore, files, state, running });
       else if (state === "stands" && !running) await removeAll(files);
@@ -169,13 +169,6 @@ export async function mayRun({
 }: Pick<PendingRestore, "process" | "since">): Promise<boolean> {
   if (pid === process.pid) return false;
   return host === (await hostMark()) ? isAlive(pid) : Date.now() - Date.parse(since) < longestMs;
-}
-
-async function exists(path: string): Promise<boolean> {
-  return access(path).then(
-    () => true,
-    () => false,
-  );
 }
 
 async function removeAll(files: readonly string[]): Promise<void> {

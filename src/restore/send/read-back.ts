@@ -1,5 +1,6 @@
 import { isRelightError, RelightError } from "../../errors.ts";
-import { ApiErrorCode, type StreamConfig, type StreamInfo } from "../../jetstream/api-types.ts";
+import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
@@ -55,7 +56,7 @@ async function readBack(session: Session, { plan, facts }: PreparedRestore): Pro
     // In parallel, because each request to a distant server takes time.
     await Promise.all(facts.samples.filter((seq) => seq >= first).map(read));
   } catch (error) {
-    if (!isRelightError(error, "PERMISSION_DENIED") && !isRelightError(error, "SNAPSHOT_UNSUPPORTED")) throw error;
+    if (!isRelightError(error, "PERMISSION_DENIED", "SNAPSHOT_UNSUPPORTED")) throw error;
     const note = `the message counts match, but no message could be read back: ${error.message}`;
     return { info, outcome: { ...outcome, notes: [...outcome.notes, note] } };
   }
@@ -72,7 +73,7 @@ export async function proveAfterLostAnswer(
   prepared: PreparedRestore,
   error: unknown,
 ): Promise<ReadBack | undefined> {
-  if (!isRelightError(error, "TIMEOUT") && !isRelightError(error, "CONNECTION_LOST")) return undefined;
+  if (!isRelightError(error, "TIMEOUT", "CONNECTION_LOST")) return undefined;
   try {
     const found = await readBack(session, prepared);
     return found.outcome.mismatches.length === 0 ? found : undefined;

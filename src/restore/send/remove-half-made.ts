@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError, RelightError } from "../../errors.ts";
-import { ApiErrorCode, type StreamInfo } from "../../jetstream/api-types.ts";
+import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { shellCommand } from "../../shell-command.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";

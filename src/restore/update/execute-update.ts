@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { isRelightError, RelightError } from "../../errors.ts";
+import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { comparedConsumer, comparedStream, differingFields } from "../../jetstream/compared-config.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
@@ -72,11 +72,7 @@ function configBeforeConsumers(before: StreamConfig, after: StreamConfig): Strea
 
 /** Ignores a timeout: the result is read back later. */
 async function settled(request: Promise<unknown>): Promise<void> {
-  try {
-    await request;
-  } catch (error) {
-    if (!isRelightError(error, "TIMEOUT")) throw error;
-  }
+  await request.catch(ignoring("TIMEOUT"));
 }
 
 async function readBack(api: JetStreamApi, plan: UpdatePlan): Promise<StreamInfo> {

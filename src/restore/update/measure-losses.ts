@@ -42,7 +42,7 @@ export async function measureLosses(
   if (tighter(config.max_age ?? 0, before.max_age ?? 0)) {
     const now = info.ts ? Date.parse(info.ts) : Date.now();
     measured.tooOld = await countBefore(api, info, now - (config.max_age ?? 0) / 1e6).catch((error: unknown) => {
-      if (isRelightError(error, "PERMISSION_DENIED") || isRelightError(error, "SNAPSHOT_UNSUPPORTED")) return null;
+      if (isRelightError(error, "PERMISSION_DENIED", "SNAPSHOT_UNSUPPORTED")) return null;
       throw error;
     });
   }

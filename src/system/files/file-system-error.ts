@@ -9,3 +9,10 @@ export function fileSystemError(what: string, error: unknown): RelightError {
     hint: full ? "The disk is full. Free some space or choose another directory." : undefined,
   });
 }
+
+/** For `catch`: throws {@link fileSystemError}. */
+export function fileSystemFailure(what: string): (error: unknown) => never {
+  return (error) => {
+    throw fileSystemError(what, error);
+  };
+}

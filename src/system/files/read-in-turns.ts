@@ -1,4 +1,5 @@
 import { type FileHandle, open } from "node:fs/promises";
+import { fileSystemFailure } from "./file-system-error.ts";
 import { fileSystemError } from "./staged-directory.ts";
 
 export interface ReadInTurns {
@@ -52,9 +53,7 @@ export async function* readAhead(path: string, pieceBytes: number): AsyncGenerat
 }
 
 function opened(path: string): Promise<FileHandle> {
-  return open(path, "r").catch((error: unknown) => {
-    throw fileSystemError(`cannot read ${path}`, error);
-  });
+  return open(path, "r").catch(fileSystemFailure(`cannot read ${path}`));
 }
 
 async function filled(file: FileHandle, path: string, piece: Uint8Array, position: number): Promise<number> {

@@ -2,7 +2,7 @@ import { mkdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { partialName, removeDeadLeftovers } from "./dead-leftovers.ts";
-import { fileSystemError } from "./file-system-error.ts";
+import { fileSystemFailure } from "./file-system-error.ts";
 
 const base = "scratch";
 
@@ -13,8 +13,6 @@ const base = "scratch";
 export async function scratchDirectory(parent = tmpdir()): Promise<string> {
   await removeDeadLeftovers(parent, base);
   const path = join(parent, await partialName(base));
-  await mkdir(path, { mode: 0o700 }).catch((error: unknown) => {
-    throw fileSystemError(`cannot create a temporary directory in ${parent}`, error);
-  });
+  await mkdir(path, { mode: 0o700 }).catch(fileSystemFailure(`cannot create a temporary directory in ${parent}`));
   return path;
 }

@@ -2,7 +2,7 @@ import { open, readdir, rename, rm, rmdir, stat } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { RelightError } from "../../errors.ts";
 import { partialName, removeDeadLeftovers } from "./dead-leftovers.ts";
-import { fileSystemError } from "./file-system-error.ts";
+import { fileSystemError, fileSystemFailure } from "./file-system-error.ts";
 import { makeDirectory } from "./make-directory.ts";
 
 export { fileSystemError } from "./file-system-error.ts";
@@ -109,11 +109,7 @@ export async function refuseExisting(target: string, { replace, isReplaceable }:
 async function bringBackReplaced(target: string): Promise<void> {
   const replaced = await findReplaced(target);
   if (replaced === undefined) return;
-  try {
-    await rename(replaced, target);
-  } catch (error) {
-    throw fileSystemError(`cannot bring back ${replaced} as ${target}`, error);
-  }
+  await rename(replaced, target).catch(fileSystemFailure(`cannot bring back ${replaced} as ${target}`));
 }
 
 /**

@@ -4,17 +4,6 @@ import { type TaskError, taskError } from "./worker-task.ts";
 /** How many idle workers are kept. Starting one takes a tenth of a second, which matters for many small streams. */
 const keptIdle = 4;
 
-/** One worker, for one task at a time. */
-export interface Lease<Order, Answer> {
-  readonly send: (order: Order) => void;
-  /** Called with each of the worker's messages. */
-  onMessage: (answer: Answer) => void;
-  /** Called if the worker crashes; `release` is then not needed. */
-  onFailure: (error: unknown) => void;
-  /** Returns the worker to the pool when the task is done. */
-  readonly release: () => void;
-}
-
 /**
  * Workers for one kind of task. Each waits for an order, carries it out and reports the result. Idle workers do not
  * keep the process alive.
@@ -37,39 +26,27 @@ export class WorkerPool<Order, Answer> {
 
   /** Runs one task that gives one answer. Never rejects: a crash of the worker becomes an error of the task. */
   run(order: Order): Promise<Answer | TaskError> {
-    const lease = this.lease();
+    const worker = this.#idle.pop() ?? new Worker(this.#url, this.#options);
+    worker.ref();
+    worker.removeAllListeners();
     return new Promise((resolve) => {
-      lease.onMessage = (answer) => {
-        lease.release();
+      worker.on("message", (answer: Answer) => {
+        this.#release(worker);
         resolve(answer);
-      };
-      lease.onFailure = (error) => resolve(taskError(error));
-      lease.send(order);
+      });
+      worker.on("error", (error) => resolve(taskError(error)));
+      worker.on("exit", (code) => resolve(taskError(new Error(`the worker ended with ${code}`))));
+      worker.postMessage(order);
     });
   }
 
-  /** An idle worker, or a new one. */
-  lease(): Lease<Order, Answer> {
-    const worker = this.#idle.pop() ?? new Worker(this.#url, this.#options);
-    worker.ref();
-    const lease: Lease<Order, Answer> = {
-      send: (order) => worker.postMessage(order),
-      onMessage: () => {},
-      onFailure: () => {},
-      release: () => {
-        if (this.#idle.length < keptIdle) this.#rest(worker);
-        else {
-          worker.removeAllListeners();
-          worker.on("error", () => {});
-          void worker.terminate();
-        }
-      },
-    };
-    worker.removeAllListeners();
-    worker.on("message", (answer: Answer) => lease.onMessage(answer));
-    worker.on("error", (error) => lease.onFailure(error));
-    worker.on("exit", (code) => lease.onFailure(new Error(`the worker ended with ${code}`)));
-    return lease;
+  #release(worker: Worker): void {
+    if (this.#idle.length < keptIdle) this.#rest(worker);
+    else {
+      worker.removeAllListeners();
+      worker.on("error", () => {});
+      void worker.terminate();
+    }
   }
 
   #rest(worker: Worker): void {

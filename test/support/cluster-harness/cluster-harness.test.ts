@@ -8,6 +8,7 @@ import type { LocalServer } from "../../../src/drill/servers/local-server.ts";
 import { eventually } from "../eventually.ts";
 import { fillStream } from "../fill.ts";
 import { JsApiError, jsRequest } from "../js-request.ts";
+import { lameDuck } from "../server-signals.ts";
 import { SmallDisk } from "../small-disk.ts";
 import { createStream } from "../stream-setup.ts";
 import { testedVersions } from "../tested-versions.ts";
@@ -96,7 +97,7 @@ describe("a local cluster that grows and shrinks", () => {
       assert.equal((there as unknown as Placed).cluster.leader, "n4");
       const leader = await metaLeader(added);
       const duck = cluster.servers.find(({ name }) => name !== leader && name !== "n4") as LocalServer;
-      duck.lameDuck();
+      lameDuck(duck);
       await duck.ended();
       await cluster.ready(undefined, [duck.name]);
       await assert.rejects(cluster.add(duck.name), RangeError);

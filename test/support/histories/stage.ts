@@ -6,6 +6,7 @@ import { connect } from "@nats-io/transport-node";
 import { LocalCluster } from "../../../src/drill/servers/local-cluster.ts";
 import { LocalServer } from "../../../src/drill/servers/local-server.ts";
 import { jsRequest } from "../js-request.ts";
+import { pauseServer, resumeServer } from "../server-signals.ts";
 import type { Setting } from "./history.ts";
 import { patiently } from "./patiently.ts";
 
@@ -130,9 +131,9 @@ export class Stage implements AsyncDisposable {
 
   async #stutter(): Promise<void> {
     for (const until = Date.now() + lagMs; Date.now() < until && this.victim.running; await sleep(15)) {
-      await this.victim.pause().catch(() => {});
+      await pauseServer(this.victim).catch(() => {});
       await sleep(150);
-      this.victim.resume();
+      resumeServer(this.victim);
     }
   }
 

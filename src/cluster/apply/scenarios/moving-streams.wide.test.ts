@@ -1,9 +1,11 @@
 /** A stream is being moved, and the target server is suspended. */
+
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { stepsDone } from "../../../../test/support/cluster-harness/recovery-outcome.ts";
 import { RecoveryScene } from "../../../../test/support/cluster-harness/recovery-scene.ts";
 import { jsRequest } from "../../../../test/support/js-request.ts";
+import { pauseServer, resumeServer } from "../../../../test/support/server-signals.ts";
 import { defaultThresholds } from "../../plan/plan-request.ts";
 
 for (const version of ["2.10", "2.15"]) {
@@ -21,7 +23,7 @@ for (const version of ["2.10", "2.15"]) {
       await scene.cluster.ready();
       await scene.remember();
       const from = ["n1", "n2", "n3"];
-      await scene.cluster.node("n4").pause();
+      await pauseServer(scene.cluster.node("n4"));
       const move = { server: "n1", cluster: "", domain: "", tags: [] };
       await jsRequest(await scene.administer(...from), "ACCOUNT.STREAM.MOVE.APP.ONE", move);
       const earlier = await scene.missed("n4");
@@ -33,7 +35,7 @@ for (const version of ["2.10", "2.15"]) {
       assert.deepEqual(stepsDone(outcome), ["cancel-move:APP/ONE"], outcome.summary);
       assert.deepEqual(await scene.homes("ONE"), ["n1"]);
       await scene.assertSame("ONE");
-      scene.cluster.node("n4").resume();
+      resumeServer(scene.cluster.node("n4"));
       await scene.cluster.ready();
       assert.equal((await scene.recover()).status, "whole");
       await scene.assertSame("THREE");

@@ -1,8 +1,10 @@
 /** Situations that look like a dead server but are not. Nothing may be changed. */
+
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { RecoveryScene } from "../../../../test/support/cluster-harness/recovery-scene.ts";
 import { isWide, scenarioVersions } from "../../../../test/support/cluster-harness/scenario-versions.ts";
+import { pauseServer, resumeServer } from "../../../../test/support/server-signals.ts";
 import type { ClusterPlan } from "../../plan/cluster-plan.ts";
 
 /** Steps that would change something. */
@@ -44,7 +46,7 @@ for (const version of scenarioVersions(["2.10", "2.15"], ["2.15"])) {
       await using scene = await RecoveryScene.start({ version });
       const still = await scene.loadThreeAndOne();
       await scene.remember();
-      await scene.cluster.node(still).pause();
+      await pauseServer(scene.cluster.node(still));
       await scene.missed(still);
       const others = scene.cluster.servers.map(({ name }) => name).filter((name) => name !== still);
       const plan = await scene.plan({}, ...others);
@@ -53,7 +55,7 @@ for (const version of scenarioVersions(["2.10", "2.15"], ["2.15"])) {
         plan.steps.some(({ kind, target }) => kind === "wait" && target.server === still),
         plan.summary,
       );
-      scene.cluster.node(still).resume();
+      resumeServer(scene.cluster.node(still));
       await scene.cluster.ready();
       await scene.assertSame("THREE");
       await scene.assertSame("ONE");

@@ -9,6 +9,7 @@ import { assertSameStream } from "../../../../test/support/compare-streams.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { RecoveryCluster } from "../../../../test/support/recovery-cluster.ts";
 import { runRelight } from "../../../../test/support/relight-process.ts";
+import { pauseServer, resumeServer } from "../../../../test/support/server-signals.ts";
 import { WatchProcess } from "../../../../test/support/watch-process.ts";
 
 const quick = ["--interval", "1s", "--auto", "--json"];
@@ -28,7 +29,7 @@ for (const version of ["2.10", "2.15"]) {
         url: others.join(","),
       });
       await watch.remembers("ONE");
-      await on.cluster.node(still).pause();
+      await pauseServer(on.cluster.node(still));
       await sleep(20_000);
       const acts = (): readonly string[] =>
         watch.lines.filter(({ type }) => type === "acting" || type === "step").map(({ type }) => type);
@@ -42,7 +43,7 @@ for (const version of ["2.10", "2.15"]) {
       );
       await sleep(5_000);
       assert.deepEqual(acts(), []);
-      on.cluster.node(still).resume();
+      resumeServer(on.cluster.node(still));
       await on.cluster.ready();
       await watch.line("change", ({ name, light }) => name === `APP/ONE` && light === "green");
       assert.equal((await watch.stop()).code, 0);

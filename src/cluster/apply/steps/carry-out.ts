@@ -61,7 +61,7 @@ export async function stepDown(context: StepContext): Promise<CarriedOut> {
   try {
     return { evidence: [await ask(api, subject, preferred === null ? undefined : { placement: { preferred } })] };
   } catch (error) {
-    if (isRelightError(error, "STREAM_OFFLINE") || isRelightError(error, "JETSTREAM_UNAVAILABLE")) {
+    if (isRelightError(error, "STREAM_OFFLINE", "JETSTREAM_UNAVAILABLE")) {
       return { evidence: [`there was no leader to step down: ${error.message}`] };
     }
     throw error;

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError, RelightError } from "../../../errors.ts";
-import { ApiErrorCode } from "../../../jetstream/api-types.ts";
+import { ApiErrorCode } from "../../../jetstream/api-error-codes.ts";
 import { pingServers } from "../../observe/ask-servers.ts";
 import { isUnknown } from "../../state/known.ts";
 import {

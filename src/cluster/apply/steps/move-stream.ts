@@ -97,7 +97,7 @@ async function until({ step, signal, say }: StepContext, lacking: () => Promise<
     await sleep(pauseMs, undefined, { signal });
     const lack = await lacking().catch((error: unknown) => {
       // A group does not answer during an election.
-      if (isRelightError(error, "TIMEOUT") || isRelightError(error, "JETSTREAM_UNAVAILABLE")) return error.message;
+      if (isRelightError(error, "TIMEOUT", "JETSTREAM_UNAVAILABLE")) return error.message;
       throw error;
     });
     row = lack === "" ? row + 1 : 0;

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { readBackup } from "../../../archive/read-backup.ts";
-import { isRelightError, RelightError } from "../../../errors.ts";
+import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
 import { allowsReplicas } from "../../../restore/plan/account-limits.ts";
 import { observeTarget } from "../../../restore/plan/observe-target.ts";
 import type { RestoreTarget } from "../../../restore/plan/restore-plan.ts";
@@ -88,16 +88,9 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
 async function freeOrphanedName(context: StepContext): Promise<boolean> {
   const { api } = accountOf(context);
   const stream = streamOf(context);
-  try {
-    await api.streamInfo(stream);
-    return false;
-  } catch (error) {
-    if (!isRelightError(error, "STREAM_NOT_FOUND")) throw error;
-  }
+  if (await api.findStream(stream)) return false;
   context.say("the server says that the name is taken, but has no such stream: the name is deleted first");
-  await ask(api, `STREAM.DELETE.${stream}`).catch((error: unknown) => {
-    if (!isRelightError(error, "STREAM_NOT_FOUND")) throw error;
-  });
+  await ask(api, `STREAM.DELETE.${stream}`).catch(ignoring("STREAM_NOT_FOUND"));
   // The server answers before the deletion has reached all servers.
   await sleep(2_000, undefined, { signal: context.signal });
   return true;

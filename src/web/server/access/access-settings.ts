@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
 import { RelightError } from "../../../errors.ts";
-import { fileSystemError } from "../../../system/files/file-system-error.ts";
+import { fileSystemFailure } from "../../../system/files/file-system-error.ts";
 import { readUsers } from "./passwords.ts";
 
 /** What a person can do on the page besides reading. */
@@ -91,7 +91,4 @@ function proxyAddress(typed: string): URL {
   throw new RelightError("USAGE", `"${typed}" is not the address of a proxy, such as https://relight.example.com`);
 }
 
-const read = (path: string): Promise<string> =>
-  readFile(path, "utf8").catch((error: unknown) => {
-    throw fileSystemError(`cannot read ${path}`, error);
-  });
+const read = (path: string): Promise<string> => readFile(path, "utf8").catch(fileSystemFailure(`cannot read ${path}`));

@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import { RelightError } from "../../../errors.ts";
+import { jsonIn } from "../../../formats/json/server-json.ts";
 
 /** The page loads nothing from other hosts, and no other site can show or read it. */
 const safeHeaders = {
@@ -60,11 +61,7 @@ export async function readJson(request: IncomingMessage): Promise<Readonly<Recor
     parts.push(part);
   }
   if (bytes === 0) return {};
-  try {
-    const content: unknown = JSON.parse(Buffer.concat(parts).toString());
-    if (typeof content === "object" && content !== null) return content as Record<string, unknown>;
-  } catch {
-    // Said below.
-  }
+  const content = jsonIn<unknown>(Buffer.concat(parts).toString());
+  if (typeof content === "object" && content !== null) return content as Record<string, unknown>;
   throw new RelightError("USAGE", "the request is no JSON object");
 }

@@ -1,0 +1,16 @@
+import type { EntryBatch } from "../formats/archive/archive-sink.ts";
+import type { StreamConfig } from "./api-types.ts";
+
+/** A limit of a stream's configuration as a number to compare with. Servers write 0 or -1 for "none". */
+export const limitOf = (value: unknown): number => (Number(value) > 0 ? Number(value) : Number.POSITIVE_INFINITY);
+
+/** Whether a new message can remove one that is not the oldest. */
+export const overwritesMessages = (config: StreamConfig): boolean =>
+  Number.isFinite(limitOf(config.max_msgs_per_subject)) || config.allow_rollup_hdrs === true;
+
+/** How a server counts a message. Source: nats-server `fileStoreMsgSize` and `memStoreMsgSize`. */
+export function storedBytes({ rows }: EntryBatch, row: number, { storage }: Pick<StreamConfig, "storage">): number {
+  const headers = rows.headerLength[row] as number;
+  const overhead = storage === "memory" ? 16 : 30 + (headers > 0 ? 4 : 0);
+  return overhead + (rows.nameLength[row] as number) + headers + (rows.payloadLength[row] as number);
+}
