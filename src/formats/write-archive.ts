@@ -2,16 +2,11 @@ import { RelightError } from "../errors.ts";
 import type { ArchivedConsumer } from "./archive/archive-report.ts";
 import { V1Writer } from "./archive/v1-writer.ts";
 import { V2Writer } from "./archive/v2-writer.ts";
-import { isoTime } from "./directory/archive-facts.ts";
 import { placed, withinStream } from "./edit/edit-consumers.ts";
+import { describeHead, stateOf } from "./edit/stream-editor.ts";
 import { Kernels } from "./kernels/kernels.ts";
 import { type Message, MessageBatches } from "./message-batches.ts";
-import {
-  type Description,
-  describeConsumer,
-  describeState,
-  longestStateDescription,
-} from "./natsarc/encode-natsarc.ts";
+import { describeConsumer, longestStateDescription } from "./natsarc/encode-natsarc.ts";
 import { subjectBytes } from "./subjects/subject-text.ts";
 
 /** The content of a new archive. */
@@ -46,8 +41,6 @@ export interface WrittenArchive {
   readonly lastSequence: number;
 }
 
-const never = "0001-01-01T00:00:00Z";
-
 /**
  * Writes an archive that servers can restore. Throws BACKUP_INVALID if sequences do not ascend.
  *
@@ -71,10 +64,9 @@ export async function writeArchive(content: ArchiveContent, target: ArchiveTarge
   };
   const v1 = format === "v1" ? new V1Writer(kernels, { config, created, write }) : undefined;
   const v2 = format === "v2" ? new V2Writer(kernels, { write }) : undefined;
-  const described = (all: readonly ArchivedConsumer[]): Description[] =>
-    all.map(({ name, config: own, state }) => describeConsumer(name, own, state));
   // Positions can only get smaller.
-  v2?.begin([longestStateDescription, ...described(consumers.map(placed))]);
+  const longest = consumers.map(placed).map(({ name, config: own, state }) => describeConsumer(name, own, state));
+  v2?.begin([longestStateDescription, ...longest]);
   const batches = new MessageBatches(kernels, (batch) => (v1 ?? v2)?.messages(batch));
   let [messages, bytes, first, last] = [0, 0, 0, 0];
   let [firstTime, lastTime]: (bigint | undefined)[] = [];
@@ -96,20 +88,9 @@ export async function writeArchive(content: ArchiveContent, target: ArchiveTarge
   const lastSequence = Math.max(last, content.lastSequence ?? 0);
   const within = consumers.map((consumer) => withinStream(consumer, lastSequence));
   v1?.end(lastSequence, lastTime ?? 0n, within);
-  const firstSequence = messages > 0 ? first : lastSequence === 0 ? 0 : lastSequence + 1;
-  const head = v2?.end([
-    describeState({
-      messages,
-      bytes,
-      first_seq: firstSequence,
-      first_ts: isoTime(firstTime) ?? never,
-      last_seq: lastSequence,
-      last_ts: isoTime(lastTime) ?? never,
-      consumer_count: consumers.length,
-    }),
-    ...described(within),
-  ]);
+  const numbers = { messages, bytes, firstSequence: first, lastSequence, firstTime, lastTime };
+  const head = v2?.end(describeHead(numbers, within));
   await deliver();
   if (head) await target.writeHead(head);
-  return { messages, firstSequence, lastSequence };
+  return { messages, firstSequence: stateOf(numbers).first_seq, lastSequence };
 }

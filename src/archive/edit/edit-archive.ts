@@ -4,11 +4,11 @@ import { readFile, rename, rm } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { RelightError } from "../../errors.ts";
 import { stateAtStart } from "../../formats/archive/losses-at-start.ts";
-import { isoTime } from "../../formats/directory/archive-facts.ts";
 import { archiveName, backupJsonName, formatBackupJson } from "../../formats/directory/backup-json.ts";
 import { formatManifest, type Manifest, manifestName } from "../../formats/directory/manifest.ts";
 import type { EditReport } from "../../formats/edit/archive-edit.ts";
 import { type KeyFile, keyFileHint, Obfuscator } from "../../formats/edit/obfuscator.ts";
+import { stateOf } from "../../formats/edit/stream-editor.ts";
 import { savedText } from "../../formats/json/read-edited-json.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
@@ -117,7 +117,8 @@ export async function editArchive(source: StoredStream, options: EditOptions): P
       `${done.report.messages} messages were written, but ${checked.report.live.messages} were read back`,
     );
   }
-  const state = stateOf(done.report);
+  const { firstSequence, consumers } = done.report;
+  const state = { ...stateOf(done.report), first_seq: firstSequence, consumer_count: consumers.length };
   const json = formatBackupJson({ config: plan.config, state });
   await writeDurably(join(staged.path, backupJsonName), json);
   const manifest = editedManifest({
@@ -203,17 +204,4 @@ export async function insideConfig(stored: StoredStream, signal: AbortSignal | u
   const { facts } = await proveArchive(stored, { signal });
   if (facts.inside) return facts.inside.config as StreamConfig;
   throw noConfiguration(stored);
-}
-
-function stateOf(report: EditReport): { readonly [key: string]: unknown } {
-  const never = "0001-01-01T00:00:00Z";
-  return {
-    messages: report.messages,
-    bytes: report.bytes,
-    first_seq: report.firstSequence,
-    first_ts: isoTime(report.firstTime) ?? never,
-    last_seq: report.lastSequence,
-    last_ts: isoTime(report.lastTime) ?? never,
-    consumer_count: report.consumers.length,
-  };
 }

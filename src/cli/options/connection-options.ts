@@ -75,27 +75,9 @@ export function addConnectionOptions(command: Command, settings: { readonly hide
 /** The connection flags that were typed after the command or before it. */
 export function connectionFlags(command: Command): ConnectionFlags {
   const { tlsFirst, domain, ...options } = command.optsWithGlobals<ConnectionFlags & Aliases>();
-  return {
-    server: options.server,
-    user: options.user,
-    password: options.password,
-    token: options.token,
-    creds: options.creds,
-    nkey: options.nkey,
-    jwt: options.jwt,
-    seed: options.seed,
-    tlscert: options.tlscert,
-    tlskey: options.tlskey,
-    tlsca: options.tlsca,
-    tlsfirst: options.tlsfirst ?? tlsFirst,
-    timeout: options.timeout,
-    socksProxy: options.socksProxy,
-    jsApiPrefix: options.jsApiPrefix,
-    jsDomain: options.jsDomain ?? domain,
-    inboxPrefix: options.inboxPrefix,
-    connectionName: options.connectionName,
-    context: options.context,
-  };
+  const names = connectionOptions.flatMap(({ flags, hidden }) => (hidden ? [] : [new Option(flags).attributeName()]));
+  const typed = Object.fromEntries(names.map((name) => [name, options[name as keyof ConnectionFlags]]));
+  return { ...typed, tlsfirst: options.tlsfirst ?? tlsFirst, jsDomain: options.jsDomain ?? domain };
 }
 
 interface Aliases {

@@ -2,7 +2,7 @@ import { RelightError } from "../../errors.ts";
 import { shellCommand } from "../../shell-command.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { Blocker } from "../plan/cluster-plan.ts";
-import { condition, makeStep, verifications } from "../plan/make-step.ts";
+import { condition, makeStep, oneMetaLeader, verifications } from "../plan/make-step.ts";
 import type { PlanRequest } from "../plan/plan-request.ts";
 import { consumerRisk, replicaRisk } from "../plan/simple-steps.ts";
 import { type View, viewOf } from "../plan/view.ts";
@@ -54,7 +54,7 @@ const planMove: PlanVerb<"move"> = (view, stream, change, blockers) => {
     why: `${key} moves off ${server} with its data; ${possibleServers(view, stream)} takes it`,
     risk: `load, and some seconds without a leader${replicaRisk(wanted)}${consumerRisk(view, wanted)}`,
     precondition: [
-      condition("one-meta-leader", "one server leads the meta group"),
+      oneMetaLeader,
       condition("server-answers", `${server} answers`),
       condition("no-change-in-flight", "it is not moving"),
       condition("candidates", "a living server can take it"),

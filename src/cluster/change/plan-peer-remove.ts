@@ -1,6 +1,6 @@
 import { shellCommand } from "../../shell-command.ts";
 import { nameList } from "../../text.ts";
-import { condition, makeStep, verifications } from "../plan/make-step.ts";
+import { condition, makeStep, oneMetaLeader, verifications } from "../plan/make-step.ts";
 import { consumersOn } from "../plan/plan-consumers.ts";
 import { serversOfKind } from "../plan/view.ts";
 import { quorumOf } from "../state/quorum.ts";
@@ -48,7 +48,7 @@ export const planPeerRemove: PlanVerb<"peer-remove"> = (view, stream, change, bl
       (server === leader ? "; some seconds without a leader" : "") +
       (view.rules.resetsSmallerConsumers ? "; consumers with fewer replicas than the stream may be reset" : ""),
     precondition: [
-      condition("one-meta-leader", "one server leads the meta group"),
+      oneMetaLeader,
       condition("streams-at-quorum", "enough other replicas have everything that the leader has"),
       condition("candidates", "a living server can take the replica"),
       condition("no-change-in-flight", "it is not moving"),

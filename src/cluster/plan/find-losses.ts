@@ -4,7 +4,7 @@ import { isKnown } from "../state/known.ts";
 import { type LedgerStream, streamKey } from "../state/ledger.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { lessThanBackups } from "./less-than-backup.ts";
-import { makeStep, verifications } from "./make-step.ts";
+import { verifications, waitStep } from "./make-step.ts";
 import type { UsableBackup } from "./plan-request.ts";
 import type { View } from "./view.ts";
 
@@ -173,13 +173,11 @@ function cutOffLoss(view: View, known: LedgerStream, health: StreamHealth | null
   const key = streamKey(account, name);
   const until = new Date(Date.parse(restoringAt) + abandonedRestoreMs).toISOString();
   const why = `a restore of ${key} was cut off on ${restoringAt}`;
-  const wait = makeStep({
-    kind: "wait",
+  const wait = waitStep({
     id: `restore:${key}`,
     target: { account, stream: name },
     why: `${why}; the server may still be working on it, and delete what is created in the meantime`,
     verify: verifications.streamGone,
-    safe: true,
     until,
   });
   const cutOff = { wait: until > view.request.now ? wait : null };

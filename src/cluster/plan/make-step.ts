@@ -157,3 +157,10 @@ export const verifications = {
   },
   person: { text: "a person confirms it", done: "person", pollMs: 5_000, giveUpMs: 3_600_000 },
 } as const satisfies Record<string, Verification>;
+
+/** Waiting is always safe. */
+export const waitStep = (draft: Omit<StepDraft, "kind" | "safe">): PlanStep =>
+  makeStep({ ...draft, kind: "wait", safe: true });
+
+/** The precondition of nearly every change. */
+export const oneMetaLeader = condition("one-meta-leader", "one server leads the meta group");

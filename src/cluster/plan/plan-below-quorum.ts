@@ -1,6 +1,6 @@
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
-import { condition, makeStep, verifications } from "./make-step.ts";
+import { condition, makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";
 import { isLeftToRepository } from "./saved-account.ts";
 import { salvageStep } from "./simple-steps.ts";
 import { emptied, isOffline, isSaved, survivorBlocker, survivors } from "./survivors.ts";
@@ -36,6 +36,7 @@ export function planBelowQuorum(view: View, stream: StreamHealth): QuorumRescue 
   }
   const without = emptied(stream);
   const blocker = survivorBlocker(view, stream, without);
+  const blockers = blocker === null ? [] : [blocker];
   const furthest = survivors(stream)[0]?.state.lastSeq ?? null;
   const steps: PlanStep[] = [];
   // An emptied replica answers direct gets, too. Once it has left the group, the next plan salvages if that is still
@@ -43,7 +44,7 @@ export function planBelowQuorum(view: View, stream: StreamHealth): QuorumRescue 
   const canSalvage = stream.settings?.allowDirect && survivors(stream).length > 0 && without.length === 0;
   if (canSalvage && !isSaved(view, stream) && !isLeftToRepository(view, stream.account))
     steps.push(salvageStep(view, stream));
-  if (!rules.scaleDownNeedsOfflineFlag) return { steps, blockers: blocker === null ? [] : [blocker] };
+  if (!rules.scaleDownNeedsOfflineFlag) return { steps, blockers };
 
   for (const { server } of without) {
     const has = survivors(stream)[0]?.server;
@@ -55,12 +56,12 @@ export function planBelowQuorum(view: View, stream: StreamHealth): QuorumRescue 
         why: `${server} came back with an empty replica of ${key}, which could replace the data that ${has} still has`,
         risk: `until ${key} has its replicas again, ${has} has the only copy`,
         precondition: [
-          condition("one-meta-leader", "one server leads the meta group"),
+          oneMetaLeader,
           condition("survivor-has-data", `${has} ends at ${furthest}, and ${server} holds nothing`),
         ],
         after: steps.map(({ id }) => id),
         verify: verifications.peerDropped,
-        blockers: blocker === null ? [] : [blocker],
+        blockers,
         arguments: { lastSeq: furthest },
       }),
     );
@@ -75,13 +76,11 @@ export function planBelowQuorum(view: View, stream: StreamHealth): QuorumRescue 
         .sort()
         .at(-1) ?? request.now;
     steps.push(
-      makeStep({
-        kind: "wait",
+      waitStep({
         id: `offline:${key}`,
         target,
         why: `the cluster does not call ${unflagged.join(", ")} offline yet: if ${key} is scaled down now, it may keep a dead peer`,
         verify: verifications.offlineFlagged,
-        safe: true,
         until: new Date(Date.parse(since) + rules.offlineAfterMs).toISOString(),
       }),
     );
@@ -94,16 +93,16 @@ export function planBelowQuorum(view: View, stream: StreamHealth): QuorumRescue 
       why: `${key} has ${stream.alive.length} of ${stream.group?.length} replicas left and cannot elect a leader; scaled down to one replica, it can`,
       risk: `until it is scaled up again, ${stream.alive.join(", ")} has the only copy`,
       precondition: [
-        condition("one-meta-leader", "one server leads the meta group"),
+        oneMetaLeader,
         condition("offline-flagged", `${stream.dead.join(", ")} is flagged offline`),
         condition("survivor-has-data", `the replica that is left ends at ${furthest ?? "?"}`),
       ],
       after: [...starting.map((name) => `wait:starting:${name}`), ...steps.map(({ id }) => id)],
       verify: verifications.survivorLeads,
       undo: `scale it up to ${stream.wanted} again`,
-      blockers: blocker === null ? [] : [blocker],
+      blockers,
       arguments: { replicas: 1, lastSeq: furthest },
     }),
   );
-  return { steps, blockers: blocker === null ? [] : [blocker] };
+  return { steps, blockers };
 }

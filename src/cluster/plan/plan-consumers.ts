@@ -7,7 +7,7 @@ import { type LedgerConsumer, streamKey } from "../state/ledger.ts";
 import { laggards, type ObservedConsumer } from "../state/observed-stream.ts";
 import { quorumOf } from "../state/quorum.ts";
 import type { PlanStep } from "./cluster-plan.ts";
-import { condition, makeStep, verifications } from "./make-step.ts";
+import { makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";
 import { ask } from "./simple-steps.ts";
 import type { View } from "./view.ts";
 
@@ -67,7 +67,7 @@ export function planConsumers(view: View): readonly PlanStep[] {
             target,
             why: `consumer ${id} has no leader and delivers nothing`,
             risk: "messages in flight are delivered again",
-            precondition: [condition("one-meta-leader", "one server leads the meta group")],
+            precondition: [oneMetaLeader],
             verify: verifications.leaderStable,
             undo: "none is needed",
           }),
@@ -136,17 +136,7 @@ function planLaggards(view: View, stream: StreamHealth, consumer: ObservedConsum
     return [ask(`behind:${id}`, why, hint, { target })];
   }
   const verify = verifications.replicasCurrent;
-  return [
-    makeStep({
-      kind: "wait",
-      id: `catch-up:${id}`,
-      target,
-      why,
-      verify,
-      safe: true,
-      until: new Date(until).toISOString(),
-    }),
-  ];
+  return [waitStep({ id: `catch-up:${id}`, target, why, verify, until: new Date(until).toISOString() })];
 }
 
 /** Whether the earlier probe shows no leader either: after a change a consumer takes some seconds to elect one. */

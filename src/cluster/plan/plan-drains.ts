@@ -1,7 +1,7 @@
 import { shellCommand } from "../../shell-command.ts";
 import { candidates } from "./candidates.ts";
 import type { PlanStep } from "./cluster-plan.ts";
-import { condition, makeStep, verifications } from "./make-step.ts";
+import { condition, makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";
 import type { MissingServers } from "./missing-servers.ts";
 import { ask, consumerRisk, replicaRisk } from "./simple-steps.ts";
 import type { View } from "./view.ts";
@@ -24,7 +24,7 @@ export function planDrains(view: View, missingServers: MissingServers): readonly
     const target = { server: name, peer };
     const on = view.streams.filter(({ group }) => group?.includes(name));
     const precondition = [
-      condition("one-meta-leader", "one server leads the meta group"),
+      oneMetaLeader,
       condition("server-answers", `${name} answers`),
       condition("no-change-in-flight", "no stream is moving"),
       condition("candidates", "living servers can take all that is on it"),
@@ -65,14 +65,12 @@ export function planDrains(view: View, missingServers: MissingServers): readonly
       steps.push(step);
       previous = [step.id];
     }
-    const wait = makeStep({
-      kind: "wait",
+    const wait = waitStep({
       id: `empty:${name}`,
       target,
       why: `${name} must be empty before it is stopped`,
       after: [...previous],
       verify: verifications.serverEmpty,
-      safe: true,
     });
     if (on.length > 0) steps.push(wait);
     const stop = makeStep({

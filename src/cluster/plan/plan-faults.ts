@@ -7,7 +7,7 @@ import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { isGivenUp } from "./find-losses.ts";
-import { condition, makeStep, verifications } from "./make-step.ts";
+import { makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";
 import { planLeaderless } from "./plan-leaderless.ts";
 import { planLostMemory, serversWithoutTheirStreams } from "./plan-lost-memory.ts";
 import { ask } from "./simple-steps.ts";
@@ -20,15 +20,13 @@ export function planFaults(view: View): readonly PlanStep[] {
   for (const { name, peer, seen } of serversOfKind(view, "starting")) {
     const well = seen !== null && isKnown(seen.health) && seen.health.ok;
     steps.push(
-      makeStep({
-        kind: "wait",
+      waitStep({
         id: `starting:${name}`,
         target: { server: name, peer },
         why: well
           ? `${name} has just begun to answer and says that it is healthy; Relight looks once more`
           : `${name} answers, but it is not ready yet; reading a large store can take half an hour`,
         verify: verifications.memberCurrent,
-        safe: true,
         waiting: true,
       }),
     );
@@ -65,14 +63,12 @@ function returned(view: View, { name, peer }: ServerHealth, removedAt: string): 
   if (until <= view.request.now) {
     return ask(`returned:${name}`, why, removedHint, { target: { server: name, peer } });
   }
-  return makeStep({
-    kind: "wait",
+  return waitStep({
     id: `returned:${name}`,
     target: { server: name, peer },
     why: `${why}; this server version keeps it out for ${view.rules.keepsRemovedOutMs / 60_000} minutes, until ${until}`,
     risk: "replicas that are placed on it in the meantime are empty",
     verify: verifications.memberCurrent,
-    safe: true,
     until,
   });
 }
@@ -112,26 +108,15 @@ function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
   const later = (since: string | null | undefined, ms: number): string =>
     new Date(Date.parse(since ?? now) + ms).toISOString();
 
-  const unled = remembered?.leaderlessSince;
-  if (
-    stream.kind === "unplaced" &&
-    stream.movedFrom.length > 0 &&
-    unled != null &&
-    elapsed(unled) < thresholds.electionMs
-  ) {
-    return [
-      makeStep({
-        kind: "wait",
-        id: `leader:${key}`,
-        target,
-        why: `${key} was last seen on ${nameList(stream.movedFrom)}, which answers but does not serve the stream yet`,
-        verify: verifications.leaderStable,
-        safe: true,
-        waiting: true,
-      }),
-    ];
+  const waitForLeader = (where: string): PlanStep => {
+    const why = `${key} ${where}, which answers but does not serve the stream yet`;
+    return waitStep({ id: `leader:${key}`, target, why, verify: verifications.leaderStable, waiting: true });
+  };
+  if (stream.kind === "unplaced") {
+    const unled = remembered?.leaderlessSince;
+    const isRecent = stream.movedFrom.length > 0 && unled != null && elapsed(unled) < thresholds.electionMs;
+    return isRecent ? [waitForLeader(`was last seen on ${nameList(stream.movedFrom)}`)] : unplaced(view, stream);
   }
-  if (stream.kind === "unplaced") return unplaced(view, stream);
   if (stream.divergence.length > 0) {
     return [
       ask(
@@ -148,13 +133,11 @@ function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
     const stuckAt = later(remembered?.movingSince, thresholds.stuckMs);
     if (elapsed(remembered?.movingSince) < thresholds.stuckMs) {
       return [
-        makeStep({
-          kind: "wait",
+        waitStep({
           id: `move:${key}`,
           target,
           why: `${key} is being moved; other changes of its group must wait`,
           verify: verifications.replicasCurrent,
-          safe: true,
           until: stuckAt,
           evidence: stream.seen?.desired ? [stream.seen.desired.description] : [],
         }),
@@ -167,26 +150,14 @@ function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
         target,
         why: `${key} has been moving since ${remembered?.movingSince}, and the move does not end`,
         risk: "the new replicas are given up; those that have the data stay",
-        precondition: [condition("one-meta-leader", "one server leads the meta group")],
+        precondition: [oneMetaLeader],
         verify: verifications.replicasCurrent,
         undo: "move it again",
       }),
     ];
   }
   if (stream.kind === "leaderless" && stream.wanted !== 1) return planLeaderless(view, stream);
-  if (stream.kind === "leaderless") {
-    return [
-      makeStep({
-        kind: "wait",
-        id: `leader:${key}`,
-        target,
-        why: `${key} has one replica, on ${stream.alive.join()}, which answers but does not serve the stream yet`,
-        verify: verifications.leaderStable,
-        safe: true,
-        waiting: true,
-      }),
-    ];
-  }
+  if (stream.kind === "leaderless") return [waitForLeader(`has one replica, on ${stream.alive.join()}`)];
   const behind = stream.peers.filter(({ name, standing }) => {
     const alive = stream.alive.includes(name ?? "");
     return alive && isKnown(standing) && !keepsUp(standing);
@@ -207,13 +178,11 @@ function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
   }
   if (elapsed(remembered?.behindSince) < thresholds.stuckMs) {
     return [
-      makeStep({
-        kind: "wait",
+      waitStep({
         id: `catch-up:${key}`,
         target,
         why: `the ${names.length === 1 ? "replica" : "replicas"} of ${key} on ${nameList(names)} must catch up`,
         verify: verifications.replicasCurrent,
-        safe: true,
         until: later(remembered?.behindSince, thresholds.stuckMs),
         evidence: behind.flatMap(({ name, standing }) =>
           "unseen" in standing ? [] : [`${name} is ${standing.lag} entries behind`],

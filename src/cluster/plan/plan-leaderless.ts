@@ -2,7 +2,7 @@ import { nameList } from "../../text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { coverageOf } from "./coverage.ts";
-import { condition, makeStep, verifications } from "./make-step.ts";
+import { condition, makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";
 import { ask, salvageStep } from "./simple-steps.ts";
 import { survivorBlocker } from "./survivors.ts";
 import type { View } from "./view.ts";
@@ -21,13 +21,11 @@ export function planLeaderless(view: View, stream: StreamHealth): readonly PlanS
   const starting = stream.alive.some((name) => view.servers.get(name)?.kind === "starting");
   if (starting || Date.parse(now) < deadline) {
     return [
-      makeStep({
-        kind: "wait",
+      waitStep({
         id: `leader:${key}`,
         target,
         why: `${key} has had no leader since ${since}, although enough of its peers answer to elect one`,
         verify: verifications.leaderStable,
-        safe: true,
         waiting: true,
         until: starting ? null : new Date(deadline).toISOString(),
       }),
@@ -41,7 +39,7 @@ export function planLeaderless(view: View, stream: StreamHealth): readonly PlanS
         target,
         why: `${key} has had no leader since ${since}, which is longer than two elections take`,
         risk: "publishing stops for some seconds, but it has stopped already",
-        precondition: [condition("one-meta-leader", "one server leads the meta group")],
+        precondition: [oneMetaLeader],
         verify: verifications.leaderStable,
         undo: "none is needed",
       }),
@@ -79,10 +77,7 @@ export function planLeaderless(view: View, stream: StreamHealth): readonly PlanS
     target,
     why: `${key} has had no leader since ${since}, even after a step-down: scaled down, one replica forms a new group`,
     risk: "the server chooses which replica stays, and messages that only the others have are lost",
-    precondition: [
-      condition("one-meta-leader", "one server leads the meta group"),
-      condition("survivor-has-data", `every replica ends at ${furthest}`),
-    ],
+    precondition: [oneMetaLeader, condition("survivor-has-data", `every replica ends at ${furthest}`)],
     after: steps.map(({ id }) => id),
     verify: verifications.survivorLeads,
     undo: `scale it up to ${stream.wanted} again`,

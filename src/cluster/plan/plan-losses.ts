@@ -5,7 +5,7 @@ import { restoredUpTo } from "../state/pending-restores.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { blockersOf, type Coverage, coverageOfLoss, givenUp, placed } from "./coverage.ts";
 import { findLosses, isDeletedByRelight, type Loss, mayRestoreUnattended } from "./find-losses.ts";
-import { condition, makeStep, verifications } from "./make-step.ts";
+import { condition, makeStep, oneMetaLeader, verifications } from "./make-step.ts";
 import type { MissingServers } from "./missing-servers.ts";
 import { scaleUpStep } from "./plan-scale-ups.ts";
 import { RestoreOrder, restoresUnattended } from "./restore-order.ts";
@@ -84,7 +84,7 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
         why: `${loss.why}; what is left under its name must be deleted before the restore`,
         risk: "this cannot be undone: a server that comes back with the old disk deletes its copy",
         precondition: [
-          condition("one-meta-leader", "one server leads the meta group"),
+          oneMetaLeader,
           loss.cutOff
             ? condition("stub-empty", `${key} holds nothing that the backup lacks`)
             : condition("stub-empty", `${key} does not answer, or holds no message`),
@@ -117,10 +117,7 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
           ? `${loss.why}; it gets one replica first, because large restores to several replicas are known to fail`
           : loss.why,
       risk: `messages that were published after the backup are not in it${comesBack(coverage)}${view.rules.chargesForDeadPeers ? stillCharged : ""}`,
-      precondition: [
-        condition("one-meta-leader", "one server leads the meta group"),
-        condition("candidates", "a living server can take it"),
-      ],
+      precondition: [oneMetaLeader, condition("candidates", "a living server can take it")],
       after,
       verify: verifications.contentEqual,
       undo: "delete it",

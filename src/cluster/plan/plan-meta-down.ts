@@ -1,6 +1,6 @@
 import { quorumOf } from "../state/quorum.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
-import { condition, makeStep, verifications } from "./make-step.ts";
+import { condition, makeStep, verifications, waitStep } from "./make-step.ts";
 import { isLeftToRepository } from "./saved-account.ts";
 import { ask, backUpStep, salvageStep } from "./simple-steps.ts";
 import { isSaved, survivors } from "./survivors.ts";
@@ -22,8 +22,7 @@ export function planMetaDown(view: View): readonly PlanStep[] {
   const disabled = serversOfKind(view, "disabled");
   const off = disabled.length > 0 ? `; JetStream is off on ${names(disabled)}` : "";
   const missing = meta.size - meta.living.length;
-  const start = makeStep({
-    kind: "wait",
+  const start = waitStep({
     id: "meta",
     why:
       `the meta group has no leader: ${meta.living.length} of ${meta.size} members answer, ${meta.quorum} are needed (${meta.why}). ` +
@@ -32,7 +31,6 @@ export function planMetaDown(view: View): readonly PlanStep[] {
       }.`,
     risk: "streams below their own quorum do not work until then",
     verify: verifications.oneMetaLeader,
-    safe: true,
     waiting: true,
     blockers:
       missing > 0
@@ -87,13 +85,11 @@ export function planMetaDown(view: View): readonly PlanStep[] {
       blockers,
       arguments: { quorumNeeded },
     });
-    const led = makeStep({
-      kind: "wait",
+    const led = waitStep({
       id: "meta",
       why: "one server must lead the meta group; Relight then makes a new plan, which goes on with the removals",
       after: [rescue.id],
       verify: verifications.oneMetaLeader,
-      safe: true,
     });
     return [...first, rescue, led];
   }

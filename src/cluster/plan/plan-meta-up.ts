@@ -5,7 +5,7 @@ import { streamKey } from "../state/ledger.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { lossBlocker } from "./coverage.ts";
 import { isGivenUp } from "./find-losses.ts";
-import { makeStep, verifications } from "./make-step.ts";
+import { verifications, waitStep } from "./make-step.ts";
 import { MissingServers } from "./missing-servers.ts";
 import { planBelowQuorum } from "./plan-below-quorum.ts";
 import { planConsumers, planPendingConsumers } from "./plan-consumers.ts";
@@ -188,13 +188,11 @@ function planUncertainLosses(view: View, planned: readonly PlanStep[]): readonly
     const known = planned.some(({ target }) => target.account === account && target.stream === stream);
     if (certain || known) return [];
     return [
-      makeStep({
-        kind: "wait",
+      waitStep({
         id: `sign:${streamKey(account, stream)}${consumer === null ? "" : ` > ${consumer}`}`,
         target: { account, stream, consumer },
         why: `${text}; another probe will show whether that lasts`,
         verify: verifications.leaderStable,
-        safe: true,
         waiting: true,
       }),
     ];

@@ -6,7 +6,7 @@ import type { GivenUpStream } from "../state/pending-restores.ts";
 import { candidates } from "./candidates.ts";
 import type { Blocker, Condition, PlanStep } from "./cluster-plan.ts";
 import { coverageOf, givenUp, lossBlocker } from "./coverage.ts";
-import { condition, makeStep, verifications } from "./make-step.ts";
+import { condition, makeStep, verifications, waitStep } from "./make-step.ts";
 import { memoryOfServer } from "./missing-servers.ts";
 import { consumersOn } from "./plan-consumers.ts";
 import { savedAccount } from "./saved-account.ts";
@@ -56,14 +56,12 @@ export function planRemovals(view: View, before: Before): readonly PlanStep[] {
       evidence,
       givesUp,
     });
-    const wait = makeStep({
-      kind: "wait",
+    const wait = waitStep({
       id: `healed:${name}`,
       target,
       why: `${whatItHad(name, streams)} must be whole before the next change`,
       after: [removal.id],
       verify: verifications.healed,
-      safe: true,
     });
     steps.push(removal, wait);
     previous = wait.id;

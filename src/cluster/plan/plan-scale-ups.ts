@@ -1,5 +1,5 @@
 import type { PlanStep } from "./cluster-plan.ts";
-import { condition, makeStep, verifications } from "./make-step.ts";
+import { condition, makeStep, oneMetaLeader, verifications } from "./make-step.ts";
 import type { MissingServers } from "./missing-servers.ts";
 import type { View } from "./view.ts";
 
@@ -41,10 +41,7 @@ export function scaleUpStep(of: {
     id: of.key,
     target: of.target,
     why: `${of.key} gets its ${of.wanted} replicas back`,
-    precondition: [
-      condition("one-meta-leader", "one server leads the meta group"),
-      condition("candidates", `living servers can take all ${of.wanted} replicas`),
-    ],
+    precondition: [oneMetaLeader, condition("candidates", `living servers can take all ${of.wanted} replicas`)],
     after: of.after,
     verify: verifications.replicasCurrent,
     undo: "scale it down again",

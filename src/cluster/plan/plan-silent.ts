@@ -1,6 +1,6 @@
 import { isMeant } from "../state/peer-id.ts";
 import type { PlanStep } from "./cluster-plan.ts";
-import { makeStep, verifications } from "./make-step.ts";
+import { verifications, waitStep } from "./make-step.ts";
 import { ask } from "./simple-steps.ts";
 import { serversOfKind, type View } from "./view.ts";
 
@@ -22,8 +22,7 @@ export function planSilent(view: View): readonly PlanStep[] {
         ? "pass --gone if it will not"
         : `it counts as gone on ${goneAt} if the cluster calls it offline by then (${thresholds.goneAfterMs / 1000} s), or at once with --gone`;
     steps.push(
-      makeStep({
-        kind: "wait",
+      waitStep({
         id: `server:${name}`,
         target: { server: name, peer },
         why: `${name} has been silent ${since} and may come back; ${last}`,
@@ -32,7 +31,6 @@ export function planSilent(view: View): readonly PlanStep[] {
             ? `until then these do not work: ${down.join(", ")}`
             : "until then one more failure may cost a quorum",
         verify: verifications.memberCurrent,
-        safe: true,
         waiting: true,
         until: goneAt,
         evidence: affected.map(({ key, alive, group }) => `${key}: ${alive.length} of ${group?.length} peers answer`),

@@ -1,5 +1,5 @@
 import type { PlanStep } from "./cluster-plan.ts";
-import { condition, makeStep, verifications } from "./make-step.ts";
+import { condition, makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";
 import type { MissingServers } from "./missing-servers.ts";
 import { ask } from "./simple-steps.ts";
 import type { View } from "./view.ts";
@@ -36,21 +36,19 @@ export function planStalePeers(
         why: `${name} is not a member of the cluster any more, but ${key} still counts it`,
         risk: "if no server can take the replica, older servers answer with an error but drop the peer",
         precondition: [
-          condition("one-meta-leader", "one server leads the meta group"),
+          oneMetaLeader,
           condition("streams-at-quorum", `${stream.alive.length} of ${stream.group?.length} peers answer without it`),
           condition("candidates", "a living server can take the replica"),
         ],
         after: [...previous, ...missingServers.before(stream, stream.alive, 1, false)],
         verify: verifications.replicasCurrent,
       });
-      const wait = makeStep({
-        kind: "wait",
+      const wait = waitStep({
         id: `healed:${key}>${name}`,
         target: { account, stream: stream.name },
         why: `${key} must be whole before the next change`,
         after: [removal.id],
         verify: verifications.replicasCurrent,
-        safe: true,
       });
       steps.push(removal, wait);
       previous = [wait.id];

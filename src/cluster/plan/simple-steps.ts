@@ -2,7 +2,7 @@ import { shortNameList } from "../../text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { coverageOf } from "./coverage.ts";
-import { makeStep, verifications } from "./make-step.ts";
+import { makeStep, type StepDraft, verifications, waitStep } from "./make-step.ts";
 import { isLeftToRepository } from "./saved-account.ts";
 import type { View } from "./view.ts";
 
@@ -28,7 +28,7 @@ export function holdStep(
   blockers: readonly Blocker[],
   why = blockers.map(({ text }) => text).join("; "),
 ): PlanStep {
-  return makeStep({ kind: "wait", id, why, verify: verifications.oneMetaLeader, safe: true, waiting: true, blockers });
+  return waitStep({ id, why, verify: verifications.oneMetaLeader, waiting: true, blockers });
 }
 
 /** A person has to decide or repair something, because Relight has no safe way to do it. */
@@ -36,24 +36,10 @@ export function ask(
   id: string,
   why: string,
   hint: string,
-  {
-    target = {},
-    evidence = [],
-  }: {
-    readonly target?: Partial<PlanStep["target"]> | undefined;
-    readonly evidence?: readonly string[] | undefined;
-  } = {},
+  more: Pick<StepDraft, "target" | "evidence"> = {},
 ): PlanStep {
-  return makeStep({
-    kind: "ask",
-    id,
-    target,
-    by: "operator",
-    why,
-    verify: verifications.person,
-    blockers: [{ code: "person", text: why, cure: hint }],
-    evidence,
-  });
+  const blockers = [{ code: "person", text: why, cure: hint }];
+  return makeStep({ ...more, kind: "ask", id, by: "operator", why, verify: verifications.person, blockers });
 }
 
 /** "APP/FIVE has fewer replicas than it should": streams that work but lack a replica; null: there is none. */

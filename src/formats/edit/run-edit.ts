@@ -1,6 +1,6 @@
 import { ArchiveInspector, type ArchiveReport } from "../archive/archive-inspector.ts";
 import type { ArchiveOutline } from "../archive/archive-outline.ts";
-import { type ArchivedConsumer, refuseIncomplete } from "../archive/archive-report.ts";
+import { refuseIncomplete } from "../archive/archive-report.ts";
 import { idleV1, idleV2 } from "../archive/archive-sink.ts";
 import { ArchiveWalk } from "../archive/archive-walk.ts";
 import { checkConsumers } from "../archive/check-consumers.ts";
@@ -12,27 +12,17 @@ import { V1Evidence } from "../archive/v1-evidence.ts";
 import type { StreamMeta } from "../filestore/meta-inf.ts";
 import type { Kernels } from "../kernels/kernels.ts";
 import { SubjectMap, type SubjectRule } from "../subjects/subject-map.ts";
-import type { ArchiveEdit, ConsumerChange, EditSource, EditTarget } from "./archive-edit.ts";
+import type { ArchiveEdit, EditSource, EditTarget } from "./archive-edit.ts";
 import { ArchiveEditor, type Edited, type EditOutput } from "./archive-editor.ts";
-import type { MessageSelection } from "./message-filter.ts";
 import { NewestCounter } from "./newest-counter.ts";
-import type { NewestOptions } from "./newest-per-subject.ts";
 import type { Obfuscator } from "./obfuscator.ts";
 import { type KnownMessages, withLimits } from "./with-limits.ts";
 
 /**
  * An edit as plain data, which can be sent between threads. Obfuscation uses the text of a key file or a new secret.
  */
-export interface EditSpec {
-  readonly select?: MessageSelection | undefined;
-  readonly newest?: NewestOptions | undefined;
+export interface EditSpec extends Omit<ArchiveEdit, "subjects" | "obfuscate"> {
   readonly subjectRules?: readonly SubjectRule[] | undefined;
-  readonly renumber?: boolean | undefined;
-  readonly consumers?: boolean | undefined;
-  readonly leaveOutConsumers?: readonly { readonly name: string; readonly reason: string }[];
-  /** Consumers that the source lacks. They are edited like its own. */
-  readonly addConsumers?: readonly ArchivedConsumer[] | undefined;
-  readonly changeConsumers?: readonly ConsumerChange[] | undefined;
 }
 
 export interface RunEdit {

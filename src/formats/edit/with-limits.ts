@@ -4,6 +4,7 @@ import { LiveReader } from "../archive/live-reader.ts";
 import type { ReadArchive } from "../archive/read-archive.ts";
 import type { Kernels } from "../kernels/kernels.ts";
 import { SequenceRanges } from "../sequence-ranges.ts";
+import type { ContentNumbers } from "./archive-edit.ts";
 import { NewestCounter } from "./newest-counter.ts";
 
 /**
@@ -120,11 +121,7 @@ const sizeOf = ({ rows }: EntryBatch, row: number): number => {
   return 30 + (rows.nameLength[row] as number) + headers + (headers > 0 ? 4 : 0) + (rows.payloadLength[row] as number);
 };
 
-interface Content {
-  readonly bytes: number;
-  readonly firstTime: bigint | undefined;
-  readonly lastTime: bigint | undefined;
-}
+type Content = Pick<ContentNumbers, "bytes" | "firstTime" | "lastTime">;
 
 function* contentOf(live: SequenceRanges, source: LimitedArchive): Generator<ArchivePass, Content> {
   let bytes = 0;

@@ -1,13 +1,9 @@
 import { ByteWriter } from "../byte-writer.ts";
+import type { IndexedBlock } from "./index-db.ts";
 
 /** A block in an index. Sequences are inclusive, times are nanoseconds since 1970, `bytes` counts the live records. */
-export interface BlockToIndex {
-  readonly number: number;
+export interface BlockToIndex extends Omit<IndexedBlock, "messages"> {
   readonly bytes: number;
-  readonly first: number;
-  readonly firstTime: bigint;
-  readonly last: number;
-  readonly lastTime: bigint;
   /** Missing sequences between first and last, as ascending ranges. */
   readonly deleted: readonly (readonly [number, number])[];
 }

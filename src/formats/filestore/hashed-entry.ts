@@ -1,3 +1,4 @@
+import { VarintReader } from "../byte-reader.ts";
 import { damaged } from "../damaged.ts";
 import type { Parsing, Window } from "../window.ts";
 import { HighwayHash } from "./highway-hash.ts";
@@ -6,7 +7,7 @@ import { HighwayHash } from "./highway-hash.ts";
  * Reads a file that ends with a hash of its content, and holds only one item at a time. Call {@link want} before the
  * reads of each item. They throw ARCHIVE_DAMAGED if the file ends inside the item.
  */
-export class HashedEntry {
+export class HashedEntry extends VarintReader {
   readonly #window: Window;
   readonly #name: string;
   readonly #hash: HighwayHash;
@@ -20,6 +21,7 @@ export class HashedEntry {
 
   /** `size` includes the final hash. */
   constructor(window: Window, name: string, size: number, key: Uint8Array) {
+    super();
     this.#window = window;
     this.#name = name;
     this.#hash = new HighwayHash(key);
@@ -47,36 +49,6 @@ export class HashedEntry {
   u8(): number {
     if (this.#at >= this.#end) throw this.damaged("it ends too early");
     return this.#bytes[this.#at++] as number;
-  }
-
-  /** An unsigned varint below 2^53. */
-  uvarint(): number {
-    let value = 0;
-    let scale = 1;
-    for (let count = 0; count < 8; count++) {
-      const byte = this.u8();
-      value += (byte & 0x7f) * scale;
-      if (byte < 0x80) {
-        if (value > Number.MAX_SAFE_INTEGER) break;
-        return value;
-      }
-      scale *= 128;
-    }
-    throw this.damaged("a number is too large");
-  }
-
-  /** A zigzag varint of 64 bits. */
-  varint(): bigint {
-    let value = 0n;
-    for (let shift = 0n; shift < 70n; shift += 7n) {
-      const byte = this.u8();
-      value |= BigInt(byte & 0x7f) << shift;
-      if (byte < 0x80) {
-        if (value >> 64n !== 0n) break;
-        return (value >> 1n) ^ -(value & 1n);
-      }
-    }
-    throw this.damaged("a number has more than 64 bits");
   }
 
   /** Returns a view of bytes that is valid until the next {@link want}. */

@@ -1,4 +1,4 @@
-import { MalformedBytes } from "../byte-reader.ts";
+import { ByteReader, MalformedBytes } from "../byte-reader.ts";
 import { SequenceRanges } from "../sequence-ranges.ts";
 import type { Parsing, Window } from "../window.ts";
 import { DeletedMapBuilder, decodeDeletedMapHead, deletedMapHeadBytes } from "./deleted-map.ts";
@@ -79,7 +79,7 @@ export function* parseIndexDb(window: Window, name: string, size: number, key: U
   }
   yield* entry.want(itemBytes);
   const lastBlock = entry.uvarint();
-  const lastChecksum = littleEndian(entry.take(8));
+  const lastChecksum = new ByteReader(entry.take(8)).u64();
   yield* entry.end();
   return { version, messages, bytes, firstSequence, lastSequence, subjects, blocks, live, lastBlock, lastChecksum };
 }
@@ -142,8 +142,4 @@ function* parseDeleted(entry: HashedEntry): Parsing<SequenceRanges> {
     if (error instanceof MalformedBytes) throw entry.damaged(error.message);
     throw error;
   }
-}
-
-function littleEndian(bytes: Uint8Array): bigint {
-  return new DataView(bytes.buffer, bytes.byteOffset, 8).getBigUint64(0, true);
 }
