@@ -31,8 +31,8 @@ if (!Number.isSafeInteger(seed) || ![count, ...numbers].every(isCount) || (value
   console.error("--seed, --count and --only take whole numbers, and --servers takes 1 or 3");
   process.exit(2);
 }
-const wishes = { version: values["server-version"], servers };
-const histories = [...new Set(numbers)].map((number) => planHistory(seed, number, wishes));
+const options = { version: values["server-version"], servers };
+const histories = [...new Set(numbers)].map((number) => planHistory(seed, number, options));
 const missing = await prepareServers([...new Set(histories.map(({ setting }) => setting.version))], console.error);
 if (missing.length > 0) {
   console.error(missing.join("\n"));

@@ -6,7 +6,7 @@ import { openAccount } from "./agent-host.ts";
 import type { AccountSettings } from "./configuration/settings.ts";
 
 /** What an account looks like before a backup. */
-export interface AccountLook {
+export interface AccountProbe {
   readonly session: Session;
   readonly account: string;
   readonly list: StreamList;
@@ -36,7 +36,7 @@ export class AccountLine implements AsyncDisposable {
   }
 
   /** Throws what connecting and listing the streams throw. */
-  async look(signal: AbortSignal): Promise<AccountLook> {
+  async probe(signal: AbortSignal): Promise<AccountProbe> {
     const session = await this.session(signal);
     const list = await session.api.streams();
     return { session, account: this.name ?? "", list, obstacles: backupObstacles(list) };

@@ -9,7 +9,7 @@ import type { RepositoryFacts } from "../maintenance/overview/facts.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
 import { coverage, type Targets } from "../repository/targets.ts";
-import type { AccountLine, AccountLook } from "./account-line.ts";
+import type { AccountLine, AccountProbe } from "./account-line.ts";
 
 export interface BackupRound {
   readonly repository: Repository;
@@ -37,7 +37,7 @@ export interface RoundResult {
   readonly beginLarge: () => Promise<RepositoryBackup>;
 }
 
-/** Accounts that are looked at together. */
+/** Accounts that are probed together. */
 const atOnce = 16;
 
 /**
@@ -46,7 +46,7 @@ const atOnce = 16;
  */
 export async function backUpRound(lines: readonly AccountLine[], round: BackupRound): Promise<RoundResult> {
   const { repository, facts, targets, tool, signal } = round;
-  const looks: AccountLook[] = [];
+  const probes: AccountProbe[] = [];
   const unreachable: FailedAccount[] = [];
   const obstacles = new Map<AccountLine, readonly string[]>();
   const waiting = new Set<AccountLine>();
@@ -54,16 +54,16 @@ export async function backUpRound(lines: readonly AccountLine[], round: BackupRo
   const isCovered = coverage(targets);
   await inParallel(lines, atOnce, async (line) => {
     try {
-      const look = await line.look(signal);
-      if (looks.some(({ account }) => account === look.account)) throw sameAccount(line, look.account);
-      const names = [...look.list.streams.map(({ config }) => config.name), ...look.list.missing];
+      const probe = await line.probe(signal);
+      if (probes.some(({ account }) => account === probe.account)) throw sameAccount(line, probe.account);
+      const names = [...probe.list.streams.map(({ config }) => config.name), ...probe.list.missing];
       listed.set(
-        look.account,
-        names.filter((stream) => isCovered({ account: look.account, stream })),
+        probe.account,
+        names.filter((stream) => isCovered({ account: probe.account, stream })),
       );
-      if (look.obstacles.length > 0) obstacles.set(line, look.obstacles);
-      if (look.obstacles.length > 0 && round.mayWait(line)) waiting.add(line);
-      else looks.push(look);
+      if (probe.obstacles.length > 0) obstacles.set(line, probe.obstacles);
+      if (probe.obstacles.length > 0 && round.mayWait(line)) waiting.add(line);
+      else probes.push(probe);
     } catch (error) {
       signal.throwIfAborted();
       unreachable.push({ account: line.name ?? line.settings.label, error: asRelightError(error) });
@@ -71,23 +71,24 @@ export async function backUpRound(lines: readonly AccountLine[], round: BackupRo
   });
   await round.onListed(listed);
   const stored = new Set(facts.streams.map(keyOf));
-  const { large, count, ...chosen } = chooseStreams(looks, targets, stored);
-  const sessions = looks.map(({ session }) => session);
+  const { large, count, ...chosen } = chooseStreams(probes, targets, stored);
+  const sessions = probes.map(({ session }) => session);
   const { expectPurges, compareWithinMs } = targets;
   const run = (also: Partial<Parameters<typeof backupToRepository>[2]>): Promise<RepositoryBackup> =>
     backupToRepository(repository, sessions, { tool, signal, expectPurges, compareWithinMs, ...also });
   const fresh = large.filter((name) => !round.underWay.has(name));
   const result = { obstacles, waiting, large: fresh, beginLarge: () => run({ streams: fresh }) };
   if (count === 0 && large.length > 0 && unreachable.length === 0) return { ...result, backup: undefined };
-  if (looks.length + unreachable.length === 0) return { ...result, backup: undefined };
+  if (probes.length + unreachable.length === 0) return { ...result, backup: undefined };
   try {
     return { ...result, backup: await run({ ...chosen, unreachable }) };
   } catch (error) {
     signal.throwIfAborted();
-    const failed = failureOfAccount(error);
-    if (failed === undefined) throw error;
+    const failed = asRelightError(error);
+    // Other failures are those of the repository.
+    if (!ofServers.includes(failed.code)) throw error;
     // A run with a single account throws and writes no snapshot, so a second run records the failure.
-    const account = looks[0]?.account ?? "";
+    const account = probes[0]?.account ?? "";
     const backup = await backupToRepository(repository, [], {
       tool,
       signal,
@@ -113,12 +114,6 @@ function sameAccount(line: AccountLine, account: string): RelightError {
   return new RelightError("USAGE", message, { hint: "Name each account once. Give an unnamed account its own agent." });
 }
 
-/** Undefined for failures of the repository. */
-function failureOfAccount(thrown: unknown): RelightError | undefined {
-  const error = asRelightError(thrown);
-  return ofServers.includes(error.code) ? error : undefined;
-}
-
 /** The first backup of larger streams has a run of its own, as all streams of a run are safe only when it ends. */
 const largeBytes = 64 * 1024 * 1024;
 
@@ -134,7 +129,7 @@ interface ChosenStreams {
 
 /** Names are "ACCOUNT/STREAM". Pure. */
 export function chooseStreams(
-  looks: readonly Pick<AccountLook, "account" | "list">[],
+  probes: readonly Pick<AccountProbe, "account" | "list">[],
   targets: Pick<Targets, "streams" | "exclude">,
   stored: ReadonlySet<string>,
 ): ChosenStreams {
@@ -142,7 +137,7 @@ export function chooseStreams(
   const large: string[] = [];
   const others: string[] = [];
   const excluded: string[] = [];
-  for (const { account, list } of looks) {
+  for (const { account, list } of probes) {
     for (const { config, state } of list.streams) {
       const key = keyOf({ account, stream: config.name });
       if (!isCovered({ account, stream: config.name })) excluded.push(key);

@@ -99,7 +99,7 @@ type Thing = Pick<WatchedThing, "subject" | "name" | "light" | "reason">;
 
 const idOf = ({ subject, name }: Thing): string => `cluster ${subject} ${name}`;
 
-/** Turns looks at a cluster into alarms. Times are those of `performance.now()`. */
+/** Turns probes of a cluster into alarms. Times are those of `performance.now()`. */
 export class ClusterAlarms {
   #red: ReadonlyMap<string, { readonly thing: Thing; readonly since: number }> = new Map();
   #unknown: ReadonlySet<string> = new Set();

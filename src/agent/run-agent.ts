@@ -1,9 +1,10 @@
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
-import { setTimeout as wait } from "node:timers/promises";
+import { jsonIn } from "../formats/json/server-json.ts";
 import { Lease, leasePrefix } from "../repository/lease.ts";
 import { changeKind } from "../repository/reports.ts";
 import { guardedStore } from "../repository/store/guarded-store.ts";
+import { systemClock } from "../system/clock.ts";
 import { AccountLine } from "./account-line.ts";
 import { type AgentHost, openConfigured } from "./agent-host.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
@@ -56,19 +57,14 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
   await using server = await serveStatus(settings.listen, {
     ...{ tls: prepared.tls, others: page.handle },
     metrics: async () => ({ type: metrics.registry.contentType, text: await metrics.registry.metrics() }),
-    health: () => {
-      const silentMs = scheduler ? performance.now() - scheduler.lookedAt : 0;
-      return { fault: silentMs > hangingMs ? "the agent hangs" : undefined };
-    },
-    readiness: () => ({
-      fault: view.isRead && !view.trouble ? undefined : "the repository has not been read, or cannot be read",
-    }),
+    health: () => (scheduler && performance.now() - scheduler.tickedAt > hangingMs ? "the agent hangs" : undefined),
+    readiness: () => (view.isRead && !view.trouble ? undefined : "the repository has not been read, or cannot be read"),
   });
   report("page", `the page is at ${prepared.address(server.port)}`);
   const standBy = async (): Promise<void> => {
     while (!signal.aborted) {
       if (!scheduler) await view.refresh().catch(() => {});
-      await wait(standByMs, undefined, { signal }).catch(() => {});
+      await systemClock.sleep(standByMs, signal);
     }
   };
   const standingBy = standBy();
@@ -102,10 +98,6 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
 const isNoteOfPage = (name: string): boolean => name.startsWith("reports/") && name.endsWith(`-${changeKind}`);
 
 function nameOf(holder: Uint8Array | undefined): string {
-  try {
-    const { host, process } = JSON.parse(Buffer.from(holder ?? []).toString()) as { host: string; process: number };
-    return `process ${process} on ${host}`;
-  } catch {
-    return "unknown";
-  }
+  const other = jsonIn<{ host: string; process: number }>(Buffer.from(holder ?? []).toString());
+  return other ? `process ${other.process} on ${other.host}` : "unknown";
 }

@@ -1,8 +1,8 @@
-import { setTimeout as wait } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { asRelightError, isRelightError } from "../errors.ts";
 import { reportOf } from "../maintenance/overview/facts.ts";
 import { strictestLossMs, type Targets } from "../repository/targets.ts";
+import { systemClock } from "../system/clock.ts";
 import { GarbageNudge } from "../system/files/garbage-nudge.ts";
 import { Backups } from "./backups.ts";
 import { ClusterWatch } from "./cluster-watch.ts";
@@ -13,7 +13,7 @@ import type { JobContext, JobName } from "./job-context.ts";
 import { AlarmRound } from "./notifications/alarm-round.ts";
 import { drill, retain, verify } from "./upkeep.ts";
 
-const lookEveryMs = 2_000;
+const tickMs = 2_000;
 /** The pause after a failure of the repository. A strict `lose at most` shortens it. */
 const againAfterMs = 30_000;
 /** How long jobs may take to clean up when the scheduler ends. */
@@ -44,8 +44,8 @@ export class Scheduler {
     this.#copies = new Copies(context, signal);
   }
 
-  /** When the last look began, by `performance.now()`. */
-  lookedAt = performance.now();
+  /** When the last tick began, by `performance.now()`. */
+  tickedAt = performance.now();
 
   get isPaused(): boolean {
     return this.#backups.isPaused;
@@ -54,20 +54,18 @@ export class Scheduler {
   /** Ends when the signal is aborted and all work has ended. Throws WRONG_KEY. */
   async run(): Promise<void> {
     let isFailing = false;
-    const pause = async (ms: number): Promise<void> => {
-      await wait(ms, undefined, { signal: this.#signal }).catch(() => {});
-    };
+    const pause = (ms: number): Promise<void> => systemClock.sleep(ms, this.#signal);
     const watching = this.#watch?.run(this.#signal, pause);
     // If the store failed, the last agent may have sent alarms that it could not record. Those that still hold before
     // the first backup are sent again, so that their end is sent too.
     await this.#context.view.refresh({ atOnce: true }).catch(() => {});
     await this.#alarms.tell();
     // Alarms have their own loop, because a store that hangs blocks the one below.
-    const telling = this.#alarms.run(() => pause(lookEveryMs));
+    const telling = this.#alarms.run(() => pause(tickMs));
     while (!this.#signal.aborted) {
-      this.lookedAt = performance.now();
+      this.tickedAt = performance.now();
       try {
-        await this.#look();
+        await this.#tick();
         isFailing = false;
       } catch (thrown) {
         // The repository has new keys, which are read when it is opened again.
@@ -76,13 +74,13 @@ export class Scheduler {
         if (!isFailing && !this.#signal.aborted) this.#context.report("trouble", message, hint);
         isFailing = true;
       }
-      await pause(isFailing ? this.#againAfterMs : lookEveryMs);
+      await pause(isFailing ? this.#againAfterMs : tickMs);
     }
     // What does not end in time can be left: a killed backup loses nothing, and the next one goes on from there.
     await endsWithin(Promise.all([watching, telling, ...this.#running.values()]), endMs);
   }
 
-  async #look(): Promise<void> {
+  async #tick(): Promise<void> {
     const { settings, view, lines, repository } = this.#context;
     await view.refresh();
     await this.#promise();
@@ -106,10 +104,6 @@ export class Scheduler {
     await this.#alarms.write();
   }
 
-  get #accounts(): Targets["accounts"] {
-    return this.#context.lines.map(({ name, settings: { label } }) => ({ label, name }));
-  }
-
   /** Stores the targets where they changed, so that others can judge the repository, too. */
   async #promise(): Promise<void> {
     const { settings, repository, view, lines } = this.#context;
@@ -118,7 +112,8 @@ export class Scheduler {
       line.name ??= stored?.accounts.find(({ label }) => label === line.settings.label)?.name ?? null;
     }
     const provenWithinMs = repository.readsMessages ? settings.targets.provenWithinMs : null;
-    const targets: Targets = { ...settings.targets, accounts: this.#accounts, provenWithinMs };
+    const accounts = lines.map(({ name, settings: { label } }) => ({ label, name }));
+    const targets: Targets = { ...settings.targets, accounts, provenWithinMs };
     if (isDeepStrictEqual(stored, JSON.parse(JSON.stringify(targets)))) return;
     await reportOf(repository, "targets", targets);
     await view.refresh({ atOnce: true });

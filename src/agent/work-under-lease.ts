@@ -21,30 +21,30 @@ export async function workUnderLease(
   { signal, onTrouble, onWait, clock = systemClock }: LeaseOptions,
   work: (signal: AbortSignal) => Promise<void>,
 ): Promise<void> {
-  let scheduler: Scheduler | undefined;
+  let tenure: Tenure | undefined;
   let isWaiting = false;
   try {
     while (!signal.aborted) {
       const isHeld = await lease.ask().catch((error: unknown) => {
         onTrouble?.(asRelightError(error));
-        return scheduler !== undefined;
+        return tenure !== undefined;
       });
-      if (isHeld && !signal.aborted) scheduler ??= new Scheduler(work);
-      else await scheduler?.end();
-      if (!isHeld) scheduler = undefined;
+      if (isHeld && !signal.aborted) tenure ??= new Tenure(work);
+      else await tenure?.end();
+      if (!isHeld) tenure = undefined;
       if (!isHeld && !isWaiting) onWait?.(await lease.holder().catch(() => undefined));
       isWaiting = !isHeld;
       const pause = clock.sleep(isHeld ? renewEveryMs : askEveryMs, signal);
-      await (scheduler ? scheduler.unlessFailed(pause) : pause);
+      await (tenure ? tenure.unlessFailed(pause) : pause);
     }
   } finally {
-    await scheduler?.end();
+    await tenure?.end();
     await lease.release().catch((error: unknown) => onTrouble?.(asRelightError(error)));
   }
 }
 
 /** The work from one taking of the lease to its loss. */
-class Scheduler {
+class Tenure {
   readonly #controller = new AbortController();
   readonly #ended: Promise<void>;
   #hasFailed = false;

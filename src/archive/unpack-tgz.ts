@@ -86,13 +86,9 @@ async function unpackFiles(source: string, scratch: string): Promise<KeptFile[]>
 async function writeAll(pieces: readonly { readonly path: string; readonly bytes: Uint8Array }[]): Promise<void> {
   for (let index = 0; index < pieces.length; ) {
     const path = (pieces[index] as { path: string }).path;
-    const file = await open(path, "a", 0o600);
-    try {
-      for (; index < pieces.length && pieces[index]?.path === path; index++) {
-        await file.appendFile((pieces[index] as { bytes: Uint8Array }).bytes);
-      }
-    } finally {
-      await file.close();
+    await using file = await open(path, "a", 0o600);
+    for (; index < pieces.length && pieces[index]?.path === path; index++) {
+      await file.appendFile((pieces[index] as { bytes: Uint8Array }).bytes);
     }
   }
 }

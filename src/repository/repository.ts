@@ -70,7 +70,7 @@ export class Repository implements Catalogue {
   }
 
   /** Reads the configuration, which needs no key. Throws REPOSITORY_NOT_FOUND, REPOSITORY_DAMAGED. */
-  static look(store: Store): Promise<Config> {
+  static readConfig(store: Store): Promise<Config> {
     return readConfig(store);
   }
 

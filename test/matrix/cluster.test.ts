@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { connect } from "@nats-io/transport-node";
 import { LocalCluster } from "../../src/drill/servers/local-cluster.ts";
-import { patienceMs } from "../support/eventually.ts";
+import { waitTimeoutMs } from "../support/eventually.ts";
 import { type BackedUpAccount, backUpAccount, deleteAccount } from "../support/matrix/backed-up-account.ts";
 import { settleCluster, stepDownAll } from "../support/matrix/clustered-streams.ts";
 import { differencesOf, restoreAccount, unexpectedOutcome } from "../support/matrix/restored-account.ts";
@@ -65,7 +65,7 @@ for (const version of all ? ["2.10", "2.12", "2.14", "2.15"] : ["2.15"]) {
         const waited = Date.now();
         let differences = await differencesOf(nc, account.streams, pair);
         const first = differences;
-        for (; differences !== "" && Date.now() - waited < patienceMs; await sleep(500)) {
+        for (; differences !== "" && Date.now() - waited < waitTimeoutMs; await sleep(500)) {
           differences = await differencesOf(nc, account.streams, pair);
         }
         if (first !== "")

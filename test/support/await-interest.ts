@@ -1,5 +1,5 @@
 import { type NatsConnection, RequestError } from "@nats-io/nats-core";
-import { patienceMs } from "./eventually.ts";
+import { waitTimeoutMs } from "./eventually.ts";
 import { headerBlock } from "./publish.ts";
 
 /**
@@ -13,7 +13,7 @@ export async function awaitInterest(nc: NatsConnection, subjects: readonly strin
   const headers = headerBlock([["Nats-Expected-Stream", "no-such-stream"]]);
   for (const subject of subjects) {
     const plain = subject.replace(/[*>]/g, "probe");
-    const until = Date.now() + patienceMs;
+    const until = Date.now() + waitTimeoutMs;
     for (;;) {
       try {
         await nc.request(plain, "", { timeout: 500, headers });

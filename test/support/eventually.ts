@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 /** The longest time that tests wait for an event, in ms. Only a failure or a very busy machine takes this long. */
-export const patienceMs = 300_000;
+export const waitTimeoutMs = 300_000;
 
 /**
  * Repeats the attempt until it does not throw, and returns its result. Throws the last error if that takes too long.
@@ -10,7 +10,7 @@ export const patienceMs = 300_000;
  * @example await eventually(async () => assert.equal((await api.streamInfo("COPY")).state.messages, 100));
  */
 export async function eventually<Value>(attempt: () => Value | Promise<Value>, everyMs = 50): Promise<Value> {
-  for (const until = Date.now() + patienceMs; ; await sleep(everyMs)) {
+  for (const until = Date.now() + waitTimeoutMs; ; await sleep(everyMs)) {
     try {
       return await attempt();
     } catch (error) {

@@ -1,7 +1,6 @@
-import type { Msg, NatsConnection } from "@nats-io/nats-core";
-import { createInbox } from "@nats-io/nats-core";
+import { createInbox, type Msg, type NatsConnection } from "@nats-io/nats-core";
 import { awaitInterest } from "./await-interest.ts";
-import { patienceMs } from "./eventually.ts";
+import { waitTimeoutMs } from "./eventually.ts";
 import { jsRequest } from "./js-request.ts";
 import { JsonRecords } from "./json-records.ts";
 import { RandomBytes } from "./random-bytes.ts";
@@ -110,7 +109,7 @@ class AckCounter {
       const timer = setTimeout(() => {
         this.#failure = new Error("the stream stopped acknowledging messages");
         woken.resolve();
-      }, patienceMs);
+      }, waitTimeoutMs);
       await woken.promise;
       clearTimeout(timer);
     }

@@ -13,7 +13,7 @@ import { LocalCluster, type LocalClusterOptions } from "../../src/drill/servers/
 import { connect } from "../../src/jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../../src/jetstream/connection/resolve-connection-settings.ts";
 import type { Session } from "../../src/jetstream/session.ts";
-import { eventually, patienceMs } from "./eventually.ts";
+import { eventually, waitTimeoutMs } from "./eventually.ts";
 import { fillStream } from "./fill.ts";
 import { openTestSession } from "./open-test-session.ts";
 import { fetchMessages } from "./pull.ts";
@@ -155,7 +155,7 @@ export class RecoveryCluster implements AsyncDisposable {
         account: this.session,
         words: { ...noWords, ...words },
         ledger: this.at("ledger.json"),
-        maxWaitMs: patienceMs,
+        maxWaitMs: waitTimeoutMs,
         tool: "test",
         ...request,
       },

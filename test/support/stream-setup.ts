@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { awaitInterest } from "./await-interest.ts";
-import { eventually, patienceMs } from "./eventually.ts";
+import { eventually, waitTimeoutMs } from "./eventually.ts";
 import { JsApiError, jsRequest } from "./js-request.ts";
 import type { LiveModel } from "./live-model.ts";
 import { type HeaderFields, publishAll } from "./publish.ts";
@@ -52,7 +52,7 @@ export async function createConsumer(
  * stream needs it.
  */
 async function settingUp<T>(nc: NatsConnection, subject: string, body: object): Promise<T> {
-  const until = Date.now() + patienceMs;
+  const until = Date.now() + waitTimeoutMs;
   for (;;) {
     try {
       return await jsRequest<T>(nc, subject, body);

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { RecoveryOutcome } from "../../src/cluster/apply/recovery-request.ts";
 import type { Ledger } from "../../src/cluster/state/ledger.ts";
 import type { Proposal } from "../../src/cluster/watch/watch-request.ts";
-import { patienceMs } from "./eventually.ts";
+import { waitTimeoutMs } from "./eventually.ts";
 import type { RecoveryCluster } from "./recovery-cluster.ts";
 import { type RelightProcess, type RelightRun, startRelight } from "./relight-process.ts";
 
@@ -81,7 +81,7 @@ export class WatchProcess implements AsyncDisposable {
   }
 
   async #until<Value>(what: string, look: () => Value | undefined): Promise<Value> {
-    const until = Date.now() + patienceMs;
+    const until = Date.now() + waitTimeoutMs;
     for (;;) {
       const value = look();
       if (value !== undefined) return value;

@@ -3,20 +3,15 @@ import { visibleText } from "../../visible-text.ts";
 import type { AgentSettings } from "../configuration/settings.ts";
 import { type Listening, listen } from "../listen.ts";
 
-export interface Status {
-  /** Undefined: all is well. */
-  readonly fault: string | undefined;
-}
-
 export interface StatusSource {
   readonly tls: { readonly cert: string; readonly key: string } | undefined;
   /** Answers all other requests. */
   readonly others: RequestListener;
   readonly metrics: () => Promise<{ readonly type: string; readonly text: string }>;
-  /** Whether the process does what it should. If not, it has to be started again. */
-  readonly health: () => Status;
-  /** Whether it could do the work, or does it. */
-  readonly readiness: () => Status;
+  /** Why the process has to be started again; undefined if it does what it should. */
+  readonly health: () => string | undefined;
+  /** Why it could not do the work; undefined if it could, or does it. */
+  readonly readiness: () => string | undefined;
 }
 
 /** Answers /metrics, /healthz and /readyz, and passes on the rest. Throws USAGE where the port is taken. */
@@ -24,7 +19,7 @@ export async function serveStatus(
   { host, port }: AgentSettings["listen"],
   { tls, others, metrics, health, readiness }: StatusSource,
 ): Promise<Listening> {
-  const say = (response: ServerResponse, { fault }: Status): void => {
+  const say = (response: ServerResponse, fault: string | undefined): void => {
     response
       .writeHead(fault === undefined ? 200 : 503, { "content-type": "text/plain" })
       .end(`${visibleText(fault ?? "ok")}\n`);

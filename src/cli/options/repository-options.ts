@@ -76,7 +76,7 @@ export async function openRepository(
 ): Promise<Repository> {
   const { Repository } = await import("../../repository/repository.ts");
   const store = wrap(await storeOf(flags));
-  const { encryption } = await Repository.look(store);
+  const { encryption } = await Repository.readConfig(store);
   return await Repository.open(
     store,
     encryption === "none" ? {} : { ...(await unlockOf(store, flags, source)), meanwhile },

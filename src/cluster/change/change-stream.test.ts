@@ -3,7 +3,7 @@ import { after, before, describe, it } from "node:test";
 import { isWide } from "../../../test/support/cluster-harness/scenario-versions.ts";
 import { clusterVersions } from "../../../test/support/cluster-versions.ts";
 import { compareStreams } from "../../../test/support/compare-streams.ts";
-import { patienceMs } from "../../../test/support/eventually.ts";
+import { waitTimeoutMs } from "../../../test/support/eventually.ts";
 import { RecoveryCluster } from "../../../test/support/recovery-cluster.ts";
 import { ShippedSchemas } from "../../../test/support/shipped-schemas.ts";
 import { isRelightError } from "../../errors.ts";
@@ -32,7 +32,7 @@ for (const version of clusterVersions("2.10", "2.15")) {
 
     /** Retries if a leader was elected between the two probes, which happens on a busy machine. */
     async function change(wanted: StreamChange, request: Partial<ChangeStreamRequest> = {}): Promise<ChangeOutcome> {
-      for (const until = Date.now() + patienceMs; ; ) {
+      for (const until = Date.now() + waitTimeoutMs; ; ) {
         const outcome = await changeOnce(wanted, request);
         const electing = outcome.blockers.some(({ code }) => code === "meta-leader" || code === "no-leader");
         if (!electing || Date.now() > until) return outcome;

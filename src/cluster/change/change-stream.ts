@@ -38,7 +38,7 @@ const lightGapMs = 2_000;
 const elections = 4;
 
 /**
- * Changes the group of one stream. Looks twice, refuses a change that would lose data or stay incomplete, makes the
+ * Changes the group of one stream. Probes twice, refuses a change that would lose data or stay incomplete, makes the
  * change, and waits for its effect. Throws STREAM_NOT_FOUND, USAGE (the server has no replica), LOCKED, FILE_SYSTEM,
  * and CANCELLED before the request is sent.
  */

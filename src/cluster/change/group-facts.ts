@@ -23,24 +23,25 @@ export interface ChangePlan {
   readonly blockers: readonly Blocker[];
 }
 
-/** Plans one kind of change, and adds the reasons against it to `blockers`. */
+/** Notes a reason against a change. */
+export type Block = (code: string, text: string, hint: string) => void;
+
+/** Plans one kind of change, and tells `block` the reasons against it. */
 export type PlanVerb<Verb extends StreamChange["verb"]> = (
   view: View,
   stream: StreamHealth,
   change: Extract<StreamChange, { readonly verb: Verb }>,
-  blockers: Blocker[],
+  block: Block,
 ) => PlanStep;
 
-export const block = (code: string, text: string, hint: string): Blocker => ({ code, text, cure: hint });
-
-/** Why no other server can take a replica; empty: one can, or the servers could not be asked. */
-export function noCandidate(view: View, stream: StreamHealth, drops = ""): readonly Blocker[] {
-  if (!isKnown(view.request.clusterState.later.sight.system)) return [];
+/** Blocks if no other server can take a replica. Does not if the servers could not be asked. */
+export function requireCandidate(view: View, stream: StreamHealth, block: Block, drops = ""): void {
+  if (!isKnown(view.request.clusterState.later.sight.system)) return;
   const { names, refusals, need } = candidates(view, stream, stream.group ?? []);
-  if (names.length > 0) return [];
+  if (names.length > 0) return;
   const why = refusals.length > 0 ? ` (${refusals.join("; ")})` : "";
   const which = need === "any server of the cluster" ? "to the cluster" : need;
-  return [block("no-candidate", `no other server can take the replica${why}${drops}`, `Add a server ${which}.`)];
+  block("no-candidate", `no other server can take the replica${why}${drops}`, `Add a server ${which}.`);
 }
 
 /** For a person: the servers that could take the replica. */

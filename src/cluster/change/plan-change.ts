@@ -9,13 +9,13 @@ import { type View, viewOf } from "../plan/view.ts";
 import { isKnown } from "../state/known.ts";
 import { clusterRules } from "../state/version-hazards.ts";
 import {
-  block,
+  type Block,
   type ChangePlan,
   memberOf,
-  noCandidate,
   type PlanVerb,
   placesOf,
   possibleServers,
+  requireCandidate,
   type StreamChange,
 } from "./group-facts.ts";
 import { planPeerRemove } from "./plan-peer-remove.ts";
@@ -31,22 +31,22 @@ export function planChange(request: PlanRequest, change: StreamChange, version?:
   const told = seen.rules.versions.length > 0 || version === undefined;
   const view: View = told ? seen : { ...seen, rules: clusterRules([version]) };
   const stream = findStream(view, change.stream);
-  const blockers = [...generalBlockers(view, stream, change)];
-  const step = verbs[change.verb](view, stream, change as never, blockers);
+  const blockers: Blocker[] = [];
+  const block: Block = (code, text, hint) => blockers.push({ code, text, cure: hint });
+  checkAnyChange(view, stream, change, block);
+  const step = verbs[change.verb](view, stream, change as never, block);
   return { step, blockers };
 }
 
 /** Moves a replica with its data to another server. Its present server must answer. */
-const planMove: PlanVerb<"move"> = (view, stream, change, blockers) => {
+const planMove: PlanVerb<"move"> = (view, stream, change, block) => {
   const { key, group, account, name, alive, wanted } = stream;
   const { server, peer } = memberOf(view, stream, change.server);
   if (!alive.includes(server) && isKnown(view.request.clusterState.later.sight.system)) {
     const hint = `A silent server cannot hand over its data. To replace the replica: ${shellCommand`relight stream cluster peer-remove ${name} ${server}`}`;
-    blockers.push(
-      block("silent", `${server} does not answer`, (group?.length ?? 0) > 1 ? hint : "Bring it back with its disk."),
-    );
+    block("silent", `${server} does not answer`, (group?.length ?? 0) > 1 ? hint : "Bring it back with its disk.");
   }
-  blockers.push(...noCandidate(view, stream));
+  requireCandidate(view, stream, block);
   return makeStep({
     kind: "move",
     id: `${key} off ${server}`,
@@ -87,65 +87,47 @@ function findStream(view: View, name: string): StreamHealth {
 }
 
 /** Reasons against any change of this group. */
-function generalBlockers(view: View, stream: StreamHealth, change: StreamChange): readonly Blocker[] {
+function checkAnyChange(view: View, stream: StreamHealth, change: StreamChange, block: Block): void {
   const { key, leader, moving, divergence, seen } = stream;
-  const found: Blocker[] = [];
   for (const text of view.hold) {
-    found.push(
-      block(
-        "two-leaders",
-        text,
-        "Repair the network, or wait: a leader that was cut off claims to lead for up to 24 s.",
-      ),
-    );
+    block("two-leaders", text, "Repair the network, or wait: a leader that was cut off claims to lead for up to 24 s.");
   }
   if (leader === null) {
-    found.push(
-      block(
-        "no-leader",
-        `${key} did not have the same leader in two probes`,
-        "See why: relight cluster status; relight cluster plan.",
-      ),
+    block(
+      "no-leader",
+      `${key} did not have the same leader in two probes`,
+      "See why: relight cluster status; relight cluster plan.",
     );
   }
-  if (change.verb === "step-down") return found;
+  if (change.verb === "step-down") return;
   if (!isKnown(view.request.clusterState.later.sight.system)) {
     const hint =
       "Give a credential of the system account: --system-context, --system-creds, --system-nkey or --system-user.";
-    found.push(
-      block("no-sight", "without the servers' own answers nobody knows which server can take the replica", hint),
-    );
+    block("no-sight", "without the servers' own answers nobody knows which server can take the replica", hint);
   } else if (view.meta.kind !== "led" && view.hold.length === 0) {
-    found.push(
-      block(
-        "meta-leader",
-        view.meta.why || "no server leads the meta group",
-        "Bring its members back: relight cluster plan.",
-      ),
+    block(
+      "meta-leader",
+      view.meta.why || "no server leads the meta group",
+      "Bring its members back: relight cluster plan.",
     );
   }
   if (moving) {
     const what = seen?.desired?.description ? `: ${seen.desired.description}` : "";
-    found.push(
-      block(
-        "moving",
-        `another change of ${key} is under way${what}`,
-        "Wait until it has all its replicas: relight cluster status.",
-      ),
+    block(
+      "moving",
+      `another change of ${key} is under way${what}`,
+      "Wait until it has all its replicas: relight cluster status.",
     );
   }
   // A replica that lacks what all others have may be replaced although the replicas differ. That repairs it.
   const replaced = change.verb === "peer-remove" ? memberOf(view, stream, change.server).server : null;
   if (divergence.length > 0 && (replaced === null || lackingReplica(stream) !== replaced)) {
-    found.push(
-      block(
-        "diverged",
-        `its replicas differ: ${divergence.join("; ")}`,
-        `Find the good one first: ${shellCommand`relight cluster verify --deep --stream ${key}`}`,
-      ),
+    block(
+      "diverged",
+      `its replicas differ: ${divergence.join("; ")}`,
+      `Find the good one first: ${shellCommand`relight cluster verify --deep --stream ${key}`}`,
     );
   }
-  return found;
 }
 
 /**

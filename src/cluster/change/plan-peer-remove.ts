@@ -4,31 +4,23 @@ import { condition, makeStep, oneMetaLeader, verifications } from "../plan/make-
 import { consumersOn } from "../plan/plan-consumers.ts";
 import { serversOfKind } from "../plan/view.ts";
 import { quorumOf } from "../state/quorum.ts";
-import { block, keepingUp, memberOf, noCandidate, type PlanVerb, placesOf, possibleServers } from "./group-facts.ts";
+import { keepingUp, memberOf, type PlanVerb, placesOf, possibleServers, requireCandidate } from "./group-facts.ts";
 
 /**
  * Removes a server from a stream's group, so that another one gets a replica. This must lose neither data nor the
  * quorum.
  */
-export const planPeerRemove: PlanVerb<"peer-remove"> = (view, stream, change, blockers) => {
+export const planPeerRemove: PlanVerb<"peer-remove"> = (view, stream, change, block) => {
   const { key, group, leader, account, name } = stream;
   const { server, peer } = memberOf(view, stream, change.server);
   const others = keepingUp(view, stream).filter((one) => one !== server);
   const size = group?.length ?? 0;
   if (size <= 1) {
     const hint = `Move it with its data: ${shellCommand`relight stream cluster move ${name} --from ${server}`}`;
-    blockers.push(
-      block("last-copy", `${server} has the only replica: the cluster would create an empty one elsewhere`, hint),
-    );
+    block("last-copy", `${server} has the only replica: the cluster would create an empty one elsewhere`, hint);
   } else if (others.length < quorumOf(size)) {
     const text = `${others.length === 0 ? "none" : others.length} of the other replicas ${others.length === 1 ? "has" : "have"} everything that the leader has, but ${quorumOf(size)} are needed for a quorum`;
-    blockers.push(
-      block(
-        "below-quorum",
-        text,
-        "Bring the others back first. New, empty replicas could outvote the one that is left.",
-      ),
-    );
+    block("below-quorum", text, "Bring the others back first. New, empty replicas could outvote the one that is left.");
   }
   const silent = serversOfKind(view, "silent", "gone").filter((one) => !(group ?? []).includes(one.name));
   const drops =
@@ -37,7 +29,7 @@ export const planPeerRemove: PlanVerb<"peer-remove"> = (view, stream, change, bl
       : view.rules.streamPeerRemoveDropsAnyway
         ? "; this server version then answers with an error, but still drops the peer"
         : "";
-  if (size > 1) blockers.push(...noCandidate(view, stream, drops));
+  if (size > 1) requireCandidate(view, stream, block, drops);
   return makeStep({
     kind: "peer-remove",
     id: `${key} ${server}`,

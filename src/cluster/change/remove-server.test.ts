@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
 import { clusterVersions, wideClusterTests } from "../../../test/support/cluster-versions.ts";
 import { compareStreams } from "../../../test/support/compare-streams.ts";
-import { patienceMs } from "../../../test/support/eventually.ts";
+import { waitTimeoutMs } from "../../../test/support/eventually.ts";
 import { RecoveryCluster } from "../../../test/support/recovery-cluster.ts";
 import { ShippedSchemas } from "../../../test/support/shipped-schemas.ts";
 import { isRelightError } from "../../errors.ts";
@@ -52,7 +52,7 @@ for (const version of clusterVersions("2.15")) {
     }
     /** If the stopped server led a group, that group must elect a leader first. */
     async function removeSettled(server: string): Promise<ChangeOutcome> {
-      for (const until = Date.now() + patienceMs; ; ) {
+      for (const until = Date.now() + waitTimeoutMs; ; ) {
         const outcome = await remove(server);
         if (!/leader|not seen in both/.test(JSON.stringify(outcome.blockers)) || Date.now() > until) return outcome;
       }

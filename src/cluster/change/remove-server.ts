@@ -44,7 +44,7 @@ export interface RemoveServerRequest
 const afterwardsGapMs = 3_000;
 
 /**
- * Removes a server from the meta group by its peer id. Looks twice and makes a recovery plan. Removes the server only
+ * Removes a server from the meta group by its peer id. Probes twice and makes a recovery plan. Removes the server only
  * if that is the plan's next step, then waits until its streams are whole. Returns the other steps of the plan, and
  * does not carry them out.
  *

@@ -6,7 +6,6 @@ import type { Blocker, ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import type { PlanRequest } from "../plan/plan-request.ts";
 import { viewOf } from "../plan/view.ts";
 import { isMeant } from "../state/peer-id.ts";
-import { block } from "./group-facts.ts";
 
 /** What the plan says about the removal of one server. */
 export interface ServerRemoval {
@@ -63,6 +62,8 @@ function whyNoStep({ name, kind }: ServerHealth, plan: ClusterPlan): readonly Bl
     return found.map((one) => ({ ...one, code: absoluteCodes.has(one.code) ? one.code : "no-step" }));
   return [block("no-step", plan.steps[0]?.why ?? plan.summary, "See what comes first: relight cluster plan.")];
 }
+
+const block = (code: string, text: string, hint: string): Blocker => ({ code, text, cure: hint });
 
 function whyNotYet(step: PlanStep, plan: ClusterPlan): readonly Blocker[] {
   const first = step.after.flatMap((id) => {

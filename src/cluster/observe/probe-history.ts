@@ -1,4 +1,4 @@
-import type { ClusterState, Probe } from "../state/cluster-state.ts";
+import { type ClusterState, clusterStateOf, type Probe } from "../state/cluster-state.ts";
 import { defaultGapMs } from "./observe-cluster.ts";
 
 /** The latest probes. It keeps as many as a later cluster state may still need as its earlier probe. */
@@ -25,7 +25,7 @@ export class ProbeHistory {
   clusterState(later: Probe, gapMs = defaultGapMs): ClusterState {
     const at = Date.parse(later.takenAt);
     const earlier = this.#probes.findLast(({ takenAt }) => Date.parse(takenAt) <= at - gapMs) ?? null;
-    return { format: "relight-cluster-picture", formatVersion: 1, earlier, later };
+    return clusterStateOf(later, earlier);
   }
 
   /** Forgets all probes, so that no later cluster state uses them. */

@@ -19,7 +19,7 @@ export interface ComparedReplicas {
   readonly isEmpty: boolean;
 }
 
-/** Looks at a cluster and verifies its streams. Throws what connecting and {@link verifyCluster} throw. */
+/** Probes a cluster and verifies its streams. Throws what connecting and {@link verifyCluster} throw. */
 export async function compareReplicas(request: CompareRequest): Promise<ComparedReplicas> {
   const { connect, onWait, onNotice, ...options } = request;
   await using session = await connect();

@@ -14,7 +14,7 @@ export interface Notice {
 
 export type Notify = (notice: Notice) => void;
 
-/** What every probe at a cluster needs. */
+/** What every probe of a cluster needs. */
 export interface ProbeRequest {
   readonly connect: () => Promise<ClusterSession>;
   readonly signal: AbortSignal;
@@ -26,7 +26,7 @@ export interface ProbeRequest {
 /** A probe that is compared with the ledger and added to it. */
 export interface RememberedProbeRequest extends ProbeRequest {
   readonly ledger: LedgerChoice;
-  /** Look only once, whatever is wrong. */
+  /** Probe only once, whatever is wrong. */
   readonly once: boolean;
 }
 

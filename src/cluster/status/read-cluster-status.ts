@@ -5,7 +5,7 @@ import { readClusterState } from "../observe/observe-cluster.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
 import { openClusterMemory, type RememberedProbeRequest, tellNoStreams } from "./probe-request.ts";
 
-/** Looks again only when something is wrong. Throws what connecting and reading the ledger throw. */
+/** Probes again only when something is wrong. Throws what connecting and reading the ledger throw. */
 export async function readClusterStatus({
   connect,
   ledger,

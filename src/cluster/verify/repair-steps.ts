@@ -3,7 +3,13 @@ import { nameList } from "../../text.ts";
 import { candidates } from "../plan/candidates.ts";
 import { defaultThresholds, noWords } from "../plan/plan-request.ts";
 import { viewOf } from "../plan/view.ts";
-import { type ClusterState, type ObservedStream, type Probe, streamIn } from "../state/cluster-state.ts";
+import {
+  type ClusterState,
+  clusterStateOf,
+  type ObservedStream,
+  type Probe,
+  streamIn,
+} from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { emptyLedger, streamKey } from "../state/ledger.ts";
 import { quorumOf } from "../state/quorum.ts";
@@ -73,7 +79,7 @@ export function repairSteps(verified: VerifiedStream, { later }: ClusterState): 
 
 /** A server that could take a replica; null: none can. */
 function takerOf({ account, stream }: VerifiedStream, later: Probe): string | null {
-  const clusterState: ClusterState = { format: "relight-cluster-picture", formatVersion: 1, earlier: later, later };
+  const clusterState = clusterStateOf(later, later);
   const request = { ledger: emptyLedger, backups: [], words: noWords, thresholds: defaultThresholds };
   const view = viewOf({ ...request, clusterState, now: later.takenAt });
   const health = view.streamsByKey.get(streamKey(account, stream));

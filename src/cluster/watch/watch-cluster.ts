@@ -110,7 +110,7 @@ class Watch implements AsyncDisposable {
     return this.#connections;
   }
 
-  /** Looks once and acts on it. Returns true if the watch was ended during a recovery. */
+  /** Probes once and acts on it. Returns true if the watch was ended during a recovery. */
   async #probe(connections: WatchConnections): Promise<boolean> {
     const { account, system } = connections;
     const others = connections.others?.map(({ api }) => api);

@@ -2,12 +2,12 @@ import { rmSync } from "node:fs";
 import { copyFile, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { defaultGapMs, type ObserveOptions, observeCluster } from "../../cluster/observe/observe-cluster.ts";
 import type { Probe } from "../../cluster/state/cluster-state.ts";
 import { isKnown, knownOr } from "../../cluster/state/known.ts";
 import { RelightError } from "../../errors.ts";
 import type { StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";
+import { systemClock } from "../../system/clock.ts";
 import { compareContent, readContent, unreadable } from "../compare-content.ts";
 import { LocalCluster } from "../servers/local-cluster.ts";
 import type { DrillEvent, DrillReport, DrillStep, LostReplica } from "./drill-report.ts";
@@ -175,7 +175,7 @@ async function keepLogs(cluster: LocalCluster, directory: string): Promise<void>
 }
 
 async function pause(ms: number, signal: AbortSignal): Promise<void> {
-  await sleep(Math.max(0, ms), undefined, { signal }).catch(() => {});
+  await systemClock.sleep(Math.max(0, ms), signal);
   throwIfCancelled(signal);
 }
 
@@ -186,7 +186,7 @@ function throwIfCancelled(signal: AbortSignal): void {
 const timeoutMs = 60_000;
 
 /**
- * Looks until the cluster itself notices that a server is down. The server must not answer, and a meta leader with a
+ * Probes until the cluster itself notices that a server is down. The server must not answer, and a meta leader with a
  * quorum must no longer call it current, which takes ten seconds. Throws SERVER_START_FAILED if that does not happen,
  * and CANCELLED.
  */
@@ -201,7 +201,7 @@ async function probeUntilMissed(options: ObserveOptions, server: string, signal:
         `the cluster did not notice within ${timeoutMs / 1000} s that ${server} is down`,
       );
     }
-    await sleep(500, undefined, { signal }).catch(() => {});
+    await systemClock.sleep(500, signal);
   }
 }
 

@@ -40,10 +40,10 @@ export interface Setup {
 export async function* checkSetup(setup: Setup): AsyncGenerator<SetupCheck> {
   const { address, signal } = setup;
   const clocks: ClockReading[] = [];
-  const attempt = async (name: SetupCheck["name"], look: () => Promise<string>): Promise<SetupCheck> => {
+  const attempt = async (name: SetupCheck["name"], check: () => Promise<string>): Promise<SetupCheck> => {
     signal?.throwIfAborted();
     try {
-      return { name, text: await look() };
+      return { name, text: await check() };
     } catch (error) {
       if (signal?.aborted || !isRelightError(error) || error.exitCode === ExitCode.usage) throw error;
       return { name, text: error.message, error };

@@ -40,7 +40,7 @@ export class DiskStore implements Store {
         .map((entry) => relative(this.address, join(entry.parentPath, entry.name)).replaceAll("\\", "/"))
         .filter((name) => name.startsWith(prefix))
         .sort();
-      const found = await Promise.all(names.map((name) => this.#look(name)));
+      const found = await Promise.all(names.map((name) => this.#stat(name)));
       return found.filter((one) => one !== undefined);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
@@ -114,7 +114,7 @@ export class DiskStore implements Store {
     }
   }
 
-  async #look(name: string): Promise<StoredObject | undefined> {
+  async #stat(name: string): Promise<StoredObject | undefined> {
     try {
       const { size, mtime } = await stat(join(this.address, name));
       return { name, bytes: size, modified: mtime };

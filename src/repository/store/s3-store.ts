@@ -93,7 +93,7 @@ export class S3Store implements Store {
       if (this.#clock.now() - at > listedAfterMs) this.#changed.delete(name);
       else if (deleted) found.delete(name);
       else if (name.startsWith(prefix) && !found.has(name)) {
-        const object = await this.#look(name);
+        const object = await this.#stat(name);
         if (object) found.set(name, object);
       }
     }
@@ -170,7 +170,7 @@ export class S3Store implements Store {
     const name = `${clockPrefix}${randomBytes(8).toString("hex")}`;
     await this.put(name, Buffer.from("Deleted at once."));
     const here = this.#clock.now();
-    const found = await this.#look(name);
+    const found = await this.#stat(name);
     await this.delete(name);
     if (found === undefined) {
       throw new RelightError("STORE_FAILED", `${this.address} does not have an object that was just written`);
@@ -191,7 +191,7 @@ export class S3Store implements Store {
   }
 
   /** Returns undefined if the object does not exist. */
-  async #look(name: string): Promise<StoredObject | undefined> {
+  async #stat(name: string): Promise<StoredObject | undefined> {
     return await this.#run(async (sdk, client) => {
       const answer = await client.send(new sdk.HeadObjectCommand(this.#at(name))).catch(unlessStatus(404));
       return answer && { name, bytes: answer.ContentLength ?? 0, modified: answer.LastModified ?? new Date(0) };

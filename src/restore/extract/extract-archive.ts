@@ -2,12 +2,10 @@ import { openArchive } from "../../archive/open-archive.ts";
 import { noConfiguration, proveArchive } from "../../archive/prove-archive.ts";
 import type { StoredStream } from "../../archive/read-backup.ts";
 import { withUnarchived } from "../../archive/unarchived-consumers.ts";
-import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
-import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { DirectorySource } from "../../source/directory-source.ts";
 import { executeExtract } from "./execute-extract.ts";
 import { globalAccount } from "./extract-checks.ts";
-import { type ExtractPlan, type ExtractPlanOptions, extractRefusal } from "./extract-plan.ts";
+import { type ExtractPlan, type ExtractPlanOptions, type ExtractSource, extractRefusal } from "./extract-plan.ts";
 import { observeStore } from "./observe-store.ts";
 import { planExtract } from "./plan-extract.ts";
 import { accountFault } from "./safe-names.ts";
@@ -69,18 +67,9 @@ export async function extractArchive(given: StoredStream, options: ExtractOption
   // The plan refuses an unsafe account name, so do not read that path.
   const store = await observeStore(options.storeDirectory, accountFault(account) ? globalAccount : account);
   const { facts, expired, config } = await proven(stored, options);
-  const plan = planExtract(
-    {
-      config,
-      facts,
-      created: facts.inside?.created ?? stored.manifest?.created ?? stored.created,
-      expired,
-      now: Date.now(),
-    },
-    store,
-    options,
-    process.getuid ? { uid: process.getuid() } : undefined,
-  );
+  const created = facts.inside?.created ?? stored.manifest?.created ?? stored.created;
+  const self = process.getuid ? { uid: process.getuid() } : undefined;
+  const plan = planExtract({ config, facts, created, expired, now: Date.now() }, store, options, self);
   if (plan.action === "refuse") throw extractRefusal(plan);
   if (options.dryRun) return report(plan, told, undefined);
   const bytes = await executeExtract(plan, {
@@ -93,27 +82,18 @@ export async function extractArchive(given: StoredStream, options: ExtractOption
   return report(plan, told, bytes);
 }
 
-interface Proven {
-  readonly facts: ArchiveFacts;
-  readonly expired: number;
-  readonly config: StreamConfig;
-}
+type Proven = Pick<ExtractSource, "facts" | "expired" | "config">;
 
 /** Verifies the archive, and counts expired messages. More may expire until the server starts. */
 async function proven(stored: StoredStream, { liftMaxAge, signal, onEvent }: ExtractOptions): Promise<Proven> {
-  const cutOff = (config: StreamConfig | undefined): bigint | undefined => {
-    const maxAge = liftMaxAge ? 0 : Number(config?.max_age ?? 0);
-    return maxAge > 0 ? BigInt(Date.now()) * 1_000_000n - BigInt(maxAge) : undefined;
-  };
-  const prove = (expiredBefore: bigint | undefined): ReturnType<typeof proveArchive> =>
-    proveArchive(stored, {
-      expiredBefore,
-      signal,
-      onEvent: (event) => {
-        if (event.kind === "checking") onEvent?.(event);
-      },
-    });
-  const found = await prove(cutOff(stored.config));
+  const maxAge = liftMaxAge ? 0 : Number(stored.config?.max_age ?? 0);
+  const found = await proveArchive(stored, {
+    expiredBefore: maxAge > 0 ? BigInt(Date.now()) * 1_000_000n - BigInt(maxAge) : undefined,
+    signal,
+    onEvent: (event) => {
+      if (event.kind === "checking") onEvent?.(event);
+    },
+  });
   // A configuration inside the archive was read when the archive was opened.
   if (!stored.config) throw noConfiguration(stored);
   return { ...found, facts: withUnarchived(found.facts, stored.manifest), config: stored.config };

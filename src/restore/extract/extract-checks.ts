@@ -4,7 +4,7 @@ import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { checkAges, checkCopying, checkTtl, type PlanCheck } from "../plan/plan-checks.ts";
-import type { ExtractPlan, ExtractPlanOptions, ExtractSource, Self, StorePicture } from "./extract-plan.ts";
+import type { ExtractPlan, ExtractPlanOptions, ExtractSource, Self, StoreState } from "./extract-plan.ts";
 import { fieldsNewerThan29 } from "./extracted-config.ts";
 import { accountFault, streamNameFault } from "./safe-names.ts";
 import { storeRefusals } from "./store-refusals.ts";
@@ -26,7 +26,7 @@ const defaultDuplicateWindowNs = 120e9;
 /** What the checks of an extraction look at. */
 export interface ExtractCase {
   readonly source: ExtractSource;
-  readonly store: StorePicture;
+  readonly store: StoreState;
   readonly options: ExtractPlanOptions;
   readonly self: Self;
   readonly account: string;
@@ -189,7 +189,7 @@ function contentNotes({ facts, created, now }: ExtractSource, config: StreamConf
   return notes;
 }
 
-function storeNotes({ encrypted, accounts, users, streams }: StorePicture, account: string): string[] {
+function storeNotes({ encrypted, accounts, users, streams }: StoreState, account: string): string[] {
   const notes: string[] = [];
   if (encrypted)
     notes.push(

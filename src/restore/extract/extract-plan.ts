@@ -35,6 +35,9 @@ export interface ExtractSource {
 /** The user of this process; undefined if the system has no user ids. */
 export type Self = { readonly uid: number } | undefined;
 
+/** A user and a group. */
+export type Owner = { readonly uid: number; readonly gid: number } | undefined;
+
 /** A stream that exists in the store. */
 export interface StoreStream {
   readonly name: string;
@@ -43,7 +46,7 @@ export interface StoreStream {
 }
 
 /** The current state of a store directory. */
-export interface StorePicture {
+export interface StoreState {
   /** Absolute, without symbolic links. */
   readonly directory: string;
   /**
@@ -61,7 +64,7 @@ export interface StorePicture {
   /** A stream has an `index.db`, so its server is 2.10 or newer. */
   readonly indexed: boolean;
   /** User and group that own the files; undefined if the system has no user ids. */
-  readonly owner: { readonly uid: number; readonly gid: number } | undefined;
+  readonly owner: Owner;
   readonly users: StoreUsers;
 }
 
@@ -80,7 +83,7 @@ export interface ExtractPlan {
   /** RFC 3339. */
   readonly created: string;
   /** New owner of the files, if it differs from the user of this process. */
-  readonly owner: { readonly uid: number; readonly gid: number } | undefined;
+  readonly owner: Owner;
   /** Write an `index.db`, so that the server need not read every message when it starts. */
   readonly index: boolean;
   /** Store the last sequence of an empty stream as nats-server 2.9 does. */

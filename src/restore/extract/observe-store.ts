@@ -3,16 +3,16 @@ import { join } from "node:path";
 import { MalformedBytes } from "../../formats/byte-reader.ts";
 import { decodeStreamMeta } from "../../formats/filestore/meta-inf.ts";
 import { fileSystemFailure } from "../../system/files/file-system-error.ts";
-import type { StorePicture, StoreStream } from "./extract-plan.ts";
+import type { StoreState, StoreStream } from "./extract-plan.ts";
 import { findStoreUsers } from "./find-store-users.ts";
 import { jetStreamDirectory, raftDirectory, streamsDirectory } from "./store-layout.ts";
 
 /** Reads the state of a store directory. Throws FILE_SYSTEM. */
-export async function observeStore(path: string, account: string): Promise<StorePicture> {
+export async function observeStore(path: string, account: string): Promise<StoreState> {
   return await observe(path, account).catch(fileSystemFailure(`cannot look into ${path}`));
 }
 
-async function observe(path: string, account: string): Promise<StorePicture> {
+async function observe(path: string, account: string): Promise<StoreState> {
   const directory = await realpath(path).catch(() => path);
   const names = await namesIn(directory);
   const jetstream = join(directory, jetStreamDirectory);
@@ -38,7 +38,7 @@ async function observe(path: string, account: string): Promise<StorePicture> {
   };
 }
 
-async function kindOf(directory: string, names: readonly string[] | undefined): Promise<StorePicture["kind"]> {
+async function kindOf(directory: string, names: readonly string[] | undefined): Promise<StoreState["kind"]> {
   if (names === undefined) return "missing";
   if (names.includes(jetStreamDirectory)) return "store";
   const visible = names.filter((name) => !name.startsWith(".") && name !== "lost+found");
@@ -69,7 +69,7 @@ async function subjectsOf(path: string): Promise<readonly string[] | undefined> 
 }
 
 /** The owner of the innermost existing directory, which is the user of the server. */
-async function ownerOf(paths: readonly string[]): Promise<StorePicture["owner"]> {
+async function ownerOf(paths: readonly string[]): Promise<StoreState["owner"]> {
   if (process.getuid === undefined) return undefined;
   for (const path of paths) {
     const found = await stat(path).catch(() => undefined);

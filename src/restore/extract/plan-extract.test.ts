@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
-import type { ExtractPlan, ExtractPlanOptions, ExtractSource, Self, StorePicture } from "./extract-plan.ts";
+import type { ExtractPlan, ExtractPlanOptions, ExtractSource, Self, StoreState } from "./extract-plan.ts";
 import { planExtract } from "./plan-extract.ts";
 
 const facts: ArchiveFacts = {
@@ -27,7 +27,7 @@ const facts: ArchiveFacts = {
   consumers: [],
 };
 const config: StreamConfig = { name: "ORDERS", subjects: ["orders.>"], storage: "file", num_replicas: 1 };
-const store: StorePicture = {
+const store: StoreState = {
   directory: "/data",
   kind: "store",
   raft: undefined,
@@ -48,7 +48,7 @@ function plan(change: {
   readonly source?: Partial<ExtractSource>;
   readonly facts?: Partial<ArchiveFacts>;
   readonly config?: Readonly<Record<string, unknown>>;
-  readonly store?: Partial<StorePicture>;
+  readonly store?: Partial<StoreState>;
   readonly options?: ExtractPlanOptions;
   readonly self?: Self;
 }): ExtractPlan {

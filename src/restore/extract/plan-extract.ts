@@ -4,7 +4,7 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { runChecks } from "../plan/plan-checks.ts";
 import { extractChecks, globalAccount, remembersOrigins } from "./extract-checks.ts";
-import type { ExtractPlan, ExtractPlanOptions, ExtractSource, Self, StorePicture } from "./extract-plan.ts";
+import type { ExtractPlan, ExtractPlanOptions, ExtractSource, Self, StoreState } from "./extract-plan.ts";
 import { extractedConfig } from "./extracted-config.ts";
 import { settleConsumer } from "./settle-consumer.ts";
 import { jetStreamDirectory, streamsDirectory } from "./store-layout.ts";
@@ -12,7 +12,7 @@ import { jetStreamDirectory, streamsDirectory } from "./store-layout.ts";
 /** Plans an extraction, and finds every reason why it would fail or lose something. Pure. */
 export function planExtract(
   source: ExtractSource,
-  store: StorePicture,
+  store: StoreState,
   options: ExtractPlanOptions,
   self: Self,
 ): ExtractPlan {

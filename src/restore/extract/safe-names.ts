@@ -12,7 +12,6 @@ export function streamNameFault(name: string): string | undefined {
 
 /** The same for the name of an account, which may contain dots. Pure. */
 export function accountFault(account: string): string | undefined {
-  if (account === "." || account === "..") return "it means a directory";
   if (account === "$SYS") return "streams cannot be in the system account";
   return segmentFault(account);
 }

@@ -4,6 +4,7 @@ import { RelightError } from "../../errors.ts";
 import { inParallel } from "../../in-parallel.ts";
 import { partialName, removeDeadLeftovers } from "../../system/files/dead-leftovers.ts";
 import { fileSystemError, syncDirectory } from "../../system/files/staged-directory.ts";
+import type { Owner } from "./extract-plan.ts";
 
 /**
  * Writes a stream's directory so that it appears complete or not at all. The temporary directory is in the account's
@@ -106,8 +107,6 @@ async function isThere(path: string): Promise<boolean> {
 /** How many files to sync in parallel: a stream with many consumers has many small files. */
 const atOnce = 8;
 
-type Owner = { readonly uid: number; readonly gid: number } | undefined;
-
 /**
  * Syncs a directory and its content to disk, and sets the modes that nats-server uses (0700 and 0600, regardless of the
  * umask) and the owner, if there is one. Throws errors of the file system.
@@ -122,13 +121,9 @@ async function sealTree(directory: string, owner: Owner): Promise<void> {
 
 async function sealFile(path: string, owner: Owner): Promise<void> {
   if (owner) await chown(path, owner.uid, owner.gid);
-  const file = await open(path, "r+");
-  try {
-    await file.chmod(0o600);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
+  await using file = await open(path, "r+");
+  await file.chmod(0o600);
+  await file.sync();
 }
 
 /** The same for a directory without its content. */

@@ -1,9 +1,9 @@
 import type { Refusal } from "../plan/restore-plan.ts";
-import type { Self, StorePicture } from "./extract-plan.ts";
+import type { Self, StoreState } from "./extract-plan.ts";
 import type { StoreUsers } from "./find-store-users.ts";
 
 /** Reasons why no stream at all can be extracted into a store directory. Pure. */
-export function storeRefusals(store: StorePicture, self: Self): Refusal[] {
+export function storeRefusals(store: StoreState, self: Self): Refusal[] {
   const { directory, kind, raft, users, owner } = store;
   const refusals: Refusal[] = [];
   const refuse = (code: string, text: string, hint: string): void => {

@@ -25,16 +25,16 @@ export async function proveRestored(session: Session, prepared: PreparedRestore)
 
 async function readBack(session: Session, { plan, facts }: PreparedRestore): Promise<ReadBack> {
   const { api } = session;
-  const look = async (): Promise<ReadBack> => {
+  const probe = async (): Promise<ReadBack> => {
     const listing = plan.expected.consumers.length > 0 ? api.consumers(plan.stream) : { consumers: [] };
     const [{ consumers }, info] = await Promise.all([listing, api.streamInfo(plan.stream)]);
     return { info, outcome: verifyRestored(plan, facts, info, consumers) };
   };
-  let { info, outcome } = await look();
+  let { info, outcome } = await probe();
   // A cluster assigns consumers and deletes expired messages shortly after it has answered.
   for (let attempt = 1; attempt < 20 && outcome.mismatches.length > 0; attempt++) {
     await new Promise((resolve) => setTimeout(resolve, 250));
-    ({ info, outcome } = await look());
+    ({ info, outcome } = await probe());
   }
   if (outcome.arrived > 0) {
     const before = plan.expected.streamLastSequence;

@@ -52,8 +52,8 @@ export async function removeHalfMade(
   }
   try {
     if (!(await session.api.findStream(plan.stream)) && !(await isStub(session, plan.stream))) return undefined;
-  } catch (lookError) {
-    failure ||= lookError instanceof Error ? lookError.message : String(lookError);
+  } catch (probeError) {
+    failure ||= probeError instanceof Error ? probeError.message : String(probeError);
   }
   if (looked) return `the stream "${plan.stream}" was left half-made and could not be removed (${failure})`;
   const unclear = `a half-made stream "${plan.stream}" may be left (${failure}): check with ${shellCommand`relight stream info ${plan.stream}`}`;

@@ -27,15 +27,15 @@ export async function executeUpdate(api: JetStreamApi, plan: UpdatePlan, before:
   }
   try {
     if (plan.changesStream && !isSame(before.config, first)) {
-      await settled(api.updateStream(first));
+      await api.updateStream(first).catch(ignoreTimeout);
       done.push("its configuration");
     }
     for (const { name, action, config: consumer } of plan.consumers) {
       const request = { stream_name: stream, config: consumer };
-      await settled(api.request(`CONSUMER.DURABLE.CREATE.${stream}.${name}`, request));
+      await api.request(`CONSUMER.DURABLE.CREATE.${stream}.${name}`, request).catch(ignoreTimeout);
       done.push(`consumer "${name}" (${action === "create" ? "created" : "edited"})`);
     }
-    if (last) await settled(api.updateStream(config));
+    if (last) await api.updateStream(config).catch(ignoreTimeout);
   } catch (error) {
     if (!isRelightError(error)) throw error;
     const changed = done.length === 0 ? "nothing was changed" : `already changed: ${done.join(", ")}`;
@@ -70,10 +70,8 @@ function configBeforeConsumers(before: StreamConfig, after: StreamConfig): Strea
   };
 }
 
-/** Ignores a timeout: the result is read back later. */
-async function settled(request: Promise<unknown>): Promise<void> {
-  await request.catch(ignoring("TIMEOUT"));
-}
+/** A timeout is no failure: the result is read back later. */
+const ignoreTimeout = ignoring("TIMEOUT");
 
 async function readBack(api: JetStreamApi, plan: UpdatePlan): Promise<StreamInfo> {
   const until = Date.now() + settlesWithinMs;
@@ -90,13 +88,8 @@ async function readBack(api: JetStreamApi, plan: UpdatePlan): Promise<StreamInfo
     }
     if (wrong.length === 0) return info;
     if (Date.now() > until) {
-      throw new RelightError(
-        "RESTORE_MISMATCH",
-        `"${plan.stream}" was updated, but the server has other values for: ${wrong.join("; ")}`,
-        {
-          context: { stream: plan.stream, mismatches: wrong },
-        },
-      );
+      const message = `"${plan.stream}" was updated, but the server has other values for: ${wrong.join("; ")}`;
+      throw new RelightError("RESTORE_MISMATCH", message, { context: { stream: plan.stream, mismatches: wrong } });
     }
     await sleep(250);
   }

@@ -1,11 +1,9 @@
 import type { ConsumerConfig, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { isAtLeast, type ServerVersion } from "../../jetstream/server-version.ts";
-import { groupDigits } from "../../text.ts";
+import { countText, groupDigits } from "../../text.ts";
 import { uncovered } from "./consumer-conflicts.ts";
 import type { MeasuredLosses } from "./measure-losses.ts";
 import type { LiveStream, Loss, WantedStream } from "./update-plan.ts";
-
-const count = (messages: number): string => `${groupDigits(messages)} message${messages === 1 ? "" : "s"}`;
 
 const waitsForAll = ({ deliver_policy: from = "all", filter_subject, filter_subjects }: ConsumerConfig): boolean =>
   from === "all" && !filter_subject && !(filter_subjects as readonly unknown[] | undefined)?.length;
@@ -28,7 +26,7 @@ export function planStreamLosses(
     losses.push({
       by,
       messages,
-      text: `${what} deletes ${exact ? "" : "about "}${groupDigits(messages)} of ${count(all)}`,
+      text: `${what} deletes ${exact ? "" : "about "}${groupDigits(messages)} of ${countText(all, "message")}`,
     });
   };
   // From 2.10 on, a stream with discard "new" keeps its messages.
@@ -52,7 +50,7 @@ export function planStreamLosses(
   }
   if (measured.outlived !== undefined) {
     const { messages, whole } = measured.outlived;
-    const text = `allow_msg_ttl deletes ${whole ? "" : "at least "}${groupDigits(messages)} of ${count(all)}, because their TTL has expired`;
+    const text = `allow_msg_ttl deletes ${whole ? "" : "at least "}${groupDigits(messages)} of ${countText(all, "message")}, because their TTL has expired`;
     if (messages > 0 || !whole) losses.push({ by: "allow_msg_ttl", messages, text });
   }
   if (config.retention === "interest" && (before.retention ?? "limits") === "limits" && all > 0) {
@@ -63,7 +61,7 @@ export function planStreamLosses(
       ...created.map((one) => (waitsForAll(one.config) ? all : 0)),
     );
     const gone = Math.max(0, all - waiting);
-    const text = `retention interest deletes up to ${groupDigits(gone)} of ${count(all)}, because no consumer waits for them`;
+    const text = `retention interest deletes up to ${groupDigits(gone)} of ${countText(all, "message")}, because no consumer waits for them`;
     if (gone > 0) losses.push({ by: "retention", messages: gone, text });
   }
   losses.push(...lostSubjects(before, config));

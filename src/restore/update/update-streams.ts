@@ -2,7 +2,7 @@ import { proveArchive } from "../../archive/prove-archive.ts";
 import type { StoredStream } from "../../archive/read-backup.ts";
 import type { StoredConfiguration } from "../../archive/read-configuration.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
-import type { ConsumerConfig, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { observeAllowed } from "../plan/observe-target.ts";
 import type { Refusal, RestoreTarget } from "../plan/restore-plan.ts";
@@ -164,13 +164,8 @@ function notAgreed({ stream, losses }: UpdatePlan): RelightError {
   );
 }
 
-interface Consumer {
-  readonly name: string;
-  readonly config: ConsumerConfig;
-}
-
 /** Ephemeral consumers belong to the client that created them. */
-const durable = (consumers: readonly Consumer[]): readonly Consumer[] =>
+const durable = (consumers: WantedStream["consumers"]): WantedStream["consumers"] =>
   consumers.filter(({ config }) => config.durable_name !== undefined);
 
 /** Settings from backups in the directories layout. In a backup of the `nats` CLI, the consumers are in the archive. */
@@ -178,7 +173,7 @@ export function updateSources(streams: readonly StoredStream[]): UpdateSource[] 
   return streams.flatMap((stored) => {
     const { config, manifest } = stored;
     if (!config) return [];
-    const consumers = async (): Promise<readonly Consumer[]> =>
+    const consumers = async (): Promise<WantedStream["consumers"]> =>
       durable(manifest?.consumers ?? (await proveArchive(stored, {})).facts.consumers);
     return [{ config, consumers }];
   });

@@ -12,18 +12,14 @@ export interface ReadInTurns {
 /** Reads a file in pieces and reuses their memory, so that nothing needs garbage collection. Throws FILE_SYSTEM. */
 export async function* readInTurns(path: string, { pieceBytes, pieces }: ReadInTurns): AsyncGenerator<Uint8Array> {
   const turns = new Map<number, Uint8Array>();
-  const file = await opened(path);
-  try {
-    for (let position = 0, turn = 0; ; turn = (turn + 1) % pieces) {
-      const piece = turns.get(turn) ?? new Uint8Array(pieceBytes);
-      turns.set(turn, piece);
-      const bytesRead = await filled(file, path, piece, position);
-      if (bytesRead === 0) return;
-      position += bytesRead;
-      yield piece.subarray(0, bytesRead);
-    }
-  } finally {
-    await file.close();
+  await using file = await opened(path);
+  for (let position = 0, turn = 0; ; turn = (turn + 1) % pieces) {
+    const piece = turns.get(turn) ?? new Uint8Array(pieceBytes);
+    turns.set(turn, piece);
+    const bytesRead = await filled(file, path, piece, position);
+    if (bytesRead === 0) return;
+    position += bytesRead;
+    yield piece.subarray(0, bytesRead);
   }
 }
 

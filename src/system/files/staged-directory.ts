@@ -145,13 +145,9 @@ export async function writeDurably(
   content: string | Uint8Array | AsyncIterable<Uint8Array>,
 ): Promise<void> {
   try {
-    const file = await open(path, "wx", 0o600);
-    try {
-      await file.writeFile(content);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
+    await using file = await open(path, "wx", 0o600);
+    await file.writeFile(content);
+    await file.sync();
   } catch (error) {
     throw fileSystemError(`cannot write ${path}`, error);
   }
@@ -177,12 +173,8 @@ async function namesIn(path: string): Promise<string[] | undefined> {
 export async function syncDirectory(path: string): Promise<void> {
   // Some platforms cannot open directories; their renames are durable enough.
   try {
-    const directory = await open(path, "r");
-    try {
-      await directory.sync();
-    } finally {
-      await directory.close();
-    }
+    await using directory = await open(path, "r");
+    await directory.sync();
   } catch (error) {
     if (!["EISDIR", "EPERM", "EACCES", "EINVAL"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
   }

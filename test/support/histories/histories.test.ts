@@ -16,8 +16,8 @@ describe("random histories", () => {
   });
 
   it("every backup restores to what the leader had, in histories that fooled the first release", async () => {
-    const wishes = { version: "2.14", servers: 1, natsCli: false } as const;
-    for (const played of await playHistories([2, 6, 13].map((number) => planHistory(1, number, wishes)))) {
+    const options = { version: "2.14", servers: 1, natsCli: false } as const;
+    for (const played of await playHistories([2, 6, 13].map((number) => planHistory(1, number, options)))) {
       assert.deepEqual(played.faults, [], tellPlayed(played).join("\n"));
       assert.ok(played.judged >= 5, `only ${played.judged} backups were judged`);
     }

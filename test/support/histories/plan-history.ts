@@ -5,7 +5,7 @@ import type { Backup, Change, History, Kind, Route, Setting, Step } from "./hist
 export const historyVersions: readonly string[] = ["2.15", "2.10", "2.14", "2.11", "2.12"];
 
 /** What replaces the choices that a history's number and seed make. */
-export interface Wishes {
+export interface HistoryOptions {
   readonly version?: string | undefined;
   readonly servers?: 1 | 3 | undefined;
   /** Default: true. Without the `nats` CLI, Relight does its restores. */
@@ -21,11 +21,11 @@ const configs: Readonly<Record<Kind, readonly History["config"][]>> = {
 };
 
 /** Makes the history with this number, from 1. Of 25 in a row, 10 are on clusters, and each version has 5. Pure. */
-export function planHistory(seed: number, number: number, wishes: Wishes = {}): History {
+export function planHistory(seed: number, number: number, options: HistoryOptions = {}): History {
   const dice = new Dice(`history ${seed} ${number}`);
   const setting: Setting = {
-    version: wishes.version ?? (historyVersions[(number - 1) % historyVersions.length] as string),
-    servers: wishes.servers ?? ([1, 3, 1, 3, 1] as const)[Math.floor((number - 1) / historyVersions.length) % 5] ?? 1,
+    version: options.version ?? (historyVersions[(number - 1) % historyVersions.length] as string),
+    servers: options.servers ?? ([1, 3, 1, 3, 1] as const)[Math.floor((number - 1) / historyVersions.length) % 5] ?? 1,
   };
   const kinds: Kind[] = ["plain", "plain", "bucket", "bucket", "bucket", "objects", "objects", "queue"];
   if (versionAtLeast(`${setting.version}.0`, "2.12.0")) kinds.push("batches", "batches");
@@ -38,7 +38,7 @@ export function planHistory(seed: number, number: number, wishes: Wishes = {}): 
   // A backup reads a small last segment again, which would hide most faults in streams of a few kilobytes.
   const largest = dice.pick([500, 5_000, 5_000, 8_000]);
   const sizes = [dice.chance(65) ? largest : 24, largest] as const;
-  const plot = new Plot(dice, setting, kind, { onDisk: !inMemory, natsCli: wishes.natsCli ?? true });
+  const plot = new Plot(dice, setting, kind, { onDisk: !inMemory, natsCli: options.natsCli ?? true });
   return { seed, number, setting, kind, config, sizes, steps: plot.steps() };
 }
 

@@ -1,6 +1,5 @@
-import type { NatsConnection } from "@nats-io/nats-core";
-import { createInbox } from "@nats-io/nats-core";
-import { patienceMs } from "../eventually.ts";
+import { createInbox, type NatsConnection } from "@nats-io/nats-core";
+import { waitTimeoutMs } from "../eventually.ts";
 import { LiveModel } from "../live-model.ts";
 import { answer, type Delivery, delivery, fetchMessages } from "../pull.ts";
 import { versionAtLeast } from "../stream-info.ts";
@@ -161,7 +160,7 @@ async function pushPending(nc: NatsConnection): Promise<ExpectedConsumer> {
   const inbox = createInbox();
   const got: Delivery[] = [];
   const all = Promise.withResolvers<void>();
-  const timer = setTimeout(() => all.reject(new Error("s-push delivers nothing")), patienceMs);
+  const timer = setTimeout(() => all.reject(new Error("s-push delivers nothing")), waitTimeoutMs);
   const subscription = nc.subscribe(inbox, {
     callback: (error, message) => {
       if (error) return all.reject(error);

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/nats-core";
-import { patienceMs } from "../eventually.ts";
+import { waitTimeoutMs } from "../eventually.ts";
 import { JsApiError, jsRequest } from "../js-request.ts";
 
 interface Clustered {
@@ -78,7 +78,7 @@ async function until(
   nc: NatsConnection,
   subject: string,
   right: (info: Clustered) => boolean,
-  forMs = patienceMs,
+  forMs = waitTimeoutMs,
 ): Promise<void> {
   const deadline = Date.now() + forMs;
   let last: unknown;
