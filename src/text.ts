@@ -31,6 +31,10 @@ export function shortNameList(names: readonly string[], shown = 5): string {
   return nameList(more > 0 ? [...names.slice(0, shown), `${more} more`] : names);
 }
 
+/** Like {@link shortNameList}, but a whole list has only commas. */
+export const shortCommaList = (names: readonly string[], shown = 5): string =>
+  names.length > shown ? shortNameList(names, shown) : names.join(", ");
+
 /** The first sentences in one, and how many more there are. */
 export function shortTextList(texts: readonly string[], shown: number): string {
   const more = texts.length - shown;

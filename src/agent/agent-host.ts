@@ -1,7 +1,9 @@
 import type { RequestListener } from "node:http";
+import type { ClusterSession } from "../cluster/apply/cluster-session.ts";
 import { type ErrorCode, isRelightError, RelightError } from "../errors.ts";
-import { openSettingsSession } from "../jetstream/connection/connect.ts";
+import { connect, openSettingsSession } from "../jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../jetstream/connection/resolve-connection-settings.ts";
+import { orAnnouncedServers } from "../jetstream/connection/with-announced-servers.ts";
 import type { Session } from "../jetstream/session.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { Store } from "../repository/store/store.ts";
@@ -77,4 +79,37 @@ export async function openConfigured(
 export async function openAccount({ connection }: AccountSettings, signal: AbortSignal): Promise<Session> {
   const settings = resolveConnectionSettings({ ...connection, connectionName: "relight-agent" }, accountEnvironment());
   return await openSettingsSession(settings, { signal });
+}
+
+/**
+ * Connects to the cluster with a user of the system account, if there is one, and with all accounts that can be
+ * reached. `told`: servers that an earlier connection was told of. Throws what connecting throws.
+ */
+export async function openCluster(
+  { accounts, systemContext }: Pick<AgentSettings, "accounts" | "systemContext">,
+  told: readonly string[],
+  signal: AbortSignal,
+): Promise<ClusterSession> {
+  await using opening = new AsyncDisposableStack();
+  const settings =
+    systemContext === undefined
+      ? undefined
+      : resolveConnectionSettings({ context: systemContext }, accountEnvironment());
+  const system =
+    settings &&
+    (await orAnnouncedServers(
+      settings,
+      () => told,
+      (to) => connect(to, { signal }),
+    ));
+  opening.defer(() => system?.close());
+  const sessions = [];
+  for (const account of accounts) {
+    // An account that cannot be reached has an alarm of its own.
+    const session = await openAccount(account, signal).catch(() => undefined);
+    if (session) sessions.push(opening.use(session));
+  }
+  const [session, ...others] = sessions;
+  const resources = opening.move();
+  return { session, account: session?.api, others, system, [Symbol.asyncDispose]: () => resources.disposeAsync() };
 }

@@ -7,8 +7,8 @@ import type { WatchConnections } from "../cluster/watch/watch-request.ts";
 import { type WatchedThing, watchedThings } from "../cluster/watch/watched-things.ts";
 import { asRelightError } from "../errors.ts";
 import type { Alarm } from "../maintenance/overview/alarm.ts";
+import { openCluster } from "./agent-host.ts";
 import type { JobContext } from "./job-context.ts";
-import { openCluster } from "./open-cluster.ts";
 
 /** Every probe asks every server for every stream. */
 const probeEveryMs = 20_000;

@@ -2,11 +2,13 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
 import { RelightError } from "../errors.ts";
-import { refuseIncomplete } from "../formats/archive/archive-report.ts";
+import { type ArchivedConsumer, refuseIncomplete } from "../formats/archive/archive-report.ts";
 import { problemsSinceStart, stateAtStart } from "../formats/archive/losses-at-start.ts";
-import { type ArchiveFacts, archiveFacts } from "../formats/directory/archive-facts.ts";
+import { type ArchiveFacts, archiveFacts, consumerFacts } from "../formats/directory/archive-facts.ts";
+import type { Manifest } from "../formats/directory/manifest.ts";
 import { releaseRows } from "../formats/filestore/pending-columns.ts";
 import { fileSystemError } from "../system/files/file-system-error.ts";
+import { archivedConsumers } from "./captured-state.ts";
 import { ArchiveCheck } from "./check/archive-check.ts";
 import { limitedReport } from "./limited-report.ts";
 import type { StoredStream } from "./read-backup.ts";
@@ -152,4 +154,22 @@ export function sameAsProven({ archive, manifest }: StoredStream, messages: numb
     `${archive} has ${messages} messages, but had ${manifest.content.messages} when it was verified`,
     { context: { path: archive } },
   );
+}
+
+/**
+ * Up to 2.14 a snapshot has only the consumers whose files are on the stream's leader. It lacks consumers in memory,
+ * and those with fewer replicas on other servers. The manifest has them, so restores and edits add them from there.
+ */
+
+/** The durable consumers that only the manifest has. Pure. */
+export function unarchivedConsumers(manifest: Manifest | undefined): ArchivedConsumer[] {
+  if (manifest === undefined) return [];
+  const absent = manifest.consumers.filter(({ archived, config }) => archived === "absent" && config.durable_name);
+  return archivedConsumers(absent, manifest.content.streamLastSequence);
+}
+
+/** The facts of the archive once those consumers are added. Pure. */
+export function withUnarchived(facts: ArchiveFacts, manifest: Manifest | undefined): ArchiveFacts {
+  const added = unarchivedConsumers(manifest).map(consumerFacts);
+  return added.length === 0 ? facts : { ...facts, consumers: [...facts.consumers, ...added] };
 }

@@ -95,7 +95,7 @@ async function printBucket(
       yield entry;
     }
   }
-  const { readKeys, readObjects } = await import("../archive/read/read-bucket.ts");
+  const { readKeys, readObjects } = await import("../archive/read/bucket-content.ts");
   const selected = { select, signal };
   if (kind === "key-value") {
     const keys = counted((await readKeys(source, config, selected)).keys(flags.limit));

@@ -1,13 +1,12 @@
 import { randomBytes } from "node:crypto";
-import { RelightError } from "../errors.ts";
+import { isRelightError, RelightError } from "../errors.ts";
 import { newestTime } from "../newest-time.ts";
 import type { Catalogue, PieceWriter } from "./catalogue.ts";
 import { keyOf, latestEntries } from "./latest-entries.ts";
-import { pendingPrefix, readPruneNotes } from "./prune-notes.ts";
-import { encodeProgress, type RunProgress, readProgress } from "./run-progress.ts";
+import { pendingMs, pendingPrefix, readPruneNotes } from "./prune-notes.ts";
 import { chooseRunTime, type RunTime, type ServerClock } from "./run-time.ts";
 import { packsOf, type Snapshot, type StreamEntry, snapshotId } from "./snapshot.ts";
-import { packsOfRecord, type StreamRecord } from "./stream-record.ts";
+import { decodeRecord, encodeRecord, packsOfRecord, type StreamRecord } from "./stream-record.ts";
 import { isInFuture } from "./times.ts";
 import { removeTruncatedObjects } from "./truncated-objects.ts";
 
@@ -191,3 +190,49 @@ async function usablePacks(repository: Catalogue, now: Date): Promise<ReadonlyMa
 }
 
 const newNoteName = (): string => `${pendingPrefix}${randomBytes(8).toString("hex")}`;
+
+/** What a run has stored so far. If it is killed, the next run continues from there. */
+interface RunProgress {
+  /** Streams that are finished. */
+  readonly entries: readonly StreamEntry[];
+  /** Large streams that are being stored, as if they ended with the last stored message. */
+  readonly parts: readonly StreamRecord[];
+}
+
+interface StoredProgress {
+  readonly since?: string;
+  readonly entries?: readonly StreamEntry[];
+  readonly parts?: readonly string[];
+}
+
+const encodeProgress = ({ entries, parts }: RunProgress): StoredProgress => ({
+  entries,
+  parts: parts.map((part) => Buffer.from(encodeRecord(part)).toString("base64")),
+});
+
+/** A note of this age is abandoned: an active run writes notes more often. */
+const abandonedMs = 24 * 3_600_000;
+
+/** Reads the progress of all unfinished runs, both killed and active. */
+async function readProgress(
+  catalogue: Catalogue,
+  now: Date,
+): Promise<RunProgress & { /** Notes of killed runs. */ readonly abandoned: readonly string[] }> {
+  const entries: StreamEntry[] = [];
+  const parts: StreamRecord[] = [];
+  const abandoned: string[] = [];
+  for (const { name, modified } of await catalogue.store.list(pendingPrefix)) {
+    try {
+      const stored = (await catalogue.readNote(name)) as StoredProgress;
+      // A note without `since` belongs to a run that is about to write its snapshot, so it is kept longer.
+      const lastsMs = stored.since ? abandonedMs : pendingMs;
+      if (Math.abs(now.getTime() - modified.getTime()) > lastsMs) abandoned.push(name);
+      for (const entry of stored.entries ?? []) entries.push(entry);
+      parts.push(...(stored.parts ?? []).map((part) => decodeRecord(Buffer.from(part, "base64"))));
+    } catch (error) {
+      // That run has ended since.
+      if (!isRelightError(error, "OBJECT_MISSING")) throw error;
+    }
+  }
+  return { entries, parts, abandoned };
+}

@@ -7,11 +7,12 @@ import {
   type ProveOptions,
   proveArchive,
   smallArchiveBytes,
+  unarchivedConsumers,
+  withUnarchived,
 } from "../archive/prove-archive.ts";
 import type { ReadOptions } from "../archive/read/message-source.ts";
 import { readBatches, wholeReport } from "../archive/read/read-messages.ts";
 import type { StoredStream } from "../archive/stored-stream.ts";
-import { unarchivedConsumers, withUnarchived } from "../archive/unarchived-consumers.ts";
 import type { ArchivedConsumer, ArchiveReport } from "../formats/archive/archive-report.ts";
 import type { EntryBatch } from "../formats/archive/archive-sink.ts";
 import { type ArchiveFacts, consumerFacts, factsOfState } from "../formats/directory/archive-facts.ts";

@@ -18,15 +18,13 @@ import { backupJsonFile, stageBackup, timesSince } from "../backup-directory.ts"
 import { formatOf } from "../format-of.ts";
 import { knownMessages } from "../limited-report.ts";
 import { openArchive } from "../open-archive.ts";
-import { noConfiguration, proveArchive, sameAsProven } from "../prove-archive.ts";
+import { noConfiguration, proveArchive, sameAsProven, unarchivedConsumers } from "../prove-archive.ts";
 import { readBatches } from "../read/read-messages.ts";
 import { withWholeBatches } from "../read/whole-batches.ts";
 import type { StoredStream } from "../read-backup.ts";
-import { unarchivedConsumers } from "../unarchived-consumers.ts";
 import { editAndCheck, trustingIndex } from "./edit-and-check.ts";
 import { editInWorker } from "./edit-in-worker.ts";
-import { editNotes } from "./edit-notes.ts";
-import { type EditPlan, type EditPlanOptions, planEdit } from "./edit-plan.ts";
+import { type EditPlan, type EditPlanOptions, editNotes, planEdit } from "./edit-plan.ts";
 import { editedManifest } from "./edited-manifest.ts";
 
 export interface EditOptions extends EditPlanOptions {

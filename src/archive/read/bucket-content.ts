@@ -1,6 +1,13 @@
 import { createHash, type Hash } from "node:crypto";
 import { jsonIn } from "../../formats/json/server-json.ts";
-import type { ArchivedMessage, BucketConfig } from "./message-source.ts";
+import { KeyList } from "./key-list.ts";
+import {
+  type ArchivedMessage,
+  type BucketConfig,
+  copiedMessages,
+  type MessageSource,
+  type ReadOptions,
+} from "./message-source.ts";
 
 export type BucketKind = "key-value" | "objects";
 
@@ -155,4 +162,26 @@ export function brokenObjectWarnings(objects: readonly BucketObject[] = []): rea
   const broken = objects.filter(({ problem, sequence }) => problem !== undefined && sequence > 0);
   const named = broken.slice(0, most).map(({ name, problem }) => `object "${name}" is not whole: ${problem}`);
   return broken.length > most ? [...named, `the same is true of ${broken.length - most} more`] : named;
+}
+
+/** Reads the keys of a KV bucket. Throws what reading its messages throws. */
+export async function readKeys(
+  { read }: MessageSource,
+  config: BucketConfig,
+  options: ReadOptions = {},
+): Promise<KeyList> {
+  const list = new KeyList(config);
+  for await (const _ of read((batch) => list.add(batch), options)) options.signal?.throwIfAborted();
+  return list;
+}
+
+/** Reads the objects of an object store, and checks their digests. Throws what reading its messages throws. */
+export async function readObjects(
+  { read }: Pick<MessageSource, "read">,
+  config: BucketConfig,
+  options: ReadOptions = {},
+): Promise<readonly BucketObject[]> {
+  const list = new ObjectList(config);
+  for await (const messages of copiedMessages(read, options)) for (const message of messages) list.add(message);
+  return list.objects();
 }

@@ -42,7 +42,7 @@ export function registerClusterDoctor(parent: Command): void {
   addLedgerOptions(addRepositorySource(command));
   addClusterOptions(command).action(async (flags: DoctorFlags) => {
     await runCommand(command, {}, async ({ signal }) => {
-      const { examineCluster } = await import("../../cluster/status/examine-cluster.ts");
+      const { examineCluster } = await import("../../cluster/status/read-cluster-status.ts");
       const { blindSpots } = await import("../../cluster/state/blind-spots.ts");
       const { backups, repository } = await openBackupSources(flags);
       const { examination, clusterState } = await examineCluster({

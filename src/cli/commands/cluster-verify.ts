@@ -49,7 +49,7 @@ export function registerClusterVerify(parent: Command): void {
   addClusterOptions(command).action(async (flags: VerifyFlags) => {
     const { deep = false, stream: streams = [], sample, rate: bytesPerSecond } = flags;
     await runCommand(command, { validate: () => validate(flags) }, async ({ signal }) => {
-      const { compareReplicas } = await import("../../cluster/status/compare-replicas.ts");
+      const { compareReplicas } = await import("../../cluster/status/read-cluster-status.ts");
       using progress = showProgress(flags);
       const { result, clusterState, isEmpty } = await compareReplicas({
         connect: () => connectCluster(command, signal),

@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import { readdir, stat } from "node:fs/promises";
 import { resolve } from "node:path";
+import { withUnarchived } from "../../archive/prove-archive.ts";
 import type { StoredStream } from "../../archive/read-backup.ts";
-import { withUnarchived } from "../../archive/unarchived-consumers.ts";
 import { asRelightError } from "../../errors.ts";
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";

@@ -1,16 +1,20 @@
 import { RelightError } from "../../errors.ts";
 import { shellCommand } from "../../shell-command.ts";
+import { nameList } from "../../text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { Blocker } from "../plan/cluster-plan.ts";
 import { condition, makeStep, oneMetaLeader, verifications } from "../plan/make-step.ts";
+import { consumersOn } from "../plan/plan-consumers.ts";
 import type { PlanRequest } from "../plan/plan-request.ts";
 import { consumerRisk, replicaRisk } from "../plan/simple-steps.ts";
-import { type View, viewOf } from "../plan/view.ts";
+import { serversOfKind, type View, viewOf } from "../plan/view.ts";
 import { isKnown } from "../state/known.ts";
+import { quorumOf } from "../state/quorum.ts";
 import { clusterRules } from "../state/version-hazards.ts";
 import {
   type Block,
   type ChangePlan,
+  keepingUp,
   memberOf,
   type PlanVerb,
   placesOf,
@@ -18,8 +22,105 @@ import {
   requireCandidate,
   type StreamChange,
 } from "./group-facts.ts";
-import { planPeerRemove } from "./plan-peer-remove.ts";
-import { planStepDown } from "./plan-step-down.ts";
+
+/** Makes another replica lead, which must have everything that the leader has. */
+const planStepDown: PlanVerb<"step-down"> = (view, stream, change, block) => {
+  const { key, group, leader, account, name } = stream;
+  const ready = keepingUp(view, stream).filter((one) => one !== leader);
+  if ((group?.length ?? 0) <= 1) {
+    block(
+      "last-copy",
+      "the stream has only one replica, so no other can lead",
+      `To move it to another server: ${leader ? shellCommand`relight stream cluster move ${name} --from ${leader}` : shellCommand`relight stream cluster move ${name} --from <server>`}`,
+    );
+  } else if (ready.length === 0) {
+    block(
+      "nobody-current",
+      "no other replica has everything that the leader has",
+      "Wait until one has caught up: relight cluster status.",
+    );
+  }
+  let preferred: string | null = null;
+  if (change.preferred !== null) {
+    preferred = memberOf(view, stream, change.preferred).server;
+    if (!view.rules.preferredLeader) {
+      const hint = "Leave --preferred out, and repeat until the wanted server leads.";
+      block("version", "servers before 2.11 do not let you choose the next leader", hint);
+    } else if (preferred === leader) {
+      block("leads-already", `${preferred} already leads`, "There is nothing to do.");
+    } else if (!ready.includes(preferred)) {
+      block(
+        "nobody-current",
+        `${preferred} does not have everything that the leader has`,
+        `Choose one of ${nameList(ready) || "those that do"}.`,
+      );
+    }
+  }
+  return makeStep({
+    kind: "step-down",
+    id: key,
+    target: { account, stream: name },
+    why: `${preferred ?? "another replica"} will lead ${key} instead of ${leader ?? "nobody"}`,
+    risk: "some seconds without a leader",
+    verify: verifications.leaderStable,
+    undo:
+      leader !== null && view.rules.preferredLeader
+        ? shellCommand`relight stream cluster step-down ${name} --preferred ${leader}`
+        : "repeat it",
+    evidence: [placesOf(stream)],
+    arguments: { preferred },
+  });
+};
+
+/**
+ * Removes a server from a stream's group, so that another one gets a replica. This must lose neither data nor the
+ * quorum.
+ */
+const planPeerRemove: PlanVerb<"peer-remove"> = (view, stream, change, block) => {
+  const { key, group, leader, account, name } = stream;
+  const { server, peer } = memberOf(view, stream, change.server);
+  const others = keepingUp(view, stream).filter((one) => one !== server);
+  const size = group?.length ?? 0;
+  if (size <= 1) {
+    const hint = `Move it with its data: ${shellCommand`relight stream cluster move ${name} --from ${server}`}`;
+    block("last-copy", `${server} has the only replica: the cluster would create an empty one elsewhere`, hint);
+  } else if (others.length < quorumOf(size)) {
+    const text = `${others.length === 0 ? "none" : others.length} of the other replicas ${others.length === 1 ? "has" : "have"} everything that the leader has, but ${quorumOf(size)} are needed for a quorum`;
+    block("below-quorum", text, "Bring the others back first. New, empty replicas could outvote the one that is left.");
+  }
+  const silent = serversOfKind(view, "silent", "gone").filter((one) => !(group ?? []).includes(one.name));
+  const drops =
+    view.rules.mayPickOfflinePeer && silent.length > 0
+      ? `; this server version would choose one that does not answer (${nameList(silent.map((one) => one.name))})`
+      : view.rules.streamPeerRemoveDropsAnyway
+        ? "; this server version then answers with an error, but still drops the peer"
+        : "";
+  if (size > 1) requireCandidate(view, stream, block, drops);
+  return makeStep({
+    kind: "peer-remove",
+    id: `${key} ${server}`,
+    target: { server, peer, account, stream: name },
+    why: `${server} leaves ${key}; ${possibleServers(view, stream)} takes its place`,
+    risk:
+      `the replica on ${server} is deleted` +
+      (server === leader ? "; some seconds without a leader" : "") +
+      (view.rules.resetsSmallerConsumers ? "; consumers with fewer replicas than the stream may be reset" : ""),
+    precondition: [
+      oneMetaLeader,
+      condition("streams-at-quorum", "enough other replicas have everything that the leader has"),
+      condition("candidates", "a living server can take the replica"),
+      condition("no-change-in-flight", "it is not moving"),
+    ],
+    verify: verifications.replicasCurrent,
+    evidence: [
+      placesOf(stream),
+      ...consumersOn(view, stream, server).map(
+        ({ name: one, ackFloor }) => `consumer ${one} is on ${server} only, acknowledged up to ${ackFloor ?? "?"}`,
+      ),
+    ],
+    arguments: { lastSeq: stream.state?.lastSeq ?? null },
+  });
+};
 
 /**
  * Plans a change of one stream's group, and collects the reasons against it. `version`: of the connected server, used

@@ -9,28 +9,19 @@ export const checkReplicas: Check = {
   title: "missing replicas, and changes that do not end",
   needs: [],
   examine: (clusterState) => {
-    const findings: Finding[] = [];
     const short = diagnoseStreams(clusterState).filter(({ state, settled }) => state === "short" && settled !== false);
-    if (short.length > 0) {
-      findings.push({
-        id: "D7",
-        severity: "warning",
+    return [
+      ...finding("D7", "warning", {
         title: "These streams work with fewer replicas than they should have.",
         evidence: short.map(({ account, stream, reason }) => `${streamLabel({ account, name: stream })}: ${reason}`),
         cure: "Bring the missing servers back. While a lost server is still a member, the cluster does not replace its replicas.",
-      });
-    }
-    const stuck = stuckChanges(clusterState);
-    if (stuck.length > 0) {
-      findings.push({
-        id: "D7",
-        severity: "warning",
+      }),
+      ...finding("D7", "warning", {
         title: "These changes made no progress between the two probes.",
-        evidence: stuck,
+        evidence: stuckChanges(clusterState),
         cure: "Look again in a few minutes. If a change still waits, its text says what it lacks.",
-      });
-    }
-    return findings;
+      }),
+    ];
   },
 };
 
@@ -52,18 +43,6 @@ export const checkLeaders: Check = {
     const lost = diagnoseStreams(clusterState).filter(
       ({ state, settled }) => ["no-leader", "no-quorum", "gone"].includes(state) && settled !== false,
     );
-    const findings: Finding[] = [...ledTwice(clusterState)];
-    if (lost.length > 0) {
-      findings.push({
-        id: "D8",
-        severity: "critical",
-        title: "These streams do not accept messages.",
-        evidence: lost.map(({ account, stream, reason }) => `${streamLabel({ account, name: stream })}: ${reason}`),
-        cure:
-          "Bring their servers back with their disks. Before you remove a server or scale these streams down, see what is safe: " +
-          "relight cluster plan.",
-      });
-    }
     const deadStreams = new Set(lost.map(({ account, stream }) => `${account} ${stream}`));
     const consumers = allStreams(clusterState.later)
       .filter(({ account, name }) => !deadStreams.has(`${account} ${name}`))
@@ -74,16 +53,21 @@ export const checkLeaders: Check = {
         });
         return silent.map((name) => `${streamLabel(stream)} > ${name}`);
       });
-    if (consumers.length > 0) {
-      findings.push({
-        id: "D8",
-        severity: "critical",
+    return [
+      ...ledTwice(clusterState),
+      ...finding("D8", "critical", {
+        title: "These streams do not accept messages.",
+        evidence: lost.map(({ account, stream, reason }) => `${streamLabel({ account, name: stream })}: ${reason}`),
+        cure:
+          "Bring their servers back with their disks. Before you remove a server or scale these streams down, see what is safe: " +
+          "relight cluster plan.",
+      }),
+      ...finding("D8", "critical", {
         title: "These consumers have no leader and deliver nothing.",
         evidence: consumers,
         cure: "Bring their servers back. If a consumer has fewer replicas than its stream, it can be lost while the stream still works.",
-      });
-    }
-    return findings;
+      }),
+    ];
   },
 };
 
@@ -122,15 +106,10 @@ export const checkSpread: Check = {
         ? [`${streamLabel(stream)}: all ${at.length} replicas at ${first}`]
         : [];
     });
-    if (together.length === 0) return [];
-    return [
-      {
-        id: "D4",
-        severity: "warning",
-        title: "All replicas of these streams are in one place, which can fail as a whole.",
-        evidence: together,
-        cure: `Set jetstream.unique_tag: "${prefix}" on the servers, then move the streams.`,
-      },
-    ];
+    return finding("D4", "warning", {
+      title: "All replicas of these streams are in one place, which can fail as a whole.",
+      evidence: together,
+      cure: `Set jetstream.unique_tag: "${prefix}" on the servers, then move the streams.`,
+    });
   },
 };

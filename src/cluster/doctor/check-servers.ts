@@ -1,6 +1,6 @@
 import { isKnown, knownOr } from "../state/known.ts";
 import { versionHazards } from "../state/version-hazards.ts";
-import { type Check, type Finding, finding } from "./finding.ts";
+import { type Check, finding } from "./finding.ts";
 
 /** If clocks differ by more than this, message times and ages contradict each other. */
 const skewMs = 1_000;
@@ -18,11 +18,8 @@ export const checkBacklog: Check = {
     if (isKnown(later.meta) && knownOr(later.meta.pending, 0) > 100) {
       waiting.push(`meta leader: ${knownOr(later.meta.pending, 0)} proposals`);
     }
-    if (waiting.length === 0) return [];
     const hint = "Find the clients that send so many requests, for example because they create consumers in a loop.";
-    return [
-      { id: "D15", severity: "warning", title: "JetStream API requests pile up.", evidence: waiting, cure: hint },
-    ];
+    return finding("D15", "warning", { title: "JetStream API requests pile up.", evidence: waiting, cure: hint });
   },
 };
 
@@ -38,15 +35,11 @@ export const checkClocks: Check = {
     const all = skews.map(({ clockSkewMs }) => clockSkewMs);
     // If all differ by the same time, the clock of this computer is wrong.
     if (all.length === 0 || Math.max(...all) - Math.min(...all) < skewMs) return [];
-    return [
-      {
-        id: "D16",
-        severity: "warning",
-        title: "The clocks of the servers differ.",
-        evidence: skews.map(({ name, clockSkewMs }) => `${name}: ${(clockSkewMs / 1000).toFixed(1)} s`),
-        cure: "Synchronise the clocks of all servers.",
-      },
-    ];
+    return finding("D16", "warning", {
+      title: "The clocks of the servers differ.",
+      evidence: skews.map(({ name, clockSkewMs }) => `${name}: ${(clockSkewMs / 1000).toFixed(1)} s`),
+      cure: "Synchronise the clocks of all servers.",
+    });
   },
 };
 
@@ -60,28 +53,18 @@ export const checkAnswers: Check = {
     const mute = later.servers
       .filter(({ answers, health }) => answers === true && !isKnown(health))
       .map(({ name }) => `${name}: answers, but does not report its health`);
-    const findings: Finding[] = [];
-    if (silent.length > 0) {
-      const hint = "Start them again with their disks. Remove a server only when it will never come back.";
-      findings.push({
-        id: "D17",
-        severity: "critical",
+    return [
+      ...finding("D17", "critical", {
         title: "These servers do not answer.",
         evidence: silent,
-        cure: hint,
-      });
-    }
-    if (mute.length > 0) {
-      const hint = "Check whether they are overloaded.";
-      findings.push({
-        id: "D17",
-        severity: "warning",
+        cure: "Start them again with their disks. Remove a server only when it will never come back.",
+      }),
+      ...finding("D17", "warning", {
         title: "These servers answer only some requests.",
         evidence: mute,
-        cure: hint,
-      });
-    }
-    return findings;
+        cure: "Check whether they are overloaded.",
+      }),
+    ];
   },
 };
 
@@ -114,16 +97,11 @@ export const checkMonitoring: Check = {
   needs: ["monitoring"],
   examine: (_, { monitoring = [] }) => {
     const open = monitoring.filter(({ host }) => !/^(?:127\.|localhost$|::1$|\[::1\]$)/.test(host));
-    if (open.length === 0) return [];
-    return [
-      {
-        id: "D18",
-        severity: "info",
-        title: "Other machines can reach the monitoring port of these servers, which has no access control.",
-        evidence: open.map(({ server, host, port }) => `${server}: ${host}:${port}`),
-        cure: "It shows accounts, streams and clients. Limit who can reach it, or listen on 127.0.0.1.",
-      },
-    ];
+    return finding("D18", "info", {
+      title: "Other machines can reach the monitoring port of these servers, which has no access control.",
+      evidence: open.map(({ server, host, port }) => `${server}: ${host}:${port}`),
+      cure: "It shows accounts, streams and clients. Limit who can reach it, or listen on 127.0.0.1.",
+    });
   },
 };
 

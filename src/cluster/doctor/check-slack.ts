@@ -1,12 +1,13 @@
+import { shortCommaList } from "../../text.ts";
 import { livingPeers } from "../diagnose/living-peers.ts";
-import { allStreams } from "../state/cluster-state.ts";
+import { candidates } from "../plan/candidates.ts";
+import { defaultThresholds, noWords } from "../plan/plan-request.ts";
+import { serversOfKind, type View, viewOf } from "../plan/view.ts";
+import { allStreams, type ClusterState } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
+import { emptyLedger } from "../state/ledger.ts";
 import { quorumOf } from "../state/quorum.ts";
-import { irreplaceable } from "./check-replaceability.ts";
-import { type Check, streamLabel } from "./finding.ts";
-
-/** How many streams are named. */
-const named = 5;
+import { type Check, type Finding, finding, streamLabel } from "./finding.ts";
 
 /** D5: what stops working if one more server fails, and which replicas no other server could take. */
 export const checkSlack: Check = {
@@ -31,19 +32,51 @@ export const checkSlack: Check = {
     });
     if (onTheEdge.length > 0) {
       // D7 lists each of them.
-      const some = onTheEdge.slice(0, named).map(streamLabel).join(", ");
-      const rest = onTheEdge.length > named ? ` and ${onTheEdge.length - named} more` : "";
-      evidence.push(`streams with only as many replicas as their quorum needs: ${some}${rest}`);
+      const some = shortCommaList(onTheEdge.map(streamLabel));
+      evidence.push(`streams with only as many replicas as their quorum needs: ${some}`);
     }
     if (evidence.length === 0) return irreplaceable(clusterState, now);
-    return [
-      {
-        id: "D5",
-        severity: "critical",
-        title: "If one more server fails, this stops working.",
-        evidence,
-        cure: "Bring the missing servers back before you restart, upgrade or move anything.",
-      },
-    ];
+    return finding("D5", "critical", {
+      title: "If one more server fails, this stops working.",
+      evidence,
+      cure: "Bring the missing servers back before you restart, upgrade or move anything.",
+    });
   },
 };
+
+/**
+ * Checks for each server whether others could take its replicas if it were lost. If not, these streams would have fewer
+ * replicas until a server is added. Empty if a server is missing already: then that comes first. Pure.
+ */
+function irreplaceable(clusterState: ClusterState, now: string): readonly Finding[] {
+  const earlier = clusterState.earlier ?? clusterState.later;
+  const request = { ledger: emptyLedger, backups: [], words: noWords, thresholds: defaultThresholds, now };
+  const view = viewOf({ ...request, clusterState: { ...clusterState, earlier } });
+  if (serversOfKind(view, "silent", "gone", "starting", "disabled", "contradicted").length > 0) return [];
+  const evidence = serversOfKind(view, "alive").flatMap(({ name }) => {
+    const left = without(view, name);
+    const stuck = view.streams.filter(({ group }) => {
+      return group !== null && group.length > 1 && group.includes(name);
+    });
+    const needs = stuck.flatMap((stream) => {
+      const retained = (stream.group ?? []).filter((one) => one !== name);
+      const { names, need } = candidates(left, stream, retained);
+      return names.length > 0 ? [] : [{ key: stream.key.replace("/", " > "), need }];
+    });
+    if (needs.length === 0) return [];
+    const keys = needs.map(({ key }) => key);
+    return [`${name}: ${shortCommaList(keys, 3)}; needed then: ${wanted(needs[0]?.need)}`];
+  });
+  return finding("D5", "info", {
+    title: "If one of these servers is lost, no other server can take its replicas of these streams.",
+    evidence,
+    cure: "Keep a spare server, or make sure that you can add one quickly.",
+  });
+}
+
+const wanted = (need: string | undefined): string =>
+  need === undefined || need === "any server of the cluster" ? "one more server" : `one more server ${need}`;
+
+function without(view: View, server: string): View {
+  return { ...view, servers: new Map([...view.servers].filter(([, { name }]) => name !== server)) };
+}

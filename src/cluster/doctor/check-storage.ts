@@ -59,20 +59,15 @@ export const checkDurability: Check = {
       const seconds = jetstream.syncIntervalMs / 1000;
       return seconds > 0 ? [`${name}: synced every ${seconds} s`] : [];
     });
-    if (lazy.length === 0) return [];
-    return [
-      {
-        id: "D3",
-        severity: "info",
-        title: later.sight.standalone
-          ? "A power cut loses messages that were acknowledged since the last sync."
-          : "A power cut that takes all replicas of a stream at once loses messages that were acknowledged.",
-        evidence: lazy,
-        cure: later.sight.standalone
-          ? "If you cannot accept that, set sync_interval: always."
-          : "Spread the replicas over places that do not fail together. If that is not enough, set sync_interval: always.",
-      },
-    ];
+    return finding("D3", "info", {
+      title: later.sight.standalone
+        ? "A power cut loses messages that were acknowledged since the last sync."
+        : "A power cut that takes all replicas of a stream at once loses messages that were acknowledged.",
+      evidence: lazy,
+      cure: later.sight.standalone
+        ? "If you cannot accept that, set sync_interval: always."
+        : "Spread the replicas over places that do not fail together. If that is not enough, set sync_interval: always.",
+    });
   },
 };
 
@@ -85,16 +80,11 @@ export const checkLeftovers: Check = {
     const left = allStreams(later).filter(
       ({ name, answer }) => answer.kind !== "not-found" && originOf(name) !== undefined,
     );
-    if (left.length === 0) return [];
-    return [
-      {
-        id: "D19",
-        severity: "warning",
-        title:
-          "Restores leave these streams behind when they are killed. Unless a restore runs now, its stream is incomplete.",
-        evidence: left.map((stream) => `${streamLabel(stream)}, for ${originOf(stream.name)?.stream}`),
-        cure: "When no restore runs, delete each of them (nats stream rm NAME --force), and restore its stream again.",
-      },
-    ];
+    return finding("D19", "warning", {
+      title:
+        "Restores leave these streams behind when they are killed. Unless a restore runs now, its stream is incomplete.",
+      evidence: left.map((stream) => `${streamLabel(stream)}, for ${originOf(stream.name)?.stream}`),
+      cure: "When no restore runs, delete each of them (nats stream rm NAME --force), and restore its stream again.",
+    });
   },
 };

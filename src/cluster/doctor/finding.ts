@@ -1,4 +1,4 @@
-import type { MonitoringPort } from "../observe/monitoring-ports.ts";
+import type { MonitoringPort } from "../observe/describe-servers.ts";
 import type { UsableBackup } from "../plan/plan-request.ts";
 import { type ClusterState, type ObservedStream, streamIn } from "../state/cluster-state.ts";
 import type { Ledger } from "../state/ledger.ts";

@@ -2,7 +2,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import type { ClusterState, ObservedAccount, Probe, Sight } from "../state/cluster-state.ts";
+import {
+  type ClusterState,
+  clusterStateOf,
+  type ObservedAccount,
+  type Probe,
+  type Sight,
+} from "../state/cluster-state.ts";
 import { isKnown, isUnknown, type Known, knownOr, type Unknown } from "../state/known.ts";
 import type { ObservedMeta, ObservedPeer, ObservedServer } from "../state/observed-server.ts";
 import { type AccountView, askStreams, listAccount } from "./account-view.ts";
@@ -192,8 +198,7 @@ export async function readClusterState({
 }: ReadClusterStateOptions): Promise<ClusterState> {
   const start = Date.now();
   const first = await observeCluster(options);
-  const format = { format: "relight-cluster-picture", formatVersion: 1 } as const;
-  if (gapMs === 0 || enough?.(first)) return { ...format, earlier: null, later: first };
+  if (gapMs === 0 || enough?.(first)) return clusterStateOf(first);
   const wait = Math.max(0, gapMs - (Date.now() - start));
   onWait?.(wait);
   try {
@@ -201,5 +206,5 @@ export async function readClusterState({
   } catch (error) {
     throw new RelightError("CANCELLED", "looking at the cluster was cancelled", { cause: error });
   }
-  return { ...format, earlier: first, later: await observeCluster({ ...options, earlier: first }) };
+  return clusterStateOf(await observeCluster({ ...options, earlier: first }), first);
 }

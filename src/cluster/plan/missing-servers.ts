@@ -1,5 +1,5 @@
 import { spanText } from "../../duration.ts";
-import { groupDigits } from "../../text.ts";
+import { groupDigits, shortCommaList } from "../../text.ts";
 import type { ServerHealth } from "../diagnose/server-health.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown } from "../state/known.ts";
@@ -101,7 +101,7 @@ export class MissingServers {
         bytes > 0
           ? `, with room for the ${groupDigits(bytes)} bytes that ${streams.size === 1 ? "it holds" : "they hold"}`
           : "";
-      const named = listOf(streams.keys());
+      const named = shortCommaList([...streams.keys()]);
       const goOn = cramped.size > 0 ? [] : [...streams.keys()].filter((key) => !waiting.has(key));
       const [more, add] = servers > 1 ? [`${servers} more servers`, "Add them"] : ["one more server", "Add one"];
       const accept =
@@ -109,7 +109,7 @@ export class MissingServers {
           ? lost.size === streams.size
             ? `${add}. Or delete by hand what is left of the stream, and restore it elsewhere: relight stream restore <backup> --tag or --cluster.`
             : `${add}, or change the placement.`
-          : `${add}, or change the placement, or accept fewer replicas${waiting.size > 0 ? ` of ${listOf(goOn)}` : ""}.`;
+          : `${add}, or change the placement, or accept fewer replicas${waiting.size > 0 ? ` of ${shortCommaList(goOn)}` : ""}.`;
       return makeStep({
         kind: "add-node",
         id: need,
@@ -124,11 +124,6 @@ export class MissingServers {
       });
     });
   }
-}
-
-function listOf(keys: Iterable<string>): string {
-  const all = [...keys];
-  return all.slice(0, 5).join(", ") + (all.length > 5 ? ` and ${all.length - 5} more` : "");
 }
 
 /** How well Relight knows what was on a server that does not answer any more. */

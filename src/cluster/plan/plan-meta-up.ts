@@ -49,24 +49,13 @@ export function planWithMetaLeader(view: View): readonly PlanStep[] {
   const losses = planLosses(view, missingServers, healed);
   const short = planMissingReplicas(view, missingServers);
   const silent = planSilent(view);
-  const steps = [...troubles, ...silent, ...preparation.steps, ...removals, ...stale, ...ups, ...losses, ...short];
-  const drains = steps.length === 0 && missingServers.steps().length === 0 ? planDrains(view, missingServers) : [];
+  const before = [...troubles, ...silent, ...preparation.steps];
+  const rest = [...removals, ...stale, ...ups, ...losses, ...short];
+  const drains =
+    before.length + rest.length === 0 && missingServers.steps().length === 0 ? planDrains(view, missingServers) : [];
   // New servers come before the removals that need them. Other steps do not wait for them.
   const added = missingServers.steps();
-  const all = [
-    ...troubles,
-    ...silent,
-    ...preparation.steps,
-    ...added,
-    ...removals,
-    ...stale,
-    ...ups,
-    ...losses,
-    ...short,
-    ...planConsumers(view),
-    ...planPendingConsumers(view),
-    ...drains,
-  ];
+  const all = [...before, ...added, ...rest, ...planConsumers(view), ...planPendingConsumers(view), ...drains];
   return distinct([...all, ...planUncertainLosses(view, all)]);
 }
 
@@ -152,23 +141,14 @@ function planMissingReplicas(view: View, missingServers: MissingServers): readon
   for (const stream of view.streams) {
     const { key, group, wanted } = stream;
     if (stream.kind !== "short" || stream.moving || group === null || wanted === null) continue;
-    if (stream.divergence.length > 0 || !missingServers.lacks(stream, group, wanted - group.length)) {
-      if (stream.divergence.length > 0) continue;
-      const hint = `Scale it down to ${group.length}, the number of replicas that it has now, and up to ${wanted} again.`;
-      steps.push(
-        ask(
-          `short:${key}`,
-          `${key} has ${group.length} of ${wanted} replicas, although a server could take another one`,
-          hint,
-          {
-            target: {
-              account: stream.account,
-              stream: stream.name,
-            },
-          },
-        ),
-      );
-    } else missingServers.before(stream, group, wanted - group.length, true);
+    if (stream.divergence.length > 0) continue;
+    if (missingServers.lacks(stream, group, wanted - group.length)) {
+      missingServers.before(stream, group, wanted - group.length, true);
+      continue;
+    }
+    const why = `${key} has ${group.length} of ${wanted} replicas, although a server could take another one`;
+    const hint = `Scale it down to ${group.length}, the number of replicas that it has now, and up to ${wanted} again.`;
+    steps.push(ask(`short:${key}`, why, hint, { target: { account: stream.account, stream: stream.name } }));
   }
   return steps;
 }

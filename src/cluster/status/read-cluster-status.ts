@@ -1,9 +1,21 @@
+import type { Repository } from "../../repository/repository.ts";
 import { observersOf } from "../apply/cluster-session.ts";
+import { findBackups } from "../apply/find-backups.ts";
+import { usableBackups } from "../apply/usable-backups.ts";
 import { type ClusterStatus, clusterStatus, isPlainlyHealthy, vanishedStreams } from "../diagnose/cluster-status.ts";
+import { type Examination, examine } from "../doctor/examine.ts";
 import { checkLedger } from "../ledger/open-ledger.ts";
+import { monitoringPorts } from "../observe/describe-servers.ts";
 import { readClusterState } from "../observe/observe-cluster.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
-import { openClusterMemory, type RememberedProbeRequest, tellNoStreams } from "./probe-request.ts";
+import { isKnown } from "../state/known.ts";
+import {
+  chosenStreams,
+  type VerifiedCluster,
+  type VerifyClusterOptions,
+  verifyCluster,
+} from "../verify/verify-cluster.ts";
+import { openClusterMemory, type ProbeRequest, type RememberedProbeRequest, tellNoStreams } from "./probe-request.ts";
 
 /** Probes again only when something is wrong. Throws what connecting and reading the ledger throw. */
 export async function readClusterStatus({
@@ -24,4 +36,74 @@ export async function readClusterStatus({
   await tellNoStreams(session, clusterState, onNotice);
   const vanished = known === undefined ? [] : vanishedStreams(known, clusterState);
   return { status: clusterStatus(clusterState, known, vanished), clusterState };
+}
+
+interface ExamineRequest extends RememberedProbeRequest {
+  /** Backups to examine, too. */
+  readonly backups: readonly string[] | undefined;
+  /** A repository whose last backups count too. */
+  readonly repository?: Repository | undefined;
+  /** Read so many messages of each stream on every replica. */
+  readonly sample: number | undefined;
+  /** Called before unproven archives are read, which can take long. */
+  readonly onReading: (backups: number, bytes: number) => void;
+  /** Called before the replicas are read. */
+  readonly onSample: (messages: number) => void;
+}
+
+/** Finds what is wrong with a cluster. Throws what connecting and reading the ledger and the backups throw. */
+export async function examineCluster(
+  request: ExamineRequest,
+): Promise<{ readonly examination: Examination; readonly clusterState: ClusterState }> {
+  const { ledger, once, backups, sample, signal, onWait, onNotice, onReading } = request;
+  await checkLedger(ledger);
+  const found = (backups || request.repository) && (await findBackups(backups ?? [], request.repository));
+  await using session = await request.connect();
+  const observers = observersOf(session);
+  const memory = await openClusterMemory(ledger, session, onNotice);
+  const clusterState = await readClusterState({ ...observers, enough: () => once, onWait, signal });
+  await tellNoStreams(session, clusterState, onNotice);
+  await memory.remember(clusterState);
+  const usable = found && (await usableBackups(found, clusterState.later, { all: true, signal, onReading }));
+  for (const text of usable?.refused ?? []) onNotice({ text: `not counted as a backup: ${text}` });
+  if (sample !== undefined) request.onSample(sample);
+  const reading = { ...observers, clusterState, streams: [], deep: true, sample, signal };
+  const verified = sample === undefined ? undefined : await verifyCluster(reading);
+  const examination = examine(clusterState, {
+    now: new Date().toISOString(),
+    ledger: memory.before,
+    backups: usable?.backups,
+    verified: verified?.streams,
+    monitoring: session.system && (await monitoringPorts(session.system, clusterState.later)),
+  });
+  return { examination, clusterState };
+}
+
+type CompareRequest = ProbeRequest & Omit<VerifyClusterOptions, "clusterState" | "account" | "others">;
+
+interface ComparedReplicas {
+  readonly result: VerifiedCluster;
+  readonly clusterState: ClusterState;
+  /** No stream was seen, and perhaps only because the credentials are wrong. */
+  readonly isEmpty: boolean;
+}
+
+/** Probes a cluster and verifies its streams. Throws what connecting and {@link verifyCluster} throw. */
+export async function compareReplicas(request: CompareRequest): Promise<ComparedReplicas> {
+  const { connect, onWait, onNotice, ...options } = request;
+  await using session = await connect();
+  const observers = observersOf(session);
+  const clusterState = await readClusterState({
+    ...observers,
+    enough: (first) => {
+      // Throws for an unknown name, before the wait.
+      const chosen = chosenStreams(first, options.streams);
+      // Only counters that are compared have to settle.
+      return options.deep || chosen.every(({ peers }) => isKnown(peers) && peers.length === 1);
+    },
+    onWait,
+    signal: options.signal,
+  });
+  const result = await verifyCluster({ ...options, ...observers, clusterState });
+  return { result, clusterState, isEmpty: await tellNoStreams(session, clusterState, onNotice) };
 }

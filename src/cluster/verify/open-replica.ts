@@ -1,13 +1,15 @@
-import { isRelightError } from "../../errors.ts";
+import { setTimeout as sleep } from "node:timers/promises";
+import { isRelightError, RelightError } from "../../errors.ts";
 import type { AccountInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { limitOf } from "../../jetstream/limit-of.ts";
 import { answerOverhead, largestPossible, linkLimit } from "../../jetstream/link-limit.ts";
 import { isAtLeast } from "../../jetstream/server-version.ts";
 import { clusterRules } from "../state/version-hazards.ts";
-import { ConsumerAccess } from "./consumer-access.ts";
-import { DirectReads } from "./direct-reads.ts";
-import type { OpenReplica } from "./replica-access.ts";
+import { AimedConsumer, type AimOptions, aimConsumer } from "./aim-consumer.ts";
+import { directGet } from "./direct-get.ts";
+import { fetchBatch } from "./fetch-batch.ts";
+import { batchBytes, type Fetched, type OpenReplica, type ReplicaAccess, UnreadableReplica } from "./replica-access.ts";
 
 export interface OpenReplicaOptions {
   readonly api: JetStreamApi;
@@ -83,5 +85,129 @@ async function accountOf(api: JetStreamApi): Promise<AccountInfo | undefined> {
     if (isRelightError(error, "PERMISSION_DENIED")) return undefined;
     accounts.delete(api);
     throw error;
+  }
+}
+
+interface ConsumerAccessOptions extends Omit<AimOptions, "from"> {
+  /** The size of the largest message that the link to the server carries. */
+  readonly maxPayload: number;
+  /** A request ends after this much silence, in ms. Default: 5000. */
+  readonly silenceMs?: number | undefined;
+}
+
+/** The most requests to a consumer that does not answer yet. */
+const asks = 20;
+
+/** Reads a replica through short-lived consumers on its server; see {@link aimConsumer}. */
+class ConsumerAccess implements ReplicaAccess {
+  readonly #options: ConsumerAccessOptions;
+  #consumer: AimedConsumer | undefined;
+  /** The next sequence that the consumer delivers. */
+  #at = 0;
+
+  constructor(options: ConsumerAccessOptions) {
+    this.#options = options;
+  }
+
+  async fetch(from: number, batch: number): Promise<Fetched> {
+    if (from !== this.#at) await this.renew();
+    this.#consumer ??= await this.#aim(from);
+    this.#at = from;
+    const fetched = await this.#ask(this.#consumer, batch);
+    this.#at = (fetched.sequences.at(-1) ?? from - 1) + 1;
+    return fetched;
+  }
+
+  async renew(): Promise<void> {
+    await this.#consumer?.remove();
+    this.#consumer = undefined;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.renew();
+  }
+
+  /** Requests messages. Retries, because a new consumer may not be known to all servers yet. */
+  async #ask(consumer: AimedConsumer, batch: number): Promise<Fetched> {
+    const { silenceMs = 5_000, signal, stream, maxPayload } = this.#options;
+    // Without a limit, a single message may be larger than a batch.
+    const maxBytes = Math.min(batch > 1 ? batchBytes : Number.POSITIVE_INFINITY, maxPayload);
+    for (let attempt = 1; ; attempt++) {
+      const fetched = await fetchBatch(consumer, { batch, maxBytes, silenceMs, signal });
+      if (signal?.aborted) throw new RelightError("CANCELLED", `reading "${stream}" was cancelled`);
+      if (fetched.end === "large" && batch === 1) {
+        throw new UnreadableReplica("refused", "it has a message that is too large for a leaf connection");
+      }
+      if (fetched.end !== "gone" || fetched.sequences.length > 0 || attempt === asks) return fetched;
+      await sleep(50);
+    }
+  }
+
+  async #aim(from: number): Promise<AimedConsumer> {
+    const aimed = await aimConsumer({ ...this.#options, from });
+    if (aimed instanceof AimedConsumer) return aimed;
+    throw new UnreadableReplica(aimed.kind, aimed.reason);
+  }
+}
+
+interface DirectReadsOptions {
+  readonly api: JetStreamApi;
+  readonly stream: string;
+  /** The number of the stream's replicas. */
+  readonly replicas: number;
+  /** A request ends after this much silence, in ms. Default: 5000. */
+  readonly silenceMs?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The most requests until the wanted server answers, for each replica. The chance of a failure is 1 in 100,000. */
+const triesPerReplica = 12;
+const silencesBorne = 2;
+
+/**
+ * Reads a stream's replicas by direct gets. Any replica may answer, so requests are repeated until the wanted one does.
+ * Answers of the others are kept for their own readers. Sends one request at a time.
+ */
+class DirectReads {
+  readonly #options: DirectReadsOptions;
+  /** The last answer of each server, with its request. */
+  readonly #kept = new Map<string, { readonly question: string; readonly fetched: Fetched }>();
+  #turn: Promise<unknown> = Promise.resolve();
+
+  constructor(options: DirectReadsOptions) {
+    this.#options = options;
+  }
+
+  /** Opens the replica on a server. */
+  open(server: string): ReplicaAccess {
+    const renew = async (): Promise<void> => {
+      this.#kept.delete(server);
+    };
+    const fetch = (from: number, batch: number): Promise<Fetched> => {
+      const answer = this.#turn.then(() => this.#draw(server, from, batch));
+      this.#turn = answer.catch(() => {});
+      return answer;
+    };
+    return { fetch, renew, [Symbol.asyncDispose]: renew };
+  }
+
+  async #draw(wanted: string, from: number, batch: number): Promise<Fetched> {
+    const { api, stream, replicas, signal, silenceMs = 5_000 } = this.#options;
+    const question = `${from} ${batch}`;
+    const others = new Set<string>();
+    let silences = 0;
+    for (let attempt = 0; attempt < triesPerReplica * replicas; attempt++) {
+      const kept = this.#kept.get(wanted);
+      this.#kept.delete(wanted);
+      if (kept?.question === question) return kept.fetched;
+      const { server, fetched } = await directGet({ api, stream, from, batch, silenceMs, signal });
+      if (signal?.aborted) throw new RelightError("CANCELLED", `reading "${stream}" was cancelled`);
+      if (server === wanted) return fetched;
+      // It is not known which server was silent.
+      if (fetched.end === "silent" && ++silences > silencesBorne) return fetched;
+      if (server !== null) this.#kept.set(server, { question, fetched });
+      others.add(server ?? "an unknown server");
+    }
+    throw new UnreadableReplica("missed", `it answered no direct get; these did: ${[...others].sort().join(", ")}`);
   }
 }

@@ -104,7 +104,8 @@ async function runDrill(options: DrillOptions): Promise<DrillReport> {
   const earlier = await probeUntilMissed({ account: api, system: sessions.system }, victim, signal);
   const missed = secondsSince(killed);
   onEvent({ kind: "missed", server: victim, seconds: missed, waitMs: defaultGapMs });
-  await pause(defaultGapMs - (Date.now() - Date.parse(earlier.takenAt)), signal);
+  await systemClock.sleep(Math.max(0, defaultGapMs - (Date.now() - Date.parse(earlier.takenAt))), signal);
+  throwIfCancelled(signal);
 
   onEvent({ kind: "declared-gone", server: victim });
   const declared = performance.now();
@@ -174,11 +175,6 @@ async function keepLogs(cluster: LocalCluster, directory: string): Promise<void>
   }
 }
 
-async function pause(ms: number, signal: AbortSignal): Promise<void> {
-  await systemClock.sleep(Math.max(0, ms), signal);
-  throwIfCancelled(signal);
-}
-
 function throwIfCancelled(signal: AbortSignal): void {
   if (signal.aborted) throw new RelightError("CANCELLED", "the drill was cancelled");
 }
@@ -209,6 +205,5 @@ function misses({ servers, meta }: Probe, server: string): boolean {
   const silent = servers.some(({ name, answers }) => name === server && knownOr(answers, true) === false);
   if (!silent || !isKnown(meta) || meta.leader === null || meta.leader === server) return false;
   const member = knownOr(meta.peers, []).find(({ name }) => name === server);
-  const standing = member === undefined ? undefined : knownOr(member.standing, undefined);
-  return standing !== undefined && !standing.current;
+  return member !== undefined && isKnown(member.standing) && !member.standing.current;
 }

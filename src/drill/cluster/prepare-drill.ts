@@ -69,7 +69,7 @@ export async function prepareDrill(
 }
 
 async function backUp(
-  session: DrillSessions["session"],
+  session: Session,
   options: { readonly directory: string; readonly tool: string; readonly signal: AbortSignal },
 ): Promise<number> {
   const { results } = await backupAccount(session, options);
@@ -82,12 +82,7 @@ async function backUp(
 }
 
 /** Fills the ledger as `relight cluster status` does. Nobody can say where an R1 stream was once its server is dead. */
-async function remember(
-  path: string,
-  api: JetStreamApi,
-  system: DrillSessions["system"],
-  signal: AbortSignal,
-): Promise<void> {
+async function remember(path: string, api: JetStreamApi, system: NatsConnection, signal: AbortSignal): Promise<void> {
   const clusterState = await readClusterState({ account: api, system, gapMs: 0, signal });
   const { streams } = await mergeLedgerFile(path, clusterState);
   if (streams.every(({ counters }) => counters !== null)) return;

@@ -1,7 +1,6 @@
-import { type BucketObject, bucketKind } from "../../archive/read/bucket-content.ts";
+import { type BucketObject, bucketKind, readKeys, readObjects } from "../../archive/read/bucket-content.ts";
 import type { BucketKey } from "../../archive/read/key-list.ts";
 import type { MessageSource } from "../../archive/read/message-source.ts";
-import { readKeys, readObjects } from "../../archive/read/read-bucket.ts";
 
 type Entry = BucketKey | BucketObject;
 /** Each call reads the entries again, because there may be millions. */

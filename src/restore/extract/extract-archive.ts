@@ -1,7 +1,6 @@
 import { openArchive } from "../../archive/open-archive.ts";
-import { noConfiguration, proveArchive } from "../../archive/prove-archive.ts";
+import { noConfiguration, proveArchive, withUnarchived } from "../../archive/prove-archive.ts";
 import type { StoredStream } from "../../archive/read-backup.ts";
-import { withUnarchived } from "../../archive/unarchived-consumers.ts";
 import { DirectorySource } from "../../source/directory-source.ts";
 import { executeExtract } from "./execute-extract.ts";
 import { globalAccount } from "./extract-checks.ts";

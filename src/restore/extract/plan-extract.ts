@@ -5,8 +5,7 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import { runChecks } from "../plan/plan-checks.ts";
 import { extractChecks, globalAccount, remembersOrigins } from "./extract-checks.ts";
 import type { ExtractPlan, ExtractPlanOptions, ExtractSource, Self, StoreState } from "./extract-plan.ts";
-import { extractedConfig } from "./extracted-config.ts";
-import { settleConsumer } from "./settle-consumer.ts";
+import { extractedConfig, settleConsumer } from "./extracted-config.ts";
 import { jetStreamDirectory, streamsDirectory } from "./store-layout.ts";
 
 /** Plans an extraction, and finds every reason why it would fail or lose something. Pure. */

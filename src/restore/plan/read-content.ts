@@ -1,5 +1,5 @@
 import { isUtf8 } from "node:buffer";
-import { editNotes } from "../../archive/edit/edit-notes.ts";
+import { editNotes } from "../../archive/edit/edit-plan.ts";
 import type { ProveOptions } from "../../archive/prove-archive.ts";
 import { brokenObjectWarnings, objectListFor } from "../../archive/read/bucket-content.ts";
 import { archivedMessages } from "../../archive/read/message-source.ts";

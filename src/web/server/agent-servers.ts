@@ -1,6 +1,5 @@
-import { openAccount } from "../../agent/agent-host.ts";
+import { openAccount, openCluster } from "../../agent/agent-host.ts";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
-import { openCluster } from "../../agent/open-cluster.ts";
 import type { RepositoryView } from "../../agent/repository-view.ts";
 import { RelightError } from "../../errors.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";

@@ -1,4 +1,4 @@
-import { withUnarchived } from "../../../archive/unarchived-consumers.ts";
+import { withUnarchived } from "../../../archive/prove-archive.ts";
 import { backupStream } from "../../../backup/stream/backup-stream.ts";
 import type { Manifest } from "../../../formats/directory/manifest.ts";
 import { consumersOf } from "../find-backups.ts";

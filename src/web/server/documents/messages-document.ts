@@ -3,9 +3,10 @@ import {
   brokenObjectWarnings,
   bucketKind,
   objectDescription,
+  readKeys,
+  readObjects,
 } from "../../../archive/read/bucket-content.ts";
 import { type ArchivedMessage, copiedMessages } from "../../../archive/read/message-source.ts";
-import { readKeys, readObjects } from "../../../archive/read/read-bucket.ts";
 import { isoTime } from "../../../formats/directory/archive-facts.ts";
 import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
 import type { Repository } from "../../../repository/repository.ts";
