@@ -2,15 +2,17 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
 import { RelightError } from "../errors.ts";
-import { type ArchivedConsumer, refuseIncomplete } from "../formats/archive/archive-report.ts";
+import { type ArchivedConsumer, type ArchiveReport, refuseIncomplete } from "../formats/archive/archive-report.ts";
 import { problemsSinceStart, stateAtStart } from "../formats/archive/losses-at-start.ts";
 import { type ArchiveFacts, archiveFacts, consumerFacts } from "../formats/directory/archive-facts.ts";
 import type { Manifest } from "../formats/directory/manifest.ts";
+import { type KnownMessages, withLimits } from "../formats/edit/with-limits.ts";
 import { releaseRows } from "../formats/filestore/pending-columns.ts";
+import { Kernels } from "../formats/kernels/kernels.ts";
 import { fileSystemError } from "../system/files/file-system-error.ts";
 import { archivedConsumers } from "./captured-state.ts";
 import { ArchiveCheck } from "./check/archive-check.ts";
-import { limitedReport } from "./limited-report.ts";
+import { readFrom } from "./format-of.ts";
 import type { StoredStream } from "./read-backup.ts";
 
 export interface ProvenArchive {
@@ -172,4 +174,23 @@ export function unarchivedConsumers(manifest: Manifest | undefined): ArchivedCon
 export function withUnarchived(facts: ArchiveFacts, manifest: Manifest | undefined): ArchiveFacts {
   const added = unarchivedConsumers(manifest).map(consumerFacts);
   return added.length === 0 ? facts : { ...facts, consumers: [...facts.consumers, ...added] };
+}
+
+/** Facts about the messages from the files next to the archive. */
+export function knownMessages({ manifest, state }: StoredStream): KnownMessages {
+  if (manifest) return { messages: manifest.content.messages, first: manifest.content.firstSequence };
+  const count = (value: unknown): number | undefined => (typeof value === "number" ? value : undefined);
+  return { messages: count(state?.messages), first: count(state?.first_seq) };
+}
+
+/**
+ * Removes messages from the report that limits had deleted, if the archive has no index that says so. Throws
+ * FILE_SYSTEM.
+ */
+export function limitedReport(stored: StoredStream, report: ArchiveReport): ArchiveReport {
+  return withLimits(report, {
+    read: (take) => readFrom(stored.archive, take),
+    kernels: () => Kernels.create(),
+    known: knownMessages(stored),
+  });
 }

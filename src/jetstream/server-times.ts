@@ -21,3 +21,7 @@ export async function serverTime(api: JetStreamApi): Promise<Date | undefined> {
     throw error;
   }
 }
+
+/** How far at least a clock is ahead that gave `time` between request and answer. A time in between is no skew. */
+export const aheadMs = (time: number, askedAt: number, answeredAt: number): number =>
+  time > answeredAt ? time - answeredAt : Math.min(0, time - askedAt);

@@ -1,7 +1,6 @@
 import fc from "fast-check";
 import type { EditSpec } from "../../src/formats/edit/run-edit.ts";
-import { pendingAcks, redelivered } from "../../src/formats/filestore/consumer-state.ts";
-import { encodeConsumerState } from "../../src/formats/filestore/encode-consumer-state.ts";
+import { encodeConsumerState, pendingAcks, redelivered } from "../../src/formats/filestore/consumer-state.ts";
 import { HighwayHash } from "../../src/formats/filestore/highway-hash.ts";
 import { checksumText, consumerKey } from "../../src/formats/filestore/highway-keys.ts";
 import type { OracleConsumer, OracleStream } from "./edit-oracle.ts";

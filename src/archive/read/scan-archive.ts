@@ -4,7 +4,7 @@ import { LiveReader } from "../../formats/archive/live-reader.ts";
 import { problemsSinceStart, stateAtStart } from "../../formats/archive/losses-at-start.ts";
 import { readAhead } from "../../system/files/read-in-turns.ts";
 import { ArchiveCheck, type CheckedArchive } from "../check/archive-check.ts";
-import { limitedReport } from "../limited-report.ts";
+import { limitedReport } from "../prove-archive.ts";
 import type { StoredStream } from "../read-backup.ts";
 
 export interface ScanOptions {

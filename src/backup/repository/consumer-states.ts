@@ -2,7 +2,7 @@ import { isRelightError } from "../../errors.ts";
 import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
 import { idleV1, idleV2 } from "../../formats/archive/archive-sink.ts";
 import { ArchiveWalk } from "../../formats/archive/archive-walk.ts";
-import { encodeConsumerState } from "../../formats/filestore/encode-consumer-state.ts";
+import { encodeConsumerState } from "../../formats/filestore/consumer-state.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { snapshotStream } from "../../jetstream/snapshot.ts";

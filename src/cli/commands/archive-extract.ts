@@ -7,7 +7,7 @@ import type { ExtractedStream } from "../../restore/extract/extract-streams.ts";
 import { salvageJson } from "../../results/salvage-json.ts";
 import { openOneBackup } from "../open-one-backup.ts";
 import { salvageHelp } from "../options/edit-options.ts";
-import { printExtracted, printExtractedSummary, renderExtracted } from "../output/extracted-streams.ts";
+import { printExtracted, printExtractedSummary, renderExtracted } from "../output/edit-report.ts";
 import { printMessage, printSummary, printText } from "../output/print-text.ts";
 import type { ProgressLine } from "../output/progress-line.ts";
 import { salvageNotes } from "../output/salvage-lines.ts";

@@ -1,5 +1,5 @@
 import type { ClusterStatus, StreamStatus } from "../../cluster/diagnose/cluster-status.ts";
-import { removedHint } from "../../cluster/diagnose/removed-and-back.ts";
+import { removedHint } from "../../cluster/diagnose/diagnose-server.ts";
 import type { ClusterState, Probe } from "../../cluster/state/cluster-state.ts";
 import { isKnown, knownOr } from "../../cluster/state/known.ts";
 import type { Light } from "../../cluster/state/light.ts";

@@ -1,5 +1,5 @@
 import { shortTextList } from "../../text.ts";
-import { removedHint } from "../diagnose/removed-and-back.ts";
+import { removedHint } from "../diagnose/diagnose-server.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import type { LeftOver } from "./recovery-request.ts";
 import { type Failure, streamOfStep } from "./tally.ts";

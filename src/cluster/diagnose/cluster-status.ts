@@ -7,9 +7,8 @@ import { emptyLedger, type Ledger, streamKey } from "../state/ledger.ts";
 import { byLight, type Light, worstLight } from "../state/light.ts";
 import { type Regression, regressions } from "../state/regressions.ts";
 import { diagnoseMeta, type MetaVerdict } from "./diagnose-meta.ts";
-import { diagnoseServer, type ServerVerdict } from "./diagnose-server.ts";
+import { diagnoseServer, removedAndBack, type ServerVerdict } from "./diagnose-server.ts";
 import { diagnoseStreams, type StreamState, type StreamVerdict, silentConsumers } from "./diagnose-stream.ts";
-import { removedAndBack } from "./removed-and-back.ts";
 import { differenceText, replicaDifferences } from "./replica-differences.ts";
 
 /** The state of a stream, with other facts for a person. */

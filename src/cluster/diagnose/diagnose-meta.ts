@@ -21,24 +21,10 @@ export interface MetaVerdict {
 export function diagnoseMeta({ meta, servers, sight }: Probe): MetaVerdict {
   if (isUnknown(meta)) {
     const [only] = servers;
-    if (sight.standalone || (only?.answers === true && servers.length === 1)) {
-      return {
-        light: "green",
-        state: "healthy",
-        reason: "none, this is a standalone server",
-        leader: null,
-        down: [],
-        slack: 0,
-      };
-    }
-    return {
-      light: "unknown",
-      state: "unknown",
-      reason: meta.detail ?? "not seen",
-      leader: null,
-      down: [],
-      slack: null,
-    };
+    const none = { leader: null, down: [] };
+    return sight.standalone || (only?.answers === true && servers.length === 1)
+      ? { light: "green", state: "healthy", reason: "none, this is a standalone server", ...none, slack: 0 }
+      : { light: "unknown", state: "unknown", reason: meta.detail ?? "not seen", ...none, slack: null };
   }
   const answering = new Set(servers.filter(({ answers }) => answers === true).map(({ name }) => name));
   const members = isKnown(meta.peers) ? meta.peers : undefined;

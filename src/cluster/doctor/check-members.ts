@@ -1,4 +1,4 @@
-import { removedAndBack, removedHint } from "../diagnose/removed-and-back.ts";
+import { removedAndBack, removedHint } from "../diagnose/diagnose-server.ts";
 import type { Probe } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
 import type { Ledger } from "../state/ledger.ts";

@@ -1,4 +1,5 @@
 import type { NatsConnection } from "@nats-io/nats-core";
+import { aheadMs } from "../../jetstream/server-times.ts";
 import type { Probe } from "../state/cluster-state.ts";
 import { isKnown, isUnknown, type Known, type Unknown } from "../state/known.ts";
 import type { ObservedHealthz, ObservedJetStream, ObservedServer } from "../state/observed-server.ts";
@@ -24,15 +25,10 @@ function describeServer({ ping, jsz, health }: ServerView, askedAt: number, answ
     cluster: cluster ?? "",
     domain: domain || null,
     tags: tags ?? [],
-    // The server wrote its time between request and answer. A time in between is no skew.
-    clockSkewMs: outside(Date.parse(time), askedAt, answeredAt),
+    clockSkewMs: aheadMs(Date.parse(time), askedAt, answeredAt),
     jetstream: describeJetStream(ping, jsz),
     health: isUnknown(health) ? health : describeHealthz(health),
   };
-}
-
-function outside(time: number, from: number, to: number): number {
-  return time < from ? time - from : time > to ? time - to : 0;
 }
 
 function describeJetStream({ server, statsz }: StatszAnswer, jsz: Known<JszAnswer>): ObservedJetStream {

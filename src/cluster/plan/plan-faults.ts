@@ -1,7 +1,7 @@
 import { keepsUp } from "../../jetstream/keeps-up.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { nameList, shortNameList } from "../../text.ts";
-import { removedHint } from "../diagnose/removed-and-back.ts";
+import { removedHint } from "../diagnose/diagnose-server.ts";
 import type { ServerHealth } from "../diagnose/server-health.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown, knownOr } from "../state/known.ts";

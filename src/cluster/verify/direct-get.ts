@@ -1,8 +1,7 @@
 import { createInbox, headers, type Msg } from "@nats-io/nats-core";
 import { rawMessage } from "../../jetstream/capture/raw-message.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { messageDigest } from "./fetch-batch.ts";
-import { Listening, type ListeningOptions } from "./listening.ts";
+import { Listening, type ListeningOptions, messageDigest } from "./fetch-batch.ts";
 import { batchBytes, type Fetched } from "./replica-access.ts";
 
 export interface DirectGetOptions extends ListeningOptions {

@@ -4,8 +4,7 @@ import { type ConsumerMeta, decodeConsumerMeta } from "../filestore/meta-inf.ts"
 import type { TarEntry } from "../tar/tar-reader.ts";
 import type { Parsing } from "../window.ts";
 import type { V1Sink } from "./archive-sink.ts";
-import { decodeChecksum } from "./small-files.ts";
-import type { WalkContext } from "./walk-context.ts";
+import { decodeChecksum, type WalkContext } from "./walk-context.ts";
 
 /** A pending message takes up to ten bytes, and servers set no limit to their number. */
 const maxStateBytes = 256 * 1024 * 1024;

@@ -1,7 +1,6 @@
 import type { SequenceRanges } from "../sequence-ranges.ts";
 import type { ArchiveReport, GoneSequences, LiveMessages } from "./archive-report.ts";
-import { findLosses, missingByIndex } from "./find-losses.ts";
-import { isConsistent, liveByIndex } from "./live-by-index.ts";
+import { findLosses, isConsistent, liveByIndex, missingByIndex } from "./find-losses.ts";
 import type { V1Evidence } from "./v1-evidence.ts";
 
 /** A report without the sizes, which the walk knows. */

@@ -1,5 +1,5 @@
-import { emptyBlockIndex } from "../filestore/empty-block-index.ts";
-import { encodeConsumerState } from "../filestore/encode-consumer-state.ts";
+import { emptyBlockIndex } from "../filestore/block-index.ts";
+import { encodeConsumerState } from "../filestore/consumer-state.ts";
 import { blockKey, checksumText, consumerKey, streamKey } from "../filestore/highway-keys.ts";
 import { serverJson } from "../json/server-json.ts";
 import type { Kernels } from "../kernels/kernels.ts";

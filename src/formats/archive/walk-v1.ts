@@ -7,8 +7,7 @@ import { endTarEntry, nextTarEntry, type TarEntry } from "../tar/tar-reader.ts";
 import { type Parsing, skip } from "../window.ts";
 import type { V1Sink } from "./archive-sink.ts";
 import { ConsumerFiles } from "./consumer-files.ts";
-import { decodeChecksum, snapshotError } from "./small-files.ts";
-import type { WalkContext } from "./walk-context.ts";
+import { decodeChecksum, snapshotError, type WalkContext } from "./walk-context.ts";
 
 /**
  * Reads a v1 archive, which is a tar of a file store, from its first header to its two final zero blocks, and verifies

@@ -14,9 +14,8 @@ import type { Kernels } from "../kernels/kernels.ts";
 import { SubjectMap, type SubjectRule } from "../subjects/subject-map.ts";
 import type { ArchiveEdit, EditSource, EditTarget } from "./archive-edit.ts";
 import { ArchiveEditor, type Edited, type EditOutput } from "./archive-editor.ts";
-import { NewestCounter } from "./newest-counter.ts";
 import type { Obfuscator } from "./obfuscator.ts";
-import { type KnownMessages, withLimits } from "./with-limits.ts";
+import { type KnownMessages, NewestCounter, withLimits } from "./with-limits.ts";
 
 /**
  * An edit as plain data, which can be sent between threads. Obfuscation uses the text of a key file or a new secret.

@@ -2,10 +2,11 @@ import type { ArchiveReport } from "../archive/archive-report.ts";
 import type { EntryBatch } from "../archive/archive-sink.ts";
 import { LiveReader } from "../archive/live-reader.ts";
 import type { ReadArchive } from "../archive/read-archive.ts";
-import type { Kernels } from "../kernels/kernels.ts";
+import { Kernels } from "../kernels/kernels.ts";
 import { SequenceRanges } from "../sequence-ranges.ts";
-import type { ContentNumbers } from "./archive-edit.ts";
-import { NewestCounter } from "./newest-counter.ts";
+import type { ContentNumbers, EditSource } from "./archive-edit.ts";
+import { MessageFilter, type MessageSelection } from "./message-filter.ts";
+import { type NewestOptions, NewestPerSubject } from "./newest-per-subject.ts";
 
 /**
  * What is known about the messages from other sources: the stream when the snapshot began, or the archive when it was
@@ -150,4 +151,37 @@ function* withinBytes(
     }
   });
   return live.above(last);
+}
+
+/** The first pass of an edit that keeps the newest messages of each subject: it counts them. */
+export class NewestCounter {
+  readonly #newest: NewestPerSubject;
+  readonly #reader: LiveReader;
+  #ended = false;
+
+  constructor(options: NewestOptions, select: MessageSelection, source: EditSource, kernels = Kernels.create()) {
+    const filter = new MessageFilter(select);
+    this.#newest = new NewestPerSubject(options);
+    this.#reader = new LiveReader(
+      source,
+      {
+        messages: (batch) => {
+          const count = filter.keep(batch);
+          if (count > 0) this.#newest.count({ ...batch, count });
+        },
+      },
+      kernels,
+    );
+  }
+
+  push(bytes: Uint8Array): void {
+    this.#reader.push(bytes);
+  }
+
+  /** Ends the input and returns the counts for the second pass. */
+  end(): NewestPerSubject {
+    if (!this.#ended) this.#reader.end();
+    this.#ended = true;
+    return this.#newest;
+  }
 }

@@ -1,5 +1,5 @@
 import { isRelightError, RelightError } from "../../errors.ts";
-import { liveByIndex } from "../archive/live-by-index.ts";
+import { liveByIndex } from "../archive/find-losses.ts";
 import { MalformedBytes } from "../byte-reader.ts";
 import { decodeBlockIndex } from "../filestore/block-index.ts";
 import { streamKey } from "../filestore/highway-keys.ts";

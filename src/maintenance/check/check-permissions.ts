@@ -1,4 +1,4 @@
-import { isRelightError, RelightError } from "../../errors.ts";
+import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import { inParallel } from "../../in-parallel.ts";
 import { requestError } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
@@ -86,11 +86,6 @@ async function acceptsConsumer(api: JetStreamApi, info: StreamInfo): Promise<boo
   const through = info.state.last_seq + 1;
   const behind = { ...info, state: { ...info.state, first_seq: through, messages: 1 } };
   const sink = { take: () => {}, room: () => Promise.resolve() };
-  try {
-    await captureHeaders(api, behind, { sink, through, inboxPrefix: api.inboxPrefix });
-    return true;
-  } catch (error) {
-    if (isRelightError(error, "SNAPSHOT_UNSUPPORTED")) return false;
-    throw error;
-  }
+  const capture = captureHeaders(api, behind, { sink, through, inboxPrefix: api.inboxPrefix });
+  return (await capture.then(() => true, ignoring("SNAPSHOT_UNSUPPORTED"))) ?? false;
 }

@@ -5,6 +5,7 @@ import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { planCapture } from "../../jetstream/capture/capture-stream.ts";
 import { connectedAs, connectedAsText } from "../../jetstream/connected-as.ts";
+import { aheadMs } from "../../jetstream/server-times.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { hasSnapshots } from "../../jetstream/version-rules.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -131,7 +132,7 @@ async function readClock(of: string, read: () => Promise<Date>): Promise<ClockRe
 /** Throws CLOCKS_DIFFER. Pure. */
 export function compareClocks(readings: readonly ClockReading[]): void {
   const wrong = readings
-    .map((one) => ({ of: one.of, ms: aheadMs(one) }))
+    .map((one) => ({ of: one.of, ms: aheadMs(one.time, one.before, one.after) }))
     .filter(({ ms }) => Math.abs(ms) > toleranceMs);
   if (wrong.length === 0) return;
   const text = wrong.map(
@@ -140,9 +141,4 @@ export function compareClocks(readings: readonly ClockReading[]): void {
   throw new RelightError("CLOCKS_DIFFER", `compared with this computer's clock, ${text.join(", and ")}`, {
     context: { ahead_ms: Object.fromEntries(wrong.map(({ of, ms }) => [of, ms])) },
   });
-}
-
-/** Returns a lower bound, because the answer may have been slow. */
-function aheadMs({ time, before, after }: ClockReading): number {
-  return time > after ? time - after : Math.min(0, time - before);
 }

@@ -58,10 +58,10 @@ export async function copySnapshots(source: Repository, target: Repository, opti
     results.push(result);
     options.onResult?.(result);
   };
+  const copied = new CopiedPieces(source, target, run?.isUsable ?? (() => true));
+  for (const name of near) await copied.compare(name);
+  await copied.continue();
   if (run === undefined) {
-    const copied = new CopiedPieces(source, target, () => true);
-    for (const name of near) await copied.compare(name);
-    await copied.continue();
     for (const name of missing)
       await eachSnapshot(source, name, settle, async () => {
         const plan = await planSnapshotCopy(source, await source.readSnapshot(name), copied);
@@ -70,9 +70,6 @@ export async function copySnapshots(source: Repository, target: Repository, opti
       });
     return { results, there: there.length };
   }
-  const copied = new CopiedPieces(source, target, run.isUsable);
-  for (const name of near) await copied.compare(name);
-  await copied.continue();
   const { signal, noteAfterBytes = defaultNoteAfterBytes } = options;
   for (const name of missing)
     await eachSnapshot(source, name, settle, async () => {

@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { isRelightError, RelightError } from "../../errors.ts";
+import { ignoring, RelightError } from "../../errors.ts";
 import type { Store } from "./store.ts";
 
 /**
@@ -15,21 +15,11 @@ export async function probeStore(store: Store): Promise<{ readonly deletes: bool
     if (!Buffer.from(await store.get(name)).equals(bytes)) {
       throw new RelightError("STORE_FAILED", `${store.address} returned different data than was written`);
     }
-    const overwritten = await store.put(name, randomBytes(64)).then(
-      () => true,
-      (error: unknown) => {
-        if (isRelightError(error, "OBJECT_EXISTS")) return false;
-        throw error;
-      },
-    );
-    if (overwritten) {
-      throw new RelightError(
-        "STORE_FAILED",
-        `${store.address} overwrites objects, so two runs could destroy a backup`,
-        {
-          hint: "Use a server that supports conditional writes (If-None-Match).",
-        },
-      );
+    if (await store.put(name, randomBytes(64)).then(() => true, ignoring("OBJECT_EXISTS"))) {
+      const message = `${store.address} overwrites objects, so two runs could destroy a backup`;
+      throw new RelightError("STORE_FAILED", message, {
+        hint: "Use a server that supports conditional writes (If-None-Match).",
+      });
     }
   } finally {
     await store.delete(name);

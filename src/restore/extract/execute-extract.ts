@@ -2,7 +2,7 @@ import { readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { RelightError } from "../../errors.ts";
 import { ArchiveInspector, type ArchiveReport } from "../../formats/archive/archive-inspector.ts";
-import { emptyBlockIndex } from "../../formats/filestore/empty-block-index.ts";
+import { emptyBlockIndex } from "../../formats/filestore/block-index.ts";
 import { HighwayHash } from "../../formats/filestore/highway-hash.ts";
 import { checksumText, consumerKey } from "../../formats/filestore/highway-keys.ts";
 import { decodeConsumerMeta } from "../../formats/filestore/meta-inf.ts";

@@ -3,11 +3,10 @@ import { noConfiguration, proveArchive, withUnarchived } from "../../archive/pro
 import type { StoredStream } from "../../archive/read-backup.ts";
 import { DirectorySource } from "../../source/directory-source.ts";
 import { executeExtract } from "./execute-extract.ts";
-import { globalAccount } from "./extract-checks.ts";
+import { accountFault, globalAccount } from "./extract-checks.ts";
 import { type ExtractPlan, type ExtractPlanOptions, type ExtractSource, extractRefusal } from "./extract-plan.ts";
 import { observeStore } from "./observe-store.ts";
 import { planExtract } from "./plan-extract.ts";
-import { accountFault } from "./safe-names.ts";
 
 /** Progress of an extraction. */
 export interface ExtractEvent {

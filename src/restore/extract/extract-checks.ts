@@ -6,7 +6,6 @@ import { shellCommand } from "../../shell-command.ts";
 import { checkAges, checkCopying, checkTtl, type PlanCheck } from "../plan/plan-checks.ts";
 import type { ExtractPlan, ExtractPlanOptions, ExtractSource, Self, StoreState } from "./extract-plan.ts";
 import { fieldsNewerThan29 } from "./extracted-config.ts";
-import { accountFault, streamNameFault } from "./safe-names.ts";
 import { storeRefusals } from "./store-refusals.ts";
 
 /** The account that a server without accounts uses. */
@@ -212,4 +211,32 @@ function storeNotes({ encrypted, accounts, users, streams }: StoreState, account
     notes.push(`${program} (process ${pid}) may use this store: it ${evidence}; if so, stop it first`);
   }
   return notes;
+}
+
+/** Longest name for nats-server and most file systems. */
+const maxBytes = 255;
+
+/**
+ * What is wrong with the name of a stream; undefined if servers and file systems accept it.
+ * Source: nats-server server/stream.go (`isValidName`, `isValidAssetName`). Pure.
+ */
+function streamNameFault(name: string): string | undefined {
+  if (/[ \t\r\n\f.*>]/.test(name)) return "it contains a space, a line break, a dot or a wildcard";
+  return segmentFault(name);
+}
+
+/** The same for the name of an account, which may contain dots. Pure. */
+export function accountFault(account: string): string | undefined {
+  if (account === "$SYS") return "streams cannot be in the system account";
+  return segmentFault(account);
+}
+
+/** What is wrong with a name as one part of a path; undefined if nothing is. Pure. */
+export function segmentFault(name: string): string | undefined {
+  if (name === "") return "it is empty";
+  if (name === "." || name === "..") return "it means a directory";
+  if (/[/\\\0]/.test(name)) return "it would lead to another directory";
+  if (/[\t\r\n\f]/.test(name)) return "it contains a tab or a line break";
+  if (Buffer.byteLength(name) > maxBytes) return `it is longer than ${maxBytes} bytes`;
+  return undefined;
 }

@@ -7,7 +7,7 @@ import { endTarEntry, nextTarEntry } from "../../formats/tar/tar-reader.ts";
 import { type Parsing, Window } from "../../formats/window.ts";
 import { makeDirectory } from "../../system/files/make-directory.ts";
 import { fileSystemError } from "../../system/files/staged-directory.ts";
-import { segmentFault } from "./safe-names.ts";
+import { segmentFault } from "./extract-checks.ts";
 
 /** Output of the parser, which is written before the parser continues. */
 type Step = { readonly begin: string } | { readonly bytes: Uint8Array } | "end";
