@@ -1,4 +1,4 @@
-import { isRelightError } from "../errors.ts";
+import { ignoring } from "../errors.ts";
 import { inParallel } from "../in-parallel.ts";
 import type { Catalogue, PackObject } from "./catalogue.ts";
 import { isNote, pendingPacks, readPruneNotes, writePruneNote } from "./prune-notes.ts";
@@ -103,12 +103,9 @@ async function neededPacks(repository: Catalogue, onProgress: PruneListener | un
   let done = 0;
   await inParallel(names, atOnce, async (name) => {
     onProgress?.("snapshots", done++, names.length);
-    try {
-      for (const pack of packsOf(await repository.readSnapshot(name))) needed.add(pack);
-    } catch (error) {
-      // It was forgotten since it was listed.
-      if (!isRelightError(error, "OBJECT_MISSING")) throw error;
-    }
+    // It may have been forgotten since it was listed.
+    const snapshot = await repository.readSnapshot(name).catch(ignoring("OBJECT_MISSING"));
+    for (const pack of snapshot ? packsOf(snapshot) : []) needed.add(pack);
   });
   return needed;
 }

@@ -12,8 +12,8 @@ import { lastDrills } from "../../maintenance/overview/last-drills.ts";
 import type { DrilledStream, RestoreDrillReport } from "../../maintenance/overview/restore-drill-report.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { drillRestore } from "./drill-restore.ts";
-import { MessageAges } from "./message-ages.ts";
 import { checkSpace } from "./plan-drill.ts";
+import { MessageAges } from "./restore-batch.ts";
 
 const { signal } = new AbortController();
 const drill = (repository: Repository, liftMaxAge = false): Promise<RestoreDrillReport> =>

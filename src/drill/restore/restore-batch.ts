@@ -1,12 +1,16 @@
 import { asRelightError, type RelightError } from "../../errors.ts";
+import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import type { Outline } from "../../formats/compare-outlines.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { checkAges } from "../../restore/plan/plan-checks.ts";
+import { expiredBefore } from "../../restore/plan/prepare-restore.ts";
 import { restoreStreams, type StreamRestoreResult } from "../../restore/restore-streams.ts";
 import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
+import { countText } from "../../text.ts";
 import { drillRoute, type MessageRoute, outlinerFor } from "./drill-route.ts";
-import { MessageAges } from "./message-ages.ts";
 import type { PlannedStream } from "./plan-drill.ts";
 
 /** What became of a stream. */
@@ -110,4 +114,46 @@ function notesOf({ plan, done }: StreamRestoreResult & { readonly status: "resto
 function forDrill(backup: BackupDescription): BackupDescription {
   const { allow_msg_ttl: _ttl, subject_delete_marker_ttl: _marker, placement: _placement, ...config } = backup.config;
   return { ...backup, config: { ...config, max_age: 0, num_replicas: 1 } };
+}
+
+/** The oldest messages of a stream in steady use expire between any backup and its drill. */
+const usualShare = 0.1;
+
+/**
+ * Finds what `max_age` would do to a restore now. The drill's own copy has no `max_age`, because it is compared only
+ * later.
+ */
+export class MessageAges {
+  readonly #config: StreamConfig;
+  /** A restore also counts messages that expire while it runs. */
+  readonly #soon: bigint;
+  readonly #now: bigint;
+  readonly #count = { all: 0, soon: 0, now: 0 };
+
+  constructor(config: StreamConfig) {
+    this.#config = config;
+    this.#soon = expiredBefore({ backup: { config }, options: { ifExists: "fail" } }) ?? 0n;
+    this.#now = BigInt(Date.now()) * 1_000_000n - BigInt(config.max_age ?? 0);
+  }
+
+  messages({ rows, count }: EntryBatch): void {
+    this.#count.all += count;
+    for (let row = 0; row < count && (rows.timestamp[row] as bigint) < this.#soon; row++) {
+      this.#count.soon++;
+      if ((rows.timestamp[row] as bigint) < this.#now) this.#count.now++;
+    }
+  }
+
+  /** What a restore would refuse or lose. Only `differences` make a drill fail. */
+  findings(): { readonly differences: readonly string[]; readonly notes: readonly string[] } {
+    const { all, soon, now } = this.#count;
+    const hint = "--lift-max-age keeps them, in a restore and in a drill";
+    const [finding] = checkAges(soon, all, this.#config, "at once");
+    if (typeof finding === "object") {
+      return { differences: [`a restore refuses it, because ${finding.text}; ${hint}`], notes: [] };
+    }
+    const text = `a restore loses ${now} of its ${countText(all, "message")}, which are older than max_age; ${hint}`;
+    const told = now === 0 ? [] : [text];
+    return now < usualShare * all ? { differences: [], notes: told } : { differences: told, notes: [] };
+  }
 }

@@ -10,7 +10,7 @@ import { isRelightError } from "../../errors.ts";
 import { ArchiveInspector, type ArchiveReport } from "./archive-inspector.ts";
 import type { EntryBatch } from "./archive-sink.ts";
 import { judgeV1 } from "./judge-v1.ts";
-import { judgeV2 } from "./judge-v2.ts";
+import { judgeV2 } from "./v2-evidence.ts";
 import { WalkContext } from "./walk-context.ts";
 import { walkV1 } from "./walk-v1.ts";
 import { walkV2 } from "./walk-v2.ts";

@@ -6,10 +6,9 @@ import { ArchiveWalk } from "./archive-walk.ts";
 import { checkConsumers } from "./check-consumers.ts";
 import { fewOfEach } from "./few-of-each.ts";
 import { judgeV1, type Verdict } from "./judge-v1.ts";
-import { judgeV2 } from "./judge-v2.ts";
 import { LiveRecords } from "./live-records.ts";
 import { V1Evidence } from "./v1-evidence.ts";
-import { V2Evidence } from "./v2-evidence.ts";
+import { judgeV2, V2Evidence } from "./v2-evidence.ts";
 
 export type {
   ArchivedConsumer,

@@ -6,9 +6,8 @@ import type { CaptureEnd, CaptureRange, CaptureReader, CaptureSink } from "./cap
 import { type CaptureMethod, chooseMethods, isImported } from "./choose-method.ts";
 import { type Fitting, fittingMethods } from "./fitting-methods.ts";
 import { readByConsumer } from "./read-by-consumer.ts";
-import { readByDirectGet } from "./read-by-direct-get.ts";
+import { readByDirectGet, readBySingleDirectGet } from "./read-by-direct-get.ts";
 import { readByMessageGet } from "./read-by-message-get.ts";
-import { readBySingleDirectGet } from "./read-by-single-direct-get.ts";
 
 export interface CaptureOptions extends Pick<CaptureRange, "sink" | "inboxPrefix" | "dedicate" | "signal"> {
   /** Methods to try, instead of those that suit a stream with a leader. Any replica or mirror may then answer. */
