@@ -1,7 +1,7 @@
-import { createDecipheriv, scrypt } from "node:crypto";
+import { createCipheriv, createDecipheriv, randomBytes, scrypt } from "node:crypto";
 import { buffer } from "node:stream/consumers";
 import { promisify } from "node:util";
-import type { Encrypter, Identity } from "age-encryption";
+import type { Decrypter, Encrypter, Identity, Recipient } from "age-encryption";
 import { RelightError } from "../errors.ts";
 
 /** One age key. The public half encrypts; the secret half, `identity`, also decrypts. */
@@ -50,8 +50,7 @@ export async function newKeyPair(): Promise<KeyPair> {
 export async function encrypterFor(holder: KeyHolder): Promise<Encrypter> {
   const encrypter = new (await age()).Encrypter();
   if ("password" in holder) {
-    encrypter.setPassphrase(holder.password);
-    encrypter.setScryptWorkFactor(workFactor);
+    encrypter.addRecipient(passwordRecipient(holder.password));
     return encrypter;
   }
   for (const recipient of holder.recipients) {
@@ -108,10 +107,21 @@ export async function wrapDataKey(key: Uint8Array, { recipient }: KeyPair): Prom
   return await gathered(encrypter.encrypt(streamed(key)));
 }
 
-/** Throws WRONG_KEY if none of the keys can decrypt the data key. */
-export async function unwrapDataKey(wrapped: Uint8Array, keys: readonly KeyPair[]): Promise<Uint8Array> {
+/** To take in a secret key costs as much as to use it, so each list of keys is taken in once. */
+const decrypters = new WeakMap<readonly KeyPair[], Decrypter>();
+
+async function decrypterFor(keys: readonly KeyPair[]): Promise<Decrypter> {
+  const known = decrypters.get(keys);
+  if (known) return known;
   const decrypter = new (await age()).Decrypter();
   for (const { identity } of keys) if (identity !== undefined) decrypter.addIdentity(identity);
+  decrypters.set(keys, decrypter);
+  return decrypter;
+}
+
+/** Throws WRONG_KEY if none of the keys can decrypt the data key. */
+export async function unwrapDataKey(wrapped: Uint8Array, keys: readonly KeyPair[]): Promise<Uint8Array> {
+  const decrypter = await decrypterFor(keys);
   try {
     return await gathered(decrypter.decrypt(streamed(wrapped)));
   } catch (error) {
@@ -139,21 +149,38 @@ export function keyKind(file: Uint8Array): "password" | "age key" | "nothing: no
   return begin.includes("\n-> scrypt ") ? "password" : "age key";
 }
 
-const derive = promisify<string, Buffer, number, object, Buffer>(scrypt);
 /** A higher scrypt cost would take unreasonably long. */
 const mostRounds = 22;
 
 /**
- * Opens an age file with a password. It uses Node's scrypt, which is several times faster than the age library's, and
- * starts at once in another thread. `header` is the beginning of the file.
+ * The key that wraps the file key of an age file with a password. Node's scrypt is several times faster than the age
+ * library's, and runs in another thread.
  * Source: the age format, "The scrypt recipient type" (c2sp.org/age).
  */
+function wrappingKey(password: string, salt: Buffer, factor: number): Promise<Buffer> {
+  const salted = Buffer.concat([Buffer.from("age-encryption.org/v1/scrypt"), salt]);
+  const cost = { N: 2 ** factor, r: 8, p: 1, maxmem: 256 * 8 * 2 ** factor };
+  return promisify<string, Buffer, number, object, Buffer>(scrypt)(password, salted, 32, cost);
+}
+
+function passwordRecipient(password: string): Recipient {
+  return {
+    async wrapFileKey(fileKey) {
+      const salt = randomBytes(16);
+      const key = await wrappingKey(password, salt, workFactor);
+      const closing = createCipheriv("chacha20-poly1305", key, Buffer.alloc(12), { authTagLength: 16 });
+      const body = Buffer.concat([closing.update(fileKey), closing.final(), closing.getAuthTag()]);
+      const { Stanza } = await age();
+      return [new Stanza(["scrypt", salt.toString("base64").replaceAll("=", ""), `${workFactor}`], body)];
+    },
+  };
+}
+
+/** Opens an age file with a password, and starts to derive its key at once. `header` is the beginning of the file. */
 function passwordIdentity(password: string, header: string): Identity {
   const [line, salt = "", factor = ""] = /(?<=\n-> )scrypt (\S+) ([1-9]\d?)(?=\n)/.exec(header) ?? [];
-  const salted = Buffer.concat([Buffer.from("age-encryption.org/v1/scrypt"), Buffer.from(salt, "base64")]);
-  const rounds = 2 ** Number(factor);
   const isUsable = line !== undefined && Number(factor) <= mostRounds;
-  const deriving = isUsable && derive(password, salted, 32, { N: rounds, r: 8, p: 1, maxmem: 256 * 8 * rounds });
+  const deriving = isUsable && wrappingKey(password, Buffer.from(salt, "base64"), Number(factor));
   // The error is thrown later, when the key is awaited.
   if (deriving) deriving.catch(() => {});
   return {
