@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -29,8 +29,27 @@ export function runProgram(program: string, args: readonly string[], options: Ru
   });
 }
 
-/** Asks a nats-server binary for its version: "2.15.1". Rejects when it does not run or prints none. */
+/** What each binary has answered, and which file it was then. */
+const answers = new Map<string, { readonly file: string; readonly until: number; readonly version: string }>();
+/** A binary may be a script that starts another one, so an answer is not kept for long. */
+const answerHoldsMs = 60_000;
+
+/**
+ * The version of a nats-server binary: "2.15.1". Rejects when it does not run or prints none. A binary that has just
+ * answered is asked again only if its file has changed.
+ */
 export async function serverVersionOf(path: string): Promise<string> {
+  const facts = await stat(path, { bigint: true }).catch(() => undefined);
+  if (facts === undefined) return await askVersion(path);
+  const file = [facts.ino, facts.size, facts.ctimeNs].join(" ");
+  const known = answers.get(path);
+  if (known?.file === file && performance.now() < known.until) return known.version;
+  const version = await askVersion(path);
+  answers.set(path, { file, until: performance.now() + answerHoldsMs, version });
+  return version;
+}
+
+async function askVersion(path: string): Promise<string> {
   for (let attempt = 1; ; attempt++) {
     try {
       const output = await runProgram(path, ["--version"], { timeoutMs: 60_000 });
