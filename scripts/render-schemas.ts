@@ -42,6 +42,9 @@ export function renderSchemas(): ReadonlyMap<string, string> {
   const parts = Object.entries(partsByFile).flatMap(([file, { properties = {} }]) =>
     Object.entries(properties).map(([name, schema]) => ({ file, name, shape: shapeOf(schema) })),
   );
+  const wholes = new Map(
+    Object.entries(documents).flatMap(([name, one]) => (embedded.has(name) ? [[shapeOf(one), name] as const] : [])),
+  );
 
   const render = (file: string, document: Schema): Schema => {
     // What a file names `result` means nothing in another one.
@@ -49,9 +52,9 @@ export function renderSchemas(): ReadonlyMap<string, string> {
     const convert = (schema: Schema, key: string, defined?: string): Schema => {
       const shape = shapeOf(schema);
       const part = known.find((one) => one.shape === shape && !(one.file === file && one.name === defined));
-      const whole = Object.entries(documents).find(([name, one]) => embedded.has(name) && shapeOf(one) === shape);
+      const whole = wholes.get(shape);
       const { title, description, required } = schema;
-      if (whole && whole[0] !== file) return { $ref: `${whole[0]}.json` };
+      if (whole && whole !== file) return { $ref: `${whole}.json` };
       if (part) {
         const $ref = `${part.file === file ? "" : `${part.file}.json`}#/$defs/${part.name}`;
         const own = description !== partsByFile[part.file]?.properties?.[part.name]?.description && description;

@@ -4,6 +4,8 @@ import asyncHooks from "node:async_hooks";
 import { flushCompileCache } from "node:module";
 import { pathToFileURL } from "node:url";
 import { inspect } from "node:util";
+import { isLong } from "../test/support/tested-versions.ts";
+import { useBuiltWorkers } from "../test/support/use-built-workers.ts";
 
 /** What the process reports about a file. `ended` comes last, when nothing of the file is left open. */
 export type TestEvent =
@@ -16,6 +18,8 @@ export type TestEvent =
 const { createHook } = asyncHooks;
 asyncHooks.createHook = (callbacks) => createHook(Object.assign({ trackPromises: false }, callbacks));
 const { mock, run } = await import("node:test");
+
+if (process.env.RELIGHT_IS_BUILT === "1" && !isLong) useBuiltWorkers();
 
 /** Test files are never unloaded, and the product's forced collections take longer in a large heap. */
 let filesLeft = 80;
@@ -62,6 +66,8 @@ async function runFile(file: string): Promise<void> {
     tell({ type: "ended", reusable: surroundings() === before && --filesLeft > 0 });
   });
   await import(pathToFileURL(file).href);
+  // The other processes need the same modules, and the file may run for minutes.
+  flushCompileCache();
 }
 
 /** An error that nobody caught ends the file, and counts against the tests that were running. */

@@ -37,6 +37,9 @@ const heapFlags =
     ? []
     : ["--external-memory-accounted-in-global-limit", "--initial-old-space-size=256", "--min-semi-space-size=16"];
 
+/** The product sets these while it runs. Each other set of flags has its own compile cache, which would start empty. */
+const collectorFlags = ["--expose-gc", "--no-concurrent-array-buffer-sweeping"];
+
 /**
  * Runs test files one after another, in one process as long as they pass and leave its environment as it was. Failures
  * outside of tests count too: in hooks and suites, a crash, something that was left open, and a file without tests.
@@ -100,7 +103,12 @@ export class TestRunner implements AsyncDisposable {
 
   #start(): ChildProcess {
     const child = fork(new URL("test-process.ts", import.meta.url), {
-      execArgv: ["--disable-warning=ExperimentalWarning", `--test-timeout=${this.#limits.testMs}`, ...heapFlags],
+      execArgv: [
+        "--disable-warning=ExperimentalWarning",
+        `--test-timeout=${this.#limits.testMs}`,
+        ...heapFlags,
+        ...collectorFlags,
+      ],
       stdio: ["ignore", "pipe", "pipe", "ipc"],
     });
     for (const stream of [child.stdout, child.stderr]) {

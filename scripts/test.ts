@@ -4,17 +4,22 @@
 // line is plain text: "N passed, N failed", and ", N skipped" if some were.
 import { spawn } from "node:child_process";
 import { once, setMaxListeners } from "node:events";
-import { globSync, readFileSync } from "node:fs";
+import { globSync } from "node:fs";
 import { availableParallelism } from "node:os";
-import { basename, dirname, join, relative } from "node:path";
+import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { prepareServers } from "./prepare-servers.ts";
 import { needsOf } from "./test-needs.ts";
+import { inStartOrder } from "./test-order.ts";
 import { longLimits, type TestFileResult, TestRunner, testLimits } from "./test-runner.ts";
+import { keepScratchInMemory } from "./test-scratch.ts";
 
 const versions = ["2.9", "2.10", "2.12", "2.14", "2.15"];
 /** Files that run at the same time. Those with servers wait for three quarters of their time, the others compute. */
-const atOnce = { servers: Math.min(12, 3 * availableParallelism() + 1), others: Math.min(4, availableParallelism()) };
+const atOnce = {
+  servers: Math.min(12, 3 * availableParallelism() + 1),
+  others: Math.min(4, availableParallelism() + 1),
+};
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 process.chdir(root);
@@ -24,6 +29,7 @@ const filters = process.argv.slice(2).filter((argument) => argument !== "--long"
 const unit = process.argv.includes("--unit");
 const long = process.argv.includes("--long");
 if (long) process.env.RELIGHT_LONG = "1";
+else keepScratchInMemory();
 const limits = long ? longLimits : testLimits;
 const count = { passed: 0, failed: 0, skipped: 0 };
 const interrupted = new AbortController();
@@ -67,24 +73,13 @@ function report({ file, seconds, passed, skipped, failed, output }: TestFileResu
 
 const indent = (text: string): string => text.replace(/^/gm, "         ");
 
-/** These take longest. They start first, so that no core is idle at the end. */
-const longFiles =
-  `install cluster-apply extracted-streams killed-recovery first-meeting verify-cluster from-2-15 from-2-10
-  crashed-repositories send-backup repository-transfer killed-replacements drill-cluster trials archive-commands histories
-  interrupted-snapshots many-small-streams moving-streams killed-restores killed-backups stream-kinds archive-damage
-  plan-property`.split(/\s+/);
-const ofClusters = (file: string): boolean => /Cluster\.start\(|RecoveryScene/.test(readFileSync(file, "utf8"));
-const rankOf = (file: string): number =>
-  longFiles.includes(basename(file, ".test.ts")) ? 0 : ofClusters(file) ? 1 : 2;
-
 // `npm run test:cluster` runs the long cluster tests.
-const files = globSync("{src,test,scripts}/**/*.test.ts")
+const chosen = globSync("{src,test,scripts}/**/*.test.ts")
   .filter((file) => !file.endsWith(".wide.test.ts"))
-  .filter((file) => filters.length === 0 || filters.some((filter) => file.includes(filter)))
-  .sort()
-  .map((file) => ({ file, rank: rankOf(file), ...needsOf(file) }))
-  .filter(({ servers }) => !unit || !servers)
-  .sort((a, b) => a.rank - b.rank);
+  .filter((file) => filters.length === 0 || filters.some((filter) => file.includes(filter)));
+const files = inStartOrder(chosen)
+  .map((file) => ({ file, ...needsOf(file) }))
+  .filter(({ servers }) => !unit || !servers);
 if (files.length === 0) {
   console.error(`no test file matches ${filters.join(" ")}`);
   process.exit(2);

@@ -6,11 +6,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
+import { relightEntry } from "../../test/support/relight-process.ts";
 import { serversIn } from "../../test/support/servers-in.ts";
 import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
-
-const entry = fileURLToPath(new URL("../../test/support/relight-from-source.ts", import.meta.url));
 
 interface Report {
   readonly ok: boolean;
@@ -40,7 +38,7 @@ describe("relight drill cluster", () => {
     const env = { ...process.env, TMPDIR: scratch };
     const child = spawn(
       process.execPath,
-      ["--disable-warning=ExperimentalWarning", entry, "drill", "cluster", ...args],
+      ["--disable-warning=ExperimentalWarning", relightEntry(), "drill", "cluster", ...args],
       { env },
     );
     running = child;

@@ -3,6 +3,7 @@ import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
+import { relightEntry } from "../../test/support/relight-process.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
 import { writeBackup } from "../../test/support/write-backup.ts";
 import { runProgram } from "../drill/servers/run-program.ts";
@@ -62,7 +63,7 @@ describe("an archive with very many keys, and a consumer that waits for all of t
   it("is listed, described and checked in little memory", () =>
     inTemporaryDirectory(async (directory) => {
       const path = await writeLargeBackup(join(directory, "large"));
-      const relight = source("../../test/support/relight-from-source.ts");
+      const relight = relightEntry();
 
       const first = await withLittleHeap(relight, "archive", "ls", path, "--limit", "2", "--json");
       const listed = first

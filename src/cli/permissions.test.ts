@@ -75,7 +75,7 @@ describe("docs/permissions.md: a user with only the permissions of a row", () =>
     const { connection } = admin.api;
     await createStream(connection, { name: "ORDERS", subjects: ["ORDERS.>"], ...more });
     await createConsumer(connection, "ORDERS", { durable_name: "billing", ...more });
-    await fillStream(connection, "ORDERS", { messages: 1_500, size: 16_384, kind: "random", subjects: ["ORDERS.a"] });
+    await fillStream(connection, "ORDERS", { messages: 750, size: 16_384, kind: "random", subjects: ["ORDERS.a"] });
   }
 
   assert.ok(rows.length > 10, `${rows.length} rows were read`);

@@ -7,15 +7,19 @@ import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { assertSameStream } from "../support/compare-streams.ts";
 import { readStream, type StreamContents } from "../support/read-stream.ts";
-import { type RelightProcess, type RelightRun, runRelight, startRelight } from "../support/relight-process.ts";
+import {
+  type RelightProcess,
+  type RelightRun,
+  relightEntry,
+  runRelight,
+  startRelight,
+} from "../support/relight-process.ts";
 import { StoryServer } from "../support/story-server.ts";
 import type { TcpProxy } from "../support/tcp-proxy.ts";
 
 const isLong = process.env.RELIGHT_LONG === "1";
-const source = fileURLToPath(new URL("../support/relight-from-source.ts", import.meta.url));
 
 describe("a restore that replaces a stream and is killed halfway", () => {
   let story: StoryServer;
@@ -70,7 +74,7 @@ describe("a restore that replaces a stream and is killed halfway", () => {
   async function typed(text: string): Promise<number | null> {
     const command = text.match(/^ {2}(relight .*)$/m)?.[1];
     assert.ok(command, text);
-    const shell = `relight() { "${process.execPath}" "${source}" "$@"; }; ${command}`;
+    const shell = `relight() { "${process.execPath}" "${relightEntry()}" "$@"; }; ${command}`;
     const kept = Object.entries(process.env).filter(([name]) => !/^(NATS_|NODE_TEST|XDG_)/.test(name));
     const env = { ...Object.fromEntries(kept), HOME: story.directory, XDG_CONFIG_HOME: story.directory };
     const child = spawn("sh", ["-c", shell], { env, cwd: "/", stdio: "ignore" });

@@ -1,12 +1,14 @@
 // Runs commands one after another, for `runRelight`. Its arguments are the module with `main`, and a mark that follows
 // each command's output. A command has ended when a process of its own would have: when the event loop is empty.
 import { once } from "node:events";
+import { rememberDerivedKeys } from "./remember-derived-keys.ts";
 
 export interface CommandOrder {
   readonly home: string;
   readonly args: readonly string[];
 }
 
+rememberDerivedKeys();
 const [module = "", mark] = process.argv.slice(2);
 const { main } = (await import(module)) as typeof import("../../src/cli/main.ts");
 

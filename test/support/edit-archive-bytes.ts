@@ -25,6 +25,14 @@ export function readAnywhere(archive: Uint8Array, onRead?: (bytes: number) => vo
   return { size: archive.length, read };
 }
 
+/** Shared, as in a worker, because WebAssembly memory is slow to create and to free. */
+const kernels = Kernels.create();
+
+function emptied(): Kernels {
+  kernels.reset();
+  return kernels;
+}
+
 /** Edits an archive in memory. */
 export function editArchiveBytes(
   archive: Uint8Array,
@@ -42,8 +50,8 @@ export function editArchiveBytes(
     atStart: { lastSequence: lastAtStart, messages: undefined },
     target,
     output: { write: (piece) => pieces.push(piece.slice()) },
-    kernels: () => Kernels.create(),
-    outline: outline ? () => outlineArchive(readAnywhere(archive), Kernels.create()) : undefined,
+    kernels: emptied,
+    outline: outline ? () => outlineArchive(readAnywhere(archive), emptied()) : undefined,
   });
   const result = Buffer.concat(pieces);
   if (ran.head) result.set(ran.head, 0);

@@ -5,8 +5,13 @@ import { type Parsing, Window } from "../../src/formats/window.ts";
  * Feeds bytes to an incremental parser in pieces of `piece` bytes. Returns its result, or throws its error. Throws a
  * plain Error if the bytes end before the parser is done.
  */
-export function feedParser<T>(bytes: Uint8Array, parse: (window: Window) => Parsing<T>, piece = bytes.length || 1): T {
-  const window = new Window(Kernels.create(), 64 * 1024);
+export function feedParser<T>(
+  bytes: Uint8Array,
+  parse: (window: Window) => Parsing<T>,
+  piece = bytes.length || 1,
+  kernels = Kernels.create(),
+): T {
+  const window = new Window(kernels, 64 * 1024);
   const parser = parse(window);
   for (let at = 0; ; at += piece) {
     const step = parser.next();

@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { flushCompileCache } from "node:module";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { recoverCluster } from "../../src/cluster/apply/recover-cluster.ts";
 import type { RecoveryEvent } from "../../src/cluster/apply/recovery-request.ts";
@@ -26,6 +27,9 @@ export type KillPoint =
   | { readonly request: string; readonly when: "before" | "after" }
   | { readonly event: RecoveryEvent["kind"]; readonly step: string; readonly text?: string }
   | null;
+
+// A process that is killed saves nothing, so the next one would strip the types of all modules again.
+flushCompileCache();
 
 const told = JSON.parse(process.argv[2] ?? "") as KilledRecovery;
 const { killAt } = told;

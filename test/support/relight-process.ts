@@ -24,7 +24,8 @@ export const builtRelight = fileURLToPath(new URL("../../bin/relight.js", import
 const fromSource = fileURLToPath(new URL("relight-from-source.ts", import.meta.url));
 /** `npm test` has just built the program. It takes a third less processor time than the sources. */
 const isBuilt = (): boolean => process.env.RELIGHT_IS_BUILT === "1";
-const usual = (): string => (isBuilt() ? builtRelight : fromSource);
+/** The script that starts `relight`, for tests that start Node themselves. */
+export const relightEntry = (): string => (isBuilt() ? builtRelight : fromSource);
 
 /** Commands that start servers find those of the tests, although they have another home directory. */
 const cache = dirname(await serverCache(process.env));
@@ -32,7 +33,7 @@ const cache = dirname(await serverCache(process.env));
 const quiet = "--disable-warning=ExperimentalWarning";
 
 /** Starts `relight` with arguments. `home` is a temporary directory, so that only contexts in there are found. */
-export function startRelight(home: string, args: readonly string[], entry = usual()): RelightProcess {
+export function startRelight(home: string, args: readonly string[], entry = relightEntry()): RelightProcess {
   return start(home, process.execPath, [quiet, entry, ...args]);
 }
 
@@ -43,7 +44,7 @@ export function pasteIntoShell(
   variables: Readonly<Record<string, string>>,
 ): Promise<RelightRun> {
   const script = `node=$0 entry=$1; relight() { "$node" ${quiet} "$entry" "$@"; }; cd "$HOME"\n${line}`;
-  return start(home, "/bin/sh", ["-c", script, process.execPath, usual()], variables).ended;
+  return start(home, "/bin/sh", ["-c", script, process.execPath, relightEntry()], variables).ended;
 }
 
 function environment(): NodeJS.ProcessEnv {

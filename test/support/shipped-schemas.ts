@@ -6,25 +6,31 @@ import { Ajv2020, type ValidateFunction } from "ajv/dist/2020.js";
 
 const directory = fileURLToPath(new URL("../../schemas/", import.meta.url));
 
+const names = globSync("*.json", { cwd: directory }).map((file) => basename(file, ".json"));
+/** Shared by the test files of a process, because to compile a schema takes longer than most tests do. */
+let compiler: Ajv2020 | undefined;
+
+function loadSchemas(): Ajv2020 {
+  const quickToCompile = { inlineRefs: false, code: { optimize: false } };
+  const ajv = new Ajv2020({ allowUnionTypes: true, strictTypes: false, allErrors: true, ...quickToCompile });
+  for (const name of names) {
+    const schema: unknown = JSON.parse(readFileSync(join(directory, `${name}.json`), "utf8"));
+    ajv.addSchema(closed(schema) as Record<string, unknown>);
+  }
+  return ajv;
+}
+
 /** The JSON Schemas that Relight ships. */
 export class ShippedSchemas {
-  readonly #ajv = new Ajv2020({ allowUnionTypes: true, strictTypes: false, allErrors: true });
-  readonly names: readonly string[];
-
-  constructor() {
-    this.names = globSync("*.json", { cwd: directory }).map((file) => basename(file, ".json"));
-    for (const name of this.names) {
-      const schema: unknown = JSON.parse(readFileSync(join(directory, `${name}.json`), "utf8"));
-      this.#ajv.addSchema(closed(schema) as Record<string, unknown>);
-    }
-  }
+  readonly names: readonly string[] = names;
 
   /** Asserts that a value matches a schema and has no fields that the schema does not list. */
   check(name: string, value: unknown): void {
     const validate = this.#validator(name);
-    const errors = validate(value) ? [] : (validate.errors ?? []);
+    if (validate(value)) return;
+    const errors = validate.errors ?? [];
     const text = errors.map((error) => `${error.instancePath} ${error.message} ${JSON.stringify(error.params)}`);
-    assert.deepEqual(text, [], `${name}.json does not describe ${JSON.stringify(value).slice(0, 2_000)}`);
+    assert.fail(`${name}.json does not describe ${JSON.stringify(value).slice(0, 2_000)}\n${text.join("\n")}`);
   }
 
   /** True if a value matches a schema. */
@@ -33,7 +39,8 @@ export class ShippedSchemas {
   }
 
   #validator(name: string): ValidateFunction {
-    const validate = this.#ajv.getSchema(`relight:/schemas/${name}.json`);
+    compiler ??= loadSchemas();
+    const validate = compiler.getSchema(`relight:/schemas/${name}.json`);
     assert.ok(validate, `there is no schema ${name}.json`);
     return validate as ValidateFunction;
   }

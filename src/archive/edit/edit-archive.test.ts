@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, it } from "node:test";
+import { after, describe, it } from "node:test";
 import { editArchiveBytes } from "../../../test/support/edit-archive-bytes.ts";
 import { sampleBytes } from "../../../test/support/kernel-samples.ts";
 import { archiveV2 } from "../../../test/support/natsarc-writer.ts";
@@ -23,7 +23,7 @@ const content = Buffer.concat([
   sampleBytes({ kind: "text", length: 60_000, seed: 1 }),
   sampleBytes({ kind: "random", length: 60_000, seed: 2 }),
 ]);
-const large = (messages: number): Uint8Array =>
+const archiveOf = (messages: number): Uint8Array =>
   packS2(
     archiveV2({
       messages: Array.from({ length: messages }, (_, index) => ({
@@ -34,6 +34,15 @@ const large = (messages: number): Uint8Array =>
       })),
     }),
   );
+
+const archives = new Map<number, Uint8Array>();
+after(() => archives.clear());
+
+function large(messages: number): Uint8Array {
+  const archive = archives.get(messages) ?? archiveOf(messages);
+  archives.set(messages, archive);
+  return archive;
+}
 
 type Format = "v1" | "v2";
 
@@ -60,7 +69,7 @@ function made(directory: string, { manifest }: EditResult, format: Format): Buff
 
 /** Checks that the content is the same and not larger. Blocks may end elsewhere. */
 function same(archive: Uint8Array, expected: Uint8Array): void {
-  assert.ok(Buffer.from(unpackS2(archive)).equals(unpackS2(expected)));
+  assert.ok(Buffer.compare(archive, expected) === 0 || Buffer.compare(unpackS2(archive), unpackS2(expected)) === 0);
   assert.ok(archive.length < expected.length * 1.1, `${archive.length} bytes instead of ${expected.length}`);
 }
 
@@ -141,10 +150,10 @@ describe("an edit in several threads", () => {
         (error) => isRelightError(error, "ARCHIVE_DAMAGED") && error.message.includes("wrong checksum"),
       );
       const source = large(400);
-      for (const after of [1, 2 * 1024 * 1024]) {
+      for (const limit of [1, 2 * 1024 * 1024]) {
         const controller = new AbortController();
         const onRead = (bytes: number): void => {
-          if (bytes >= after) controller.abort();
+          if (bytes >= limit) controller.abort();
         };
         const run = edit(directory, source, "v2", { format: "v1", signal: controller.signal, onRead });
         await assert.rejects(run);

@@ -49,11 +49,15 @@ describe("completion in a shell", () => {
     return ended.stdout;
   }
 
+  /** What `relight completion bash` prints. */
+  let forBash: string | undefined;
+
   /** The candidates that bash offers after a line. */
   function bash(line: string): string[] {
     const typed = `COMP_LINE='${line}'; COMP_POINT=\${#COMP_LINE}; COMP_WORDS=($COMP_LINE)`;
-    const script = `source <(relight completion bash); ${typed}; _relight; printf '%s\\n' "\${COMPREPLY[@]}"`;
-    return inShell("bash", "--norc", "-c", script).split("\n").filter(Boolean);
+    forBash ??= inShell("bash", "--norc", "-c", "relight completion bash");
+    const script = `source <(printf %s "$1"); ${typed}; _relight; printf '%s\\n' "\${COMPREPLY[@]}"`;
+    return inShell("bash", "--norc", "-c", script, "bash", forBash).split("\n").filter(Boolean);
   }
 
   for (const [line, offered] of [

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { describe, it } from "node:test";
+import { after, describe, it } from "node:test";
 import fc from "fast-check";
 import { randomRequest } from "../../../test/support/random-situation.ts";
 import { ShippedSchemas } from "../../../test/support/shipped-schemas.ts";
@@ -143,12 +143,27 @@ function holds(request: PlanRequest, server: string | null, { account, stream }:
 const isRemoval = ({ kind }: PlanStep): boolean => kind === "peer-remove";
 
 describe("for every cluster state, no plan", () => {
+  const seed = Date.now();
+  /** To make a plan takes longer than to check it, so the short run checks the same plans against all rules. */
+  let planned: readonly (readonly [PlanRequest, ClusterPlan])[] | undefined;
   const always = (check: (request: PlanRequest, plan: ClusterPlan) => void): void => {
-    fc.assert(
-      fc.property(randomRequest, (request) => check(request, planCluster(request))),
-      { numRuns },
-    );
+    const property = fc.property(randomRequest, (request) => check(request, planCluster(request)));
+    if (isLong) {
+      fc.assert(property, { numRuns });
+      return;
+    }
+    planned ??= fc.sample(randomRequest, { numRuns, seed }).map((request) => [request, planCluster(request)]);
+    try {
+      for (const [request, plan] of planned) check(request, plan);
+    } catch (error) {
+      // This finds the same state, and makes it smaller.
+      fc.assert(property, { numRuns, seed });
+      throw error;
+    }
   };
+  after(() => {
+    planned = undefined;
+  });
 
   it("CP-80: removes a server if that costs a quorum, or an R1 stream without a usable backup", () => {
     let removals = 0;

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { rename } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { connect } from "@nats-io/transport-node";
 import { flipByte } from "../../../test/support/cluster-harness/flip-byte.ts";
@@ -188,7 +189,7 @@ for (const version of clusterVersions("2.10", "2.15")) {
       const writing = (async () => {
         for (let index = 0; !stop; index++) {
           nc.publish(`busy.${index % 9}`, "x".repeat(200));
-          if (index % 50 === 0) await nc.flush();
+          if (index % 50 === 0) await Promise.all([nc.flush(), isLong || sleep(5)]);
         }
       })();
       try {

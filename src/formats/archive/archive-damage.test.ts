@@ -3,23 +3,20 @@ import { describe, it } from "node:test";
 import { V1Content, V2Content } from "../../../test/support/archive-content.ts";
 import { feedParser } from "../../../test/support/feed-parser.ts";
 import { archiveFixture } from "../../../test/support/fixtures.ts";
+import { inspectArchive as inspect } from "../../../test/support/read-messages.ts";
 import { recordOffsets, type TarLayout, tarLayout } from "../../../test/support/tar-layout.ts";
 import { join, packS2, unpackS2 } from "../../../test/support/test-archive.ts";
 import { isLong } from "../../../test/support/tested-versions.ts";
 import { isRelightError } from "../../errors.ts";
-import { ArchiveInspector, type ArchiveReport } from "./archive-inspector.ts";
+import { Kernels } from "../kernels/kernels.ts";
+import type { Parsing } from "../window.ts";
+import { ArchiveInspector } from "./archive-inspector.ts";
 import type { EntryBatch } from "./archive-sink.ts";
 import { judgeV1 } from "./judge-v1.ts";
 import { judgeV2 } from "./v2-evidence.ts";
 import { WalkContext } from "./walk-context.ts";
 import { walkV1 } from "./walk-v1.ts";
 import { walkV2 } from "./walk-v2.ts";
-
-function inspect(archive: Uint8Array): ArchiveReport {
-  const inspector = new ArchiveInspector();
-  inspector.push(archive);
-  return inspector.end();
-}
 
 function assertDamaged(archive: Uint8Array, what: string): void {
   assert.throws(
@@ -29,16 +26,24 @@ function assertDamaged(archive: Uint8Array, what: string): void {
   );
 }
 
+/** Shared, because WebAssembly memory is slow to create and to free. */
+const kernels = Kernels.create();
+
+function walk(decoded: Uint8Array, parse: (context: WalkContext) => Parsing<unknown>): void {
+  kernels.reset();
+  feedParser(decoded, (window) => parse(new WalkContext(window)), undefined, kernels);
+}
+
 /** Returns the content of a decoded archive, message by message. Throws like the inspector. */
 function contentV1(decoded: Uint8Array): unknown {
   const sink = new V1Content({});
-  feedParser(decoded, (window) => walkV1(new WalkContext(window), sink));
+  walk(decoded, (context) => walkV1(context, sink));
   return { ...judgeV1(sink), digest: sink.digest() };
 }
 
 function contentV2(decoded: Uint8Array): unknown {
   const sink = new V2Content({});
-  feedParser(decoded, (window) => walkV2(new WalkContext(window), sink));
+  walk(decoded, (context) => walkV2(context, sink));
   return { ...judgeV2(sink), digest: sink.digest() };
 }
 
@@ -214,7 +219,7 @@ function messageEnds(decoded: Uint8Array): number[] {
       }
     }
   }
-  feedParser(decoded, (window) => walkV2(new WalkContext(window), new Ends({})));
+  walk(decoded, (context) => walkV2(context, new Ends({})));
   return ends;
 }
 

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { it } from "node:test";
 import { fileURLToPath } from "node:url";
+import { clusterVersions } from "../../../test/support/cluster-versions.ts";
 import { fillStream } from "../../../test/support/fill.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
@@ -18,7 +19,7 @@ const pem = (name: string): string => fileURLToPath(new URL(`../../../testdata/t
 
 const options = { ifExists: "side-by-side", as: "COPY", replicas: 1 } as const;
 
-for (const version of ["2.10", "2.15"]) {
+for (const version of clusterVersions("2.10", "2.15")) {
   for (const [certificate, host] of [
     ["server", "127.0.0.1"],
     ["name-only", "localhost"],

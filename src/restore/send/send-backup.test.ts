@@ -8,6 +8,7 @@ import { eventually } from "../../../test/support/eventually.ts";
 import { StoryServer } from "../../../test/support/story-server.ts";
 import { createConsumer } from "../../../test/support/stream-setup.ts";
 import { packS2, unpackS2 } from "../../../test/support/test-archive.ts";
+import { testedVersions } from "../../../test/support/tested-versions.ts";
 import { readBackup } from "../../archive/read-backup.ts";
 import { backupStream } from "../../backup/stream/backup-stream.ts";
 import { isRelightError } from "../../errors.ts";
@@ -16,8 +17,10 @@ import { DirectorySource, directorySources } from "../../source/directory-source
 import { restoreStreams, type StreamRestoreResult } from "../restore-streams.ts";
 
 const tool = "relight test";
+/** The last 4 or 5 MiB are not on the server's disk while the end is held back. */
+const mebibytes = 14;
 
-for (const version of ["2.10", "2.14", "2.15"]) {
+for (const version of testedVersions(["2.10", "2.15"], "2.14")) {
   describe(`a restore to nats-server ${version} that starts while its archive is being verified`, () => {
     let story: StoryServer;
     let archiveName: string;
@@ -26,7 +29,7 @@ for (const version of ["2.10", "2.14", "2.15"]) {
 
     before(async () => {
       story = await StoryServer.start(version);
-      await story.fill("LARGE", 12);
+      await story.fill("LARGE", mebibytes);
       await createConsumer(story.nc, "LARGE", { durable_name: "reader" });
       const directory = story.path("good");
       const { manifest } = await backupStream(story.session, { stream: "LARGE", directory, tool });
@@ -57,7 +60,7 @@ for (const version of ["2.10", "2.14", "2.15"]) {
       it(`makes one request, and restores everything: ${made === "good" ? "with a manifest" : "without"}`, async () => {
         const result = await restore(story.path(made));
         assert.equal(result?.status, "restored", String(result?.status === "failed" && result.error));
-        assert.equal((await story.session.api.streamInfo("LARGE")).state.messages, 12 * 64);
+        assert.equal((await story.session.api.streamInfo("LARGE")).state.messages, mebibytes * 64);
         assert.equal(touched.filter((subject) => subject.includes("RESTORE")).length, 1);
         await story.session.api.deleteStream("LARGE");
       });
@@ -91,7 +94,7 @@ for (const version of ["2.10", "2.14", "2.15"]) {
       assert.equal(await story.session.api.findStream("LARGE"), undefined);
       verdict.resolve();
       assert.equal((await transfer)[0]?.status, "restored");
-      assert.equal((await story.session.api.streamInfo("LARGE")).state.messages, 12 * 64);
+      assert.equal((await story.session.api.streamInfo("LARGE")).state.messages, mebibytes * 64);
       await story.session.api.deleteStream("LARGE");
 
       const damage = Promise.withResolvers<void>();

@@ -4,6 +4,7 @@ import { RandomBytes } from "../random-bytes.ts";
 import { versionAtLeast } from "../stream-info.ts";
 import { expectedOf, type StreamKind } from "../stream-kind.ts";
 import { createStream, deleteMessage } from "../stream-setup.ts";
+import { isLong } from "../tested-versions.ts";
 
 const utf8 = new TextEncoder();
 
@@ -116,18 +117,24 @@ export const unicodeKind: StreamKind = {
   },
 };
 
+/** `npm test` copies the kinds some thirty times, so it takes fewer bytes of the large ones than the long runs do. */
+const inFull = isLong || process.env.RELIGHT_MATRIX === "all";
+const blockMebibytes = inFull ? 8 : 4;
+
 export const multiBlockKind: StreamKind = {
   name: "multi-block",
-  title: "several blocks of 8 MiB, with deletes on both sides of their borders",
+  title: `several blocks of ${blockMebibytes} MiB, with deletes on both sides of their borders`,
   minVersion: "2.9.0",
   async create(nc, _version, options) {
-    await createStream(nc, { name: "BLOCKS", subjects: ["blocks.>"] }, options);
+    // Servers take blocks of 4 MiB for a limit of up to 32 MiB.
+    const limit = inFull ? {} : { max_bytes: 24 * 2 ** 20 };
+    await createStream(nc, { name: "BLOCKS", subjects: ["blocks.>"], ...limit }, options);
     const random = new RandomBytes("blocks");
     const model = new LiveModel();
     const messages = Array.from({ length: 400 }, (_, i): Outgoing => {
       const subject = `blocks.${i % 3}`;
       model.publish(subject);
-      return { subject, payload: random.next(64 * 1024) };
+      return { subject, payload: random.next(blockMebibytes * 8 * 1024) };
     });
     await publishAll(nc, messages);
     // A block holds 127 of these. Some messages are deleted on each side of a block's border, and some in the middle.
@@ -148,7 +155,8 @@ export const bigMessagesKind: StreamKind = {
     const random = new RandomBytes("big");
     const model = new LiveModel();
     const size = 10 * 1000 * 1000;
-    const payloads = [random.next(size), "small between", new Uint8Array(size).fill(0x61), random.next(size)];
+    const payloads = [random.next(size), "small between", new Uint8Array(size).fill(0x61)];
+    if (inFull) payloads.push(random.next(size));
     for (const payload of payloads) {
       model.publish("big");
       await publishAll(nc, [{ subject: "big", payload, headers: [["X-Size", `${payload.length}`]] }]);

@@ -1,0 +1,27 @@
+import { readFileSync } from "node:fs";
+import { basename } from "node:path";
+
+/** These take longest, in this order. */
+const longFiles = `cluster-apply install killed-recovery first-meeting verify-cluster from-2-15 extracted-streams
+  send-backup crashed-repositories cut-message-restores trials drill-cluster lost-meta killed-replacements agent-takeover
+  page interrupted-snapshots moving-streams encrypted first-sentence failed-restores damaged-archives test-runner
+  edit-archive render-schemas plan-property archive-damage`.split(/\s+/);
+
+/** The part of a run in which the other files with clusters start. They take up to a minute. */
+const clustersWithin = 0.7;
+
+const startsCluster = (file: string): boolean => /Cluster\.start\(|RecoveryScene/.test(readFileSync(file, "utf8"));
+
+/**
+ * The order in which test files start, so that no core is idle. The longest come first. Files with clusters mostly
+ * wait, so they are spread among the others, which compute.
+ */
+export function inStartOrder(files: readonly string[]): readonly string[] {
+  const rankOf = (file: string): number => longFiles.indexOf(basename(file, ".test.ts"));
+  const long = files.filter((file) => rankOf(file) >= 0).sort((a, b) => rankOf(a) - rankOf(b));
+  const rest = files.filter((file) => rankOf(file) < 0).sort();
+  const spread = [...Map.groupBy(rest, startsCluster)].flatMap(([clusters, group]) =>
+    group.map((file, index) => ({ file, at: (index / group.length) * (clusters ? clustersWithin : 1) })),
+  );
+  return [...long, ...spread.sort((a, b) => a.at - b.at).map(({ file }) => file)];
+}
