@@ -91,7 +91,7 @@ export class Scheduler {
     if (late.length > 0 && !isResting) this.#begin("backup", () => this.#backups.run(late));
     // These jobs read much, so only one runs at a time. A job that rests after a failure does not block the others.
     const isFree = (): boolean => !["verification", "retention", "drill"].some((job) => this.#running.has(job));
-    const upkeep = { ...this.#context, facts: view.facts, signal: this.#signal };
+    const upkeep = { ...this.#context, signal: this.#signal };
     if (isFree() && due.retention) this.#begin("retention", () => this.#upkeep("retention", retain(upkeep)));
     if (isFree() && due.verification) this.#begin("verification", () => this.#upkeep("verification", verify(upkeep)));
     if (isFree() && due.drills.length > 0 && repository.readsMessages) {

@@ -19,7 +19,6 @@ describe("the upkeep of a repository", () => {
     const context = async (read: string): Promise<UpkeepContext> => ({
       ...{ repository, tool: "test", signal: new AbortController().signal },
       settings: readSettings(`server: nats://127.0.0.1:4999\nrepository: /b\nverify: {read: ${read}}`, "/relight.yaml"),
-      facts: await new FactReader(repository).read(),
     });
     const packs = join(story.store.address, "packs");
     const sizes = readdirSync(packs).map((name) => [join(packs, name), readFileSync(join(packs, name))] as const);

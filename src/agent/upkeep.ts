@@ -1,26 +1,20 @@
 import { dayMs } from "../duration.ts";
 import { asRelightError } from "../errors.ts";
-import { type AgentReports, type RepositoryFacts, reportOf } from "../maintenance/overview/facts.ts";
+import { type AgentReports, reportOf } from "../maintenance/overview/facts.ts";
 import { type ForgetPolicy, forgetSnapshots } from "../repository/forget.ts";
 import { defaultGraceMs, pruneRepository } from "../repository/prune.ts";
 import { listReports } from "../repository/reports.ts";
 import type { Repository } from "../repository/repository.ts";
 import { verifyAndReport } from "../repository/verify-repository.ts";
 import { countText, shortNameList } from "../text.ts";
-import type { AgentSettings } from "./configuration/settings.ts";
+import type { JobContext } from "./job-context.ts";
 
 /** Older reports are deleted, except the newest one of each kind. */
 const reportsMs = 400 * dayMs;
 /** Some kinds may be written every few minutes, and only the newest report of them is ever read. */
 const supersededMs = dayMs;
 
-export interface UpkeepContext {
-  readonly repository: Repository;
-  readonly settings: AgentSettings;
-  readonly facts: RepositoryFacts;
-  readonly tool: string;
-  readonly signal: AbortSignal;
-}
+export type UpkeepContext = Pick<JobContext, "repository" | "settings" | "tool"> & { readonly signal: AbortSignal };
 
 /** Verifies the repository and writes down the result. Returns it as a sentence. */
 export async function verify({ repository, settings, signal }: UpkeepContext): Promise<string> {

@@ -5,7 +5,7 @@ import { AuditLog } from "../apply/audit-log.ts";
 import { ClusterObserver } from "../apply/cluster-observer.ts";
 import { performStep } from "../apply/perform-step.ts";
 import type { RecoveryOptions, RecoveryRequest, StepRecord } from "../apply/recovery-request.ts";
-import { livingPeers } from "../diagnose/living-peers.ts";
+import { livingPeers } from "../diagnose/diagnose-stream.ts";
 import { recoveryPlaces } from "../ledger/find-ledger-path.ts";
 import { mergeLedgerFile, readLedgerFile } from "../ledger/ledger-file.ts";
 import { defaultGapMs } from "../observe/observe-cluster.ts";

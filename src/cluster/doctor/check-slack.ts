@@ -1,11 +1,9 @@
 import { shortCommaList } from "../../text.ts";
-import { livingPeers } from "../diagnose/living-peers.ts";
+import { livingPeers } from "../diagnose/diagnose-stream.ts";
 import { candidates } from "../plan/candidates.ts";
-import { defaultThresholds, noWords } from "../plan/plan-request.ts";
-import { serversOfKind, type View, viewOf } from "../plan/view.ts";
+import { bareView, serversOfKind, type View } from "../plan/view.ts";
 import { allStreams, type ClusterState } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
-import { emptyLedger } from "../state/ledger.ts";
 import { quorumOf } from "../state/quorum.ts";
 import { type Check, type Finding, finding, streamLabel } from "./finding.ts";
 
@@ -50,8 +48,7 @@ export const checkSlack: Check = {
  */
 function irreplaceable(clusterState: ClusterState, now: string): readonly Finding[] {
   const earlier = clusterState.earlier ?? clusterState.later;
-  const request = { ledger: emptyLedger, backups: [], words: noWords, thresholds: defaultThresholds, now };
-  const view = viewOf({ ...request, clusterState: { ...clusterState, earlier } });
+  const view = bareView({ ...clusterState, earlier }, now);
   if (serversOfKind(view, "silent", "gone", "starting", "disabled", "contradicted").length > 0) return [];
   const evidence = serversOfKind(view, "alive").flatMap(({ name }) => {
     const left = without(view, name);

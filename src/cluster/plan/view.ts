@@ -1,12 +1,13 @@
 import { holdReasons, type MetaHealth, metaHealth } from "../diagnose/meta-health.ts";
 import { healthOfServers, type ServerHealth } from "../diagnose/server-health.ts";
 import { healthOfStreams, type StreamHealth } from "../diagnose/stream-health.ts";
+import type { ClusterState } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
-import { type LedgerStream, streamKey } from "../state/ledger.ts";
+import { emptyLedger, type LedgerStream, streamKey } from "../state/ledger.ts";
 import { localOrigins } from "../state/observed-stream.ts";
 import { type Regression, regressions } from "../state/regressions.ts";
 import { type ClusterRules, clusterRules } from "../state/version-hazards.ts";
-import type { PlanRequest, UsableBackup } from "./plan-request.ts";
+import { defaultThresholds, noWords, type PlanRequest, type UsableBackup } from "./plan-request.ts";
 
 /** What all planners work from: the request, and what the diagnosis says of it. */
 export interface View {
@@ -79,3 +80,7 @@ function group<Value>(entries: readonly (readonly [string, Value])[]): ReadonlyM
 
 export const serversOfKind = (view: View, ...kinds: readonly ServerHealth["kind"][]): readonly ServerHealth[] =>
   [...view.servers.values()].filter(({ kind }) => kinds.includes(kind)).sort((a, b) => (a.name < b.name ? -1 : 1));
+
+/** The view of a cluster by itself: without a ledger, backups or any word of the operator. */
+export const bareView = (clusterState: ClusterState, now: string): View =>
+  viewOf({ clusterState, now, ledger: emptyLedger, backups: [], words: noWords, thresholds: defaultThresholds });

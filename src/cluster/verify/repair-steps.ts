@@ -1,8 +1,7 @@
 import { shellCommand } from "../../shell-command.ts";
 import { nameList } from "../../text.ts";
 import { candidates } from "../plan/candidates.ts";
-import { defaultThresholds, noWords } from "../plan/plan-request.ts";
-import { viewOf } from "../plan/view.ts";
+import { bareView } from "../plan/view.ts";
 import {
   type ClusterState,
   clusterStateOf,
@@ -11,7 +10,7 @@ import {
   streamIn,
 } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
-import { emptyLedger, streamKey } from "../state/ledger.ts";
+import { streamKey } from "../state/ledger.ts";
 import { quorumOf } from "../state/quorum.ts";
 import { clusterRules } from "../state/version-hazards.ts";
 import type { VerifiedStream } from "./verified-stream.ts";
@@ -79,9 +78,7 @@ export function repairSteps(verified: VerifiedStream, { later }: ClusterState): 
 
 /** A server that could take a replica; null: none can. */
 function takerOf({ account, stream }: VerifiedStream, later: Probe): string | null {
-  const clusterState = clusterStateOf(later, later);
-  const request = { ledger: emptyLedger, backups: [], words: noWords, thresholds: defaultThresholds };
-  const view = viewOf({ ...request, clusterState, now: later.takenAt });
+  const view = bareView(clusterStateOf(later, later), later.takenAt);
   const health = view.streamsByKey.get(streamKey(account, stream));
   if (!health || !isKnown(later.sight.system)) return null;
   return candidates(view, health, health.group ?? []).names[0] ?? null;

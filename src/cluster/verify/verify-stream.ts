@@ -45,8 +45,14 @@ export async function verifyStream(options: VerifyStreamOptions): Promise<Verifi
   const before = await api.streamInfo(counted.stream);
   const { first_seq: first, last_seq: last, messages, bytes } = before.state;
   const servers = counted.replicas.map(({ server }) => server);
-  if (messages === 0)
-    return withContent(counted, { firstSeq: first, lastSeq: last, messages: 0, sampled: false }, started);
+  if (messages === 0) {
+    return {
+      ...counted,
+      reason: counted.verdict === "proven" ? "it is empty on all replicas" : counted.reason,
+      content: { firstSeq: first, lastSeq: last, messages: 0, sampled: false, tookMs: Date.now() - started },
+      replicas: counted.replicas.map((replica) => ({ ...replica, read: 0 })),
+    };
+  }
   const size = Math.max(servers.length, before.config.num_replicas ?? 1);
   const open = await replicasOf({ api, info: before, replicas: size, signal: options.signal });
   if ("reason" in open) return withoutContent(counted, open.reason);
@@ -102,24 +108,6 @@ async function settle({ api, signal }: VerifyStreamOptions, stream: string): Pro
     });
     if (!behind || Date.now() > until) return;
   }
-}
-
-function withContent(
-  counted: VerifiedStream,
-  content: {
-    readonly firstSeq: number;
-    readonly lastSeq: number;
-    readonly messages: number;
-    readonly sampled: boolean;
-  },
-  started: number,
-): VerifiedStream {
-  return {
-    ...counted,
-    reason: counted.verdict === "proven" ? "it is empty on all replicas" : counted.reason,
-    content: { ...content, tookMs: Date.now() - started },
-    replicas: counted.replicas.map((replica) => ({ ...replica, read: 0 })),
-  };
 }
 
 /** True if nothing was published, removed or elected between two probes. Then the differences are real. */
