@@ -61,7 +61,7 @@ export async function readSuspects(repository: Reports): Promise<(entry: StreamE
 }
 
 /** A damaged report must stop neither a backup nor a restore. `verify` lists it. */
-async function readAll<Content>(repository: Reports, kind: string, most = 10_000): Promise<readonly Content[]> {
+export async function readAll<Content>(repository: Reports, kind: string, most = 10_000): Promise<readonly Content[]> {
   const contents: Content[] = [];
   for (const report of (await listReports(repository, kind)).slice(-most)) {
     try {
