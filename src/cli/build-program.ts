@@ -39,6 +39,7 @@ import { registerStreamBackup } from "./commands/stream-backup.ts";
 import { registerStreamCluster } from "./commands/stream-cluster.ts";
 import { registerStreamInfo, registerStreamList } from "./commands/stream-list.ts";
 import { registerStreamRestore } from "./commands/stream-restore.ts";
+import { registerUndo } from "./commands/undo.ts";
 import { registerWeb } from "./commands/web.ts";
 import { addConnectionOptions } from "./options/connection-options.ts";
 import { helpFormat, wrapProse } from "./output/help-format.ts";
@@ -60,6 +61,7 @@ export function buildProgram(): Command {
       "\nExamples:\n" +
         "  relight init -r /backups/nats            make a repository\n" +
         "  relight backup -r /backups/nats          back up every stream into it\n" +
+        "  relight undo ORDERS -r /backups/nats     bring back what a purge took\n" +
         "  relight stream backup ORDERS ./backup1   back up one stream, as a directory\n" +
         "  relight cluster status                   show what a cluster has lost\n" +
         "\nRelight connects as the nats CLI does: --server, --context, NATS_URL, NATS_CREDS, ~/.config/nats/context.\n",
@@ -70,7 +72,14 @@ export function buildProgram(): Command {
     for (const register of registrations) register(program);
   };
   registerAll("Incremental backups in a repository:", [
-    ...[registerInit, registerRepositoryBackup, registerSnapshots, registerShow, registerRepositoryRestore],
+    ...[
+      registerInit,
+      registerRepositoryBackup,
+      registerSnapshots,
+      registerShow,
+      registerRepositoryRestore,
+      registerUndo,
+    ],
     ...[registerRepositoryVerify, registerForget, registerPrune, registerRepositoryCheck, registerRepositoryStats],
   ]);
   registerAll("Look into a repository:", [

@@ -1,6 +1,8 @@
 import { createInterface } from "node:readline/promises";
 import type { PlanStep } from "../cluster/plan/cluster-plan.ts";
 import type { GivenUpStream } from "../cluster/state/pending-restores.ts";
+import { RelightError } from "../errors.ts";
+import type { RestorePlan } from "../restore/plan/restore-plan.ts";
 import type { UpdateStreamsOptions } from "../restore/update/update-streams.ts";
 import { countText, timeText } from "../text.ts";
 import { printMessage } from "./output/print-text.ts";
@@ -34,6 +36,15 @@ export function confirmUpdate(yes: boolean, signal: AbortSignal): NonNullable<Up
     const lines = ["", `update ${stream}`, ...changes.map((change) => `     ${change}`)];
     return confirm([...lines, ...losses.map(({ text }) => `     Lost:  ${text}`)], signal);
   };
+}
+
+/** Asks before a merge blocks the publishers of live streams. Throws USAGE without a terminal. */
+export async function confirmMerge(plans: readonly RestorePlan[], signal: AbortSignal): Promise<boolean> {
+  if (plans.every(({ merge }) => merge?.found === "missing")) return true;
+  if (process.stdin.isTTY) return await confirm([], signal);
+  throw new RelightError("USAGE", "a merge asks first, and there is no terminal; nothing was changed", {
+    hint: "Run it again with --yes.",
+  });
 }
 
 /** What happens to the streams whose last copy goes with a server. */

@@ -6,9 +6,11 @@ import { RestoreJournal } from "../restore/pending/restore-journal.ts";
 import { type RestoreStreamsOptions, restoreStreams, type StreamRestoreResult } from "../restore/restore-streams.ts";
 import { restoreResultJson } from "../results/restore-result-json.ts";
 import { countText, formatBytes } from "../text.ts";
+import { confirmMerge } from "./confirm.ts";
 import { typedOptions } from "./options/restore-command.ts";
 import { type RestoreFlags, restoreOptionsOf } from "./options/restore-options.ts";
-import { printJson, printMessage } from "./output/print-text.ts";
+import { mergePlanText } from "./output/merge-report.ts";
+import { printJson, printMessage, printText } from "./output/print-text.ts";
 import { printRestoreResult, restoreReporter } from "./output/restore-report.ts";
 import { type SessionContext, showProgress } from "./run-command.ts";
 import { tool } from "./version.ts";
@@ -57,13 +59,18 @@ export async function runRestore(
     });
   });
   using progress = showProgress(flags);
-  const isJob = options.sources.length > 1 && !dryRun;
+  const isJob = new Set(options.sources.map(({ stream }) => stream)).size > 1 && !dryRun;
   return await restoreStreams(session, {
     ...{ safetyDirectory: flags.safetyDir, ...restoreOptionsOf(flags), ...options },
     ...{ pending, tool, signal, dryRun, parallel },
     priority: (source) => {
       const place = matchers.findIndex((fits) => fits({ account, stream: source.stream }));
       return place < 0 ? priority(source) : Number.MAX_SAFE_INTEGER - place;
+    },
+    agree: async (plans) => {
+      progress.clear();
+      if (!json) for (const plan of plans) if (plan.merge) printText(mergePlanText(plan, plan.merge));
+      return flags.yes === true || (await confirmMerge(plans, signal));
     },
     onEvent: restoreReporter(progress, json, isJob),
     onProgress: ({ streams, totalStreams, bytes, totalBytes }) => {
@@ -74,7 +81,7 @@ export async function runRestore(
     onResult: (result) => {
       progress.clear();
       if (json) printJson({ type: "result", ...restoreResultJson(result) });
-      else printRestoreResult(result, { details });
+      else printRestoreResult(result, { details, isPlanShown: true });
     },
   });
 }

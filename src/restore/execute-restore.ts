@@ -42,6 +42,10 @@ export interface ExecutedRestore {
   readonly seconds: number;
   /** The safety backup of the stream that was replaced. */
   readonly safety?: string | undefined;
+  /** The held snapshot that has the stream as it was before. */
+  readonly safetySnapshot?: string | undefined;
+  /** A merge: how long publishers were blocked. */
+  readonly refusedSeconds?: number | undefined;
 }
 
 /**

@@ -16,7 +16,7 @@ export class JobMeter {
   readonly #progress;
 
   constructor(planned: readonly PreparedRestore[], onProgress: ((progress: JobProgress) => void) | undefined) {
-    const restored = planned.filter(({ plan }) => plan.action === "create" || plan.action === "replace");
+    const restored = planned.filter(({ plan }) => plan.action !== "skip" && plan.action !== "refuse");
     this.#left = new Map(restored.map(({ plan, backup }) => [plan.stream, { total: backup.storedBytes, sent: 0 }]));
     this.#onProgress = onProgress;
     const totalBytes = restored.reduce((sum, { backup }) => sum + backup.storedBytes, 0);

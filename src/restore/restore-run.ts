@@ -1,5 +1,6 @@
 import { asRelightError, isRelightError, RelightError } from "../errors.ts";
 import type { Session } from "../jetstream/session.ts";
+import type { Repository } from "../repository/repository.ts";
 import type { BackupSource } from "../source/backup-source.ts";
 import { GarbageNudge } from "../system/files/garbage-nudge.ts";
 import { type ExecutedRestore, type ExecuteOptions, executeRestore } from "./execute-restore.ts";
@@ -39,6 +40,12 @@ export interface RunOptions extends RestoreOptions, SafetyPlaceOptions, Omit<Sen
   readonly target?: RestoreTarget | undefined;
   /** Streams that restores have deleted and not restored yet. Default: only the notes next to the safety backups. */
   readonly pending?: PendingRestores | undefined;
+  /** The repository that the backups are from. A merge keeps its safety snapshots and its notes there. */
+  readonly repository?: Repository | undefined;
+  /** A merge: messages of a work queue or an interest stream come back although its consumers may have had them all. */
+  readonly evenIfConsumed?: boolean | undefined;
+  /** A merge asks this once, with the plans of all streams that it would change. Default: it goes on. */
+  readonly agree?: ((plans: readonly RestorePlan[]) => Promise<boolean>) | undefined;
   readonly tool: string;
   readonly onEvent?: ((event: StreamRestoreEvent) => void) | undefined;
   readonly onProgress?: ((progress: JobProgress) => void) | undefined;
@@ -55,7 +62,7 @@ export type StreamRestoreResult =
   | {
       readonly stream: string;
       readonly status: "failed" | "refused";
-      readonly plan?: RestorePlan;
+      readonly plan?: RestorePlan | undefined;
       readonly error: RelightError;
     };
 

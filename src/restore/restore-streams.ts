@@ -1,5 +1,6 @@
 import type { Session } from "../jetstream/session.ts";
 import type { BackupSource } from "../source/backup-source.ts";
+import { mergeStreams } from "./merge/merge-streams.ts";
 import { PendingRestores } from "./pending/pending-restores.ts";
 import { observeTarget } from "./plan/observe-target.ts";
 import type { PreparedRestore } from "./plan/prepare-restore.ts";
@@ -11,7 +12,7 @@ import { Connections } from "./send/connections.ts";
 export type { StreamRestoreResult };
 
 export interface RestoreStreamsOptions extends RunOptions {
-  /** They are closed when their streams are done. */
+  /** They are closed when their streams are done. A merge takes several of one stream, oldest first. */
   readonly sources: readonly BackupSource[];
 }
 
@@ -30,6 +31,7 @@ export async function restoreStreams(session: Session, options: RestoreStreamsOp
   const pending = options.pending ?? (await PendingRestores.open(session.api));
   if (!dryRun) await journal?.cleanUp(session, pending);
   const target = options.target ?? (await observeTarget(session));
+  if (options.ifExists === "merge") return await mergeStreams(session, { ...options, pending, target });
   const unplanned: StreamRestoreResult[] = [];
   const onFailure = (stream: string, thrown: unknown): void => {
     const error = known(thrown, signal);

@@ -80,6 +80,8 @@ export interface Documents {
   "stream-list": StreamList | FailureJson;
   /** Events, a result for each stream, and a summary last. @title relight [stream] restore --json */
   "stream-restore": EventJson<StreamRestoreEvent> | RestoreResultJson | Ended<"stream restore" | "restore">;
+  /** Events, the result of the stream, and a summary last. @title relight undo --json */
+  undo: EventJson<StreamRestoreEvent> | RestoreResultJson | Ended<"undo">;
   /** @title relight web --json, relight web user --json */
   web: { readonly type: "page"; readonly address: string } | Ended<"web" | "web user">;
   /** What people began on the page, and how it ended, oldest first. @title relight web changes --json */

@@ -24,15 +24,37 @@ interface RestoredJson {
   readonly consumers: readonly ConsumerOutcome[];
   /** The directory of the safety backup of the stream that was replaced. */
   readonly safety?: string | undefined;
+  /** The held snapshot that has the stream as it was before. */
+  readonly safety_snapshot?: string | undefined;
+  /** A merge: how long publishers were blocked. */
+  readonly refused_seconds?: number | undefined;
 }
 
 /** A stream that was restored, or why it was not. */
 export function restoreResultJson(result: StreamRestoreResult): RestoreResultJson {
   const { stream } = result;
   if (result.status === "restored") {
-    const { info, outcome, seconds, safety } = result.done;
+    const {
+      info,
+      outcome,
+      seconds,
+      safety,
+      safetySnapshot: safety_snapshot,
+      refusedSeconds: refused_seconds,
+    } = result.done;
     const { notes, consumers } = outcome;
-    return { stream, status: "restored", plan: result.plan, seconds, info, notes, consumers, safety };
+    return {
+      stream,
+      status: "restored",
+      plan: result.plan,
+      seconds,
+      info,
+      notes,
+      consumers,
+      safety,
+      safety_snapshot,
+      refused_seconds,
+    };
   }
   if ("error" in result) return { stream, status: result.status, plan: result.plan, error: errorJson(result.error) };
   return { stream, status: result.status, plan: result.plan };

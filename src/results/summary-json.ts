@@ -9,6 +9,7 @@ import type { PruneResult } from "../repository/prune.ts";
 import type { Snapshot, Unexpected } from "../repository/snapshot.ts";
 import type { VerifiedRepository } from "../repository/verify-repository.ts";
 import type { ExtractReport } from "../restore/extract/extract-archive.ts";
+import type { Accident } from "../restore/undo/find-accidents.ts";
 import type { LostMessages } from "../source/stream-reader.ts";
 import type { Change } from "../web/server/changes/change-log.ts";
 import type { BackupResultJson } from "./backup-result-json.ts";
@@ -37,6 +38,11 @@ interface Summaries {
   };
   "stream restore": { readonly streams: readonly RestoreResultJson[] };
   restore: { readonly streams: readonly RestoreResultJson[]; readonly lost?: LostJson };
+  undo: {
+    /** Of all streams, or of the named one. Each stream's last one is first, and that is the one that is undone. */
+    readonly accidents: readonly Accident[];
+    readonly streams: readonly RestoreResultJson[];
+  };
   "account backup": {
     readonly directory: string;
     readonly streams: readonly BackupResultJson[];

@@ -25,7 +25,7 @@ export async function applyLimits(stream: BetweenBackups): Promise<SequenceRange
 }
 
 /** Finds the messages that `max_msgs_per_subject` and rollups removed. */
-async function overwritten({ config, live, added, gone, read }: BetweenBackups): Promise<SequenceRanges> {
+export async function overwritten({ config, live, added, gone, read }: BetweenBackups): Promise<SequenceRanges> {
   const most = limitOf(config.max_msgs_per_subject);
   if (!Number.isFinite(most) && !config.allow_rollup_hdrs) return new SequenceRanges();
   const subjects = new Map<string, { room: number; readonly older: number[]; readonly newer: number[] }>();
@@ -73,7 +73,8 @@ async function overBytes({ config, live, gone, read }: BetweenBackups): Promise<
   return removed;
 }
 
-function oldest(sequences: SequenceRanges, count: number): SequenceRanges {
+/** The lowest `count` sequences. Pure. */
+export function oldest(sequences: SequenceRanges, count: number): SequenceRanges {
   const found = new SequenceRanges();
   for (const [first, last] of sequences) {
     if (found.count >= count) break;

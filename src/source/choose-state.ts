@@ -91,7 +91,7 @@ async function existedAt(repository: Repository, entry: StreamEntry, at: Date): 
 }
 
 /** The streams that had this name before, oldest first. The snapshots that had them may be forgotten. */
-async function earlierStreams(repository: Repository, entry: StreamEntry): Promise<readonly StreamEntry[]> {
+export async function earlierStreams(repository: Repository, entry: StreamEntry): Promise<readonly StreamEntry[]> {
   const { before } = await repository.readRecord(entry.record);
   const entries = before.map(async ({ record, packs }) => {
     const { takenAt, live, through } = await repository.readRecord(record);

@@ -34,7 +34,7 @@ export class RepositorySource implements BackupSource {
   readonly stream: string;
   readonly location: string;
   readonly #repository: Repository;
-  readonly #state: StreamState;
+  readonly state: StreamState;
   readonly #onLost: OnLost;
   /** The first sequence of each loss that was reported. */
   readonly #lost: number[] = [];
@@ -45,7 +45,7 @@ export class RepositorySource implements BackupSource {
     this.stream = entry.stream;
     this.location = `${repository.store.address} (${keyOf(entry)} of ${until?.toISOString() ?? entry.takenAt})`;
     this.#repository = repository;
-    this.#state = state;
+    this.state = state;
     this.#onLost = onLost;
   }
 
@@ -62,11 +62,11 @@ export class RepositorySource implements BackupSource {
       last_seq: Math.max(live.last, this.#end(reader).lastSequence),
       bytes: Math.round(state.bytes * (state.messages > 0 ? live.count / state.messages : 1)),
       first_ts: live.count > 0 ? state.first_ts : null,
-      last_ts: live.count > 0 ? (this.#state.until?.toISOString() ?? state.last_ts) : null,
+      last_ts: live.count > 0 ? (this.state.until?.toISOString() ?? state.last_ts) : null,
     };
     const consumers = (await this.consumers()).map(consumerFacts);
     // A run may describe thousands of streams before it reads one. A small record is quickly read again.
-    if (!this.#state.until && record.segments.length <= 1) await this.close();
+    if (!this.state.until && record.segments.length <= 1) await this.close();
     return {
       config: record.config,
       created: record.created || undefined,
@@ -74,8 +74,8 @@ export class RepositorySource implements BackupSource {
       live,
       storedBytes: reader.storedBytes,
       lastBefore: lastBeforeIn(reader, live),
-      warnings: restoreWarnings(this.#state, reader),
-      inexact: [...consumersOfMoment(this.#state, reader), ...rolledBack(reader)],
+      warnings: restoreWarnings(this.state, reader),
+      inexact: [...consumersOfMoment(this.state, reader), ...rolledBack(reader)],
     };
   }
 
@@ -98,13 +98,13 @@ export class RepositorySource implements BackupSource {
   }
 
   async #open(): Promise<StreamReader> {
-    this.#opened ??= await StreamReader.open(this.#repository, this.#state);
+    this.#opened ??= await StreamReader.open(this.#repository, this.state);
     return this.#opened;
   }
 
   /** Messages of a later backup may follow it. */
   #end({ record: { through, state } }: StreamReader): StreamEnd {
-    const lastSequence = this.#state.until ? Math.min(through, state.last_seq) : through;
+    const lastSequence = this.state.until ? Math.min(through, state.last_seq) : through;
     return { lastSequence, lastTime: parseRfc3339(state.last_ts) ?? 0n };
   }
 

@@ -11,6 +11,8 @@ export interface StreamSelection extends Moment {
   readonly streams: readonly string[];
   /** Gets the streams that "all streams" leaves out, because they were gone by then. */
   readonly onGone?: ((entries: readonly StreamEntry[]) => void) | undefined;
+  /** "All streams" and patterns include those that are gone, until somebody releases them. */
+  readonly withGone?: boolean | undefined;
 }
 
 /**
@@ -20,7 +22,7 @@ export interface StreamSelection extends Moment {
  */
 export async function findStreams(
   repository: Repository,
-  { streams, onGone, ...moment }: StreamSelection,
+  { streams, onGone, withGone, ...moment }: StreamSelection,
 ): Promise<readonly StreamState[]> {
   const states = [...(await statesOf(repository, moment)).values()];
   for (const name of streams) {
@@ -30,7 +32,8 @@ export async function findStreams(
     });
   }
   const isMeant = (entry: StreamEntry, name: string): boolean =>
-    isNamed(entry, name) && (entry.vanishedAt === null || !name.includes("*"));
+    isNamed(entry, name) && (withGone || entry.vanishedAt === null || !name.includes("*"));
+  if (withGone && streams.length === 0) return states;
   const gone = states.map(({ entry }) => entry).filter(({ vanishedAt }) => vanishedAt !== null);
   if (streams.length === 0 && gone.length > 0) onGone?.(gone);
   if (streams.length === 0) return states.filter(({ entry }) => entry.vanishedAt === null);

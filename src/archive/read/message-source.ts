@@ -3,6 +3,7 @@ import type { MessageSelection } from "../../formats/edit/message-filter.ts";
 import { type HeaderField, headerFields } from "../../formats/header-block.ts";
 import type { Kernels } from "../../formats/kernels/kernels.ts";
 import { type Message, messagesOf } from "../../formats/message-batches.ts";
+import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 
 /** One message, copied from a batch, with parsed headers. */
@@ -17,6 +18,8 @@ export function* archivedMessages(batch: EntryBatch): Generator<ArchivedMessage>
 
 export interface ReadOptions {
   readonly select?: MessageSelection | undefined;
+  /** No other sequences are needed. A source may pass them all the same. */
+  readonly only?: SequenceRanges | undefined;
   readonly signal?: AbortSignal | undefined;
   /** The kernels whose memory is to hold the batches. Default: new ones. */
   readonly kernels?: Kernels | undefined;

@@ -13,6 +13,8 @@ export interface BackupSelection {
   /** Streams whose messages are deleted on purpose: that is not reported as a loss. */
   readonly expectPurges?: readonly string[] | undefined;
   readonly allowEmpty?: boolean | undefined;
+  /** Only these streams, as they were a moment ago. The account is not listed, so no other stream counts as gone. */
+  readonly listed?: readonly StreamInfo[] | undefined;
 }
 
 export interface FailedStream {
@@ -37,6 +39,8 @@ export interface AccountStreams {
 const isSelected = (one: Pick<StreamEntry, "account" | "stream">, { streams, exclude }: BackupSelection): boolean =>
   (streams?.some((name) => isNamed(one, name)) ?? true) && !exclude?.some((name) => isNamed(one, name));
 
+const largestFirst = (a: StreamInfo, b: StreamInfo): number => b.state.bytes - a.state.bytes;
+
 /** The losses of the selected streams that nobody has released, whichever run found them. Pure. */
 export function selectedLosses(
   entries: readonly StreamEntry[],
@@ -51,8 +55,9 @@ export function selectedLosses(
 export async function accountStreams(
   { session, account }: { readonly session: Session; readonly account: string },
   known: ReadonlyMap<string, StreamEntry>,
-  { streams: wanted, exclude = [], allowEmpty = false }: BackupSelection,
+  { streams: wanted, exclude = [], allowEmpty = false, listed }: BackupSelection,
 ): Promise<AccountStreams> {
+  if (listed) return { streams: listed.toSorted(largestFirst), silent: [], found: new Set(), vanished: [] };
   const { streams, missing, offline } = await session.api.streams();
   const before = [...known.values()].filter((entry) => entry.account === account);
   // If the last backup had streams, the run reports them as lost.
@@ -63,7 +68,7 @@ export async function accountStreams(
   const isMeant = (stream: string): boolean => isSelected({ account, stream }, { streams: wanted, exclude });
   const present = new Set([...streams.map(({ config }) => config.name), ...missing]);
   return {
-    streams: streams.filter(({ config }) => isMeant(config.name)).sort((a, b) => b.state.bytes - a.state.bytes),
+    streams: streams.filter(({ config }) => isMeant(config.name)).sort(largestFirst),
     silent: missing.filter(isMeant).map((stream) => {
       return { account, stream, status: "failed", error: silentStream(stream, offline[stream]) };
     }),

@@ -23,7 +23,11 @@ export const newBranch = (known: StreamRecord, { created }: StreamInfo, text: st
 export function findLoss(
   known: StreamRecord,
   current: CurrentStream,
-  { expectPurges, ...clock }: RunClock & { readonly expectPurges: readonly string[] },
+  {
+    expectPurges,
+    evenSmall,
+    ...clock
+  }: RunClock & { readonly expectPurges: readonly string[]; readonly evenSmall?: boolean },
 ): Loss | undefined {
   const { config } = current.info;
   if (streamMatcher(expectPurges)(known) || [config, known.config].some(leavesNoTrace)) return undefined;
@@ -35,7 +39,7 @@ export function findLoss(
   // Only certain losses are counted, which may be a small part of a purge.
   const isHalved = live.count < known.live.count / 2 && live.countUpTo(known.through) === 0;
   const isLoss = ({ lost, of }: Shortfall): boolean =>
-    lost > 0 && (!mayDelete || isHalved || lost >= Math.min(lossMessages, lossShare * of));
+    lost > 0 && (evenSmall || !mayDelete || isHalved || lost >= Math.min(lossMessages, lossShare * of));
   if (!notReplaced(change, oldest).some(isLoss)) return undefined;
   const count = `${groupDigits(gone.count)} of the ${groupDigits(known.live.count)}`;
   return {

@@ -1,5 +1,6 @@
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
+import { withoutAside } from "../../jetstream/aside.ts";
 import { unlessTooLarge } from "../../jetstream/link-limit.ts";
 import { markDifference } from "../../repository/differences.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshot.ts";
@@ -87,7 +88,7 @@ export async function storeStream(
   }
   const record: StreamRecord = {
     ...{ account, stream: name, created: info.created, serverVersion: session.api.serverVersion.text },
-    ...{ config: info.config, state: withoutDeleted(info.state), consumers: exactConsumers ?? consumers },
+    ...{ config: withoutAside(info.config), state: withoutDeleted(info.state), consumers: exactConsumers ?? consumers },
     ...{ takenAt, live, through, exactThrough, marks },
     segments: await compactSegments(context, stored),
     before: earlier,

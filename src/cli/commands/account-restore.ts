@@ -18,7 +18,6 @@ import { tool } from "../version.ts";
 
 interface Flags extends RestoreFlags {
   readonly updateStreams?: boolean;
-  readonly yes?: boolean;
 }
 
 export function registerAccountRestore(parent: Command): void {
@@ -33,9 +32,12 @@ export function registerAccountRestore(parent: Command): void {
       .option(
         "--update-streams",
         "edit existing streams and consumers in place to match the backup; asks before that deletes anything",
-      )
-      .option("--yes", "with --update-streams: delete what the plan names without asking (see --dry-run)"),
-    { one: "a stream", all: "the streams" },
+      ),
+    {
+      one: "a stream",
+      all: "the streams",
+      yes: "with --update-streams or --if-exists merge: do what the plan says without asking (see --dry-run)",
+    },
   )
     .option("--dry-run", "verify everything and say what would happen; change nothing")
     .addHelpText(

@@ -51,6 +51,7 @@ export function registerRepositoryRestore(parent: Command): void {
       "after",
       "\nExamples:\n" +
         "  relight restore latest -r /backups/nats\n" +
+        "  relight restore latest --if-exists merge --yes\n" +
         "  relight restore latest ORDERS --at 2026-12-18T03:10:00Z --as ORDERS_CHECK\n" +
         "  relight restore latest ORDERS --until-seq 4711 --subject 'eu.>' --as EU\n" +
         "\nExit codes: as relight stream restore, and 10 no repository, 12 wrong password.\n",
@@ -66,6 +67,7 @@ export function registerRepositoryRestore(parent: Command): void {
       const { selectStreams } = await import("../../source/select-streams.ts");
       const { repositorySources } = await import("../../source/repository-source.ts");
       const { accountName } = await import("../../backup/repository/account-name.ts");
+      const { withLosses } = await import("../../restore/undo/find-accidents.ts");
       const { readPriorities } = await import("../../repository/targets.ts");
       const { openJournal, runRestore } = await import("../run-restore.ts");
       const { json = false } = flags;
@@ -79,14 +81,24 @@ export function registerRepositoryRestore(parent: Command): void {
       times.at ??= (flags.at ?? timeIn(snapshot))?.toISOString();
       times.latestAt ??= (await repository.snapshots()).at(-1)?.time.toISOString();
       const [at, latestAt] = [times.at, times.latestAt].map((time) => (time ? new Date(time) : undefined));
-      const states = await selectStreams(repository, { snapshot, at, latestAt, streams, onGone: printGone, account });
+      const selection = { snapshot, at, latestAt, streams, account };
+      const isLatestMerge = flags.ifExists === "merge" && snapshot === "latest" && !at;
+      const states = await selectStreams(repository, { ...selection, onGone: printGone, withGone: isLatestMerge });
+      const merged = isLatestMerge ? await withLosses(repository, context.session, states) : states;
       const lost: LostMessages[] = [];
-      const sources = repositorySources(repository, states, flags.salvage ? (one) => lost.push(one) : undefined);
+      const sources = repositorySources(repository, merged, flags.salvage ? (one) => lost.push(one) : undefined);
       const priorityOf = states.length > 1 ? await readPriorities(repository) : () => 0;
       const entries = new Map(states.map(({ entry }) => [entry.stream, entry]));
       const results = await runRestore(context, flags, {
         ...(await oneStreamOptions(flags, states.length)),
-        ...{ sources, journal, safetyDirectory, details: streams.length > 0, account: states[0]?.entry.account },
+        ...{
+          sources,
+          repository,
+          journal,
+          safetyDirectory,
+          details: streams.length > 0,
+          account: states[0]?.entry.account,
+        },
         priority: ({ stream }) => priorityOf(entries.get(stream) ?? { account, stream }),
       });
       const errors = results.flatMap((result) => ("error" in result && result.error ? [result.error] : []));

@@ -13,6 +13,7 @@ export interface RestoreFlags extends CutFlags {
   readonly safetyDir?: string;
   readonly liftMaxAge?: boolean;
   readonly liftInactiveThreshold?: boolean;
+  readonly yes?: boolean;
   readonly parallel?: number;
   readonly first?: readonly string[];
   readonly progress: boolean;
@@ -26,6 +27,8 @@ interface RestoredNames {
   readonly all: string;
   /** Where safety backups go by default. */
   readonly safety?: string;
+  /** The help of `--yes`. */
+  readonly yes?: string;
 }
 
 /** Adds them. */
@@ -38,15 +41,16 @@ export function addRestoreOptions(command: Command, names: RestoredNames): Comma
     .addOption(
       new Option(
         "--if-exists <mode>",
-        `when ${names.one} exists: fail, skip it, replace it after a safety backup, or restore under another name`,
+        `when ${names.one} exists: fail, skip it, merge what it has lost into it, replace it after a safety backup, or restore under another name`,
       )
-        .choices(["fail", "skip", "replace", "side-by-side"] satisfies readonly IfExists[])
+        .choices(["fail", "skip", "merge", "replace", "side-by-side"] satisfies readonly IfExists[])
         .default("fail"),
     )
     .option(
       "--safety-dir <dir>",
       `directory for safety backups of replaced streams (default: ${names.safety ?? "beside the backup"})`,
     )
+    .option("--yes", names.yes ?? "with --if-exists merge: do not ask")
     .option("--lift-max-age", "restore without max_age, so that the server does not remove old messages")
     .option(
       "--lift-inactive-threshold",

@@ -6,6 +6,7 @@ import type { UpdateResult } from "../../restore/update/update-streams.ts";
 import { configurationResultJson } from "../../results/restore-result-json.ts";
 import { countText, groupDigits } from "../../text.ts";
 import { jsonEvents } from "./json-events.ts";
+import { mergePlanText, mergeResultText } from "./merge-report.ts";
 import { printJson, printMessage, printText, reportError } from "./print-text.ts";
 import type { ProgressLine } from "./progress-line.ts";
 import { renderStreamInfo } from "./stream-details.ts";
@@ -18,7 +19,7 @@ export function restoreReporter(
 ): (event: StreamRestoreEvent) => void {
   if (json) return jsonEvents(["checking", "sending"]);
   return (event) => {
-    if (isJob && event.kind !== "safety-backup" && event.kind !== "put-back") return;
+    if (isJob && event.kind !== "safety-backup" && event.kind !== "put-back" && event.kind !== "putting-back") return;
     if (event.kind === "checking" || event.kind === "sending") {
       progress.update({ label: event.stream, phase: event.kind, done: event.bytes, total: event.totalBytes });
       return;
@@ -36,6 +37,11 @@ function eventText(event: Exclude<StreamRestoreEvent, { kind: "checking" | "send
       return "proven on its leader; the other replicas catch up";
     case "safety-backup":
       return `making a safety backup of the live stream in ${event.directory}`;
+    case "blocking":
+      return "publishers get errors from now on";
+    case "opened":
+      return "publishers are served again";
+    case "putting-back":
     case "put-back":
       return "the restore failed; restoring the safety backup";
   }
@@ -44,7 +50,20 @@ function eventText(event: Exclude<StreamRestoreEvent, { kind: "checking" | "send
 /**
  * Prints one stream's result: data to stdout, errors to stderr. `details` adds the stream's configuration and state.
  */
-export function printRestoreResult(result: StreamRestoreResult, { details }: { readonly details: boolean }): void {
+export function printRestoreResult(
+  result: StreamRestoreResult,
+  { details, isPlanShown = false }: { readonly details: boolean; readonly isPlanShown?: boolean },
+): void {
+  const { merge } = result.plan ?? {};
+  if (merge && !("error" in result)) {
+    printText(
+      result.status === "restored"
+        ? mergeResultText(result.done, merge, isPlanShown)
+        : mergePlanText(result.plan, merge),
+    );
+    if (result.status === "planned") printText("Nothing was changed.\n");
+    return;
+  }
   switch (result.status) {
     case "restored": {
       const { done, plan } = result;

@@ -1,3 +1,4 @@
+import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { ServerMark } from "../../jetstream/connected-as.ts";
 import { visibleJson, visibleText } from "../../visible-text.ts";
 
@@ -20,6 +21,8 @@ export interface PendingRestore {
   readonly before: OriginalStream | null;
   /** The backup that is being restored. */
   readonly after: RestoredInstead;
+  /** Set by a merge: the configuration that the stream gets, and the directory in which it saved a live stream. */
+  readonly merge?: { readonly config: StreamConfig; readonly saved: string } | undefined;
   /** Shell command that brings back the original stream, or repeats the restore if there was none. */
   readonly command: string;
   /** The process that restores. `host` identifies its machine. */
@@ -52,6 +55,10 @@ const version = 1;
 export function formatNote(restore: PendingRestore): string {
   const { stream, before, account, server, since, command } = restore;
   const where = `${server.cluster ?? server.name ?? server.address}${account === null ? "" : `, account ${account}`}`;
+  const merging = [
+    `A merge began at ${since}, on ${where}.`,
+    "If it is no longer running, it was killed. This command finishes it, and loses no message:",
+  ];
   const what = before
     ? [
         `A restore began to replace it at ${since}, on ${where}.`,
@@ -65,7 +72,7 @@ export function formatNote(restore: PendingRestore): string {
   return [
     `The stream "${visibleText(stream)}" may be missing or half-made.`,
     "",
-    ...what,
+    ...(restore.merge ? merging : what),
     "",
     `  ${command}`,
     "",

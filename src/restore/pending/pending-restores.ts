@@ -25,7 +25,7 @@ export interface PendingRestoresOptions {
   /** Paths that this run reads or writes. Notes in them or next to them are read too. */
   readonly near?: readonly string[];
   /** The command that restores a directory to the same account. `anew`: with all options of this run. */
-  readonly command?: (directory: string, ifExists: "skip" | "replace", anew: boolean) => string;
+  readonly command?: (directory: string, ifExists: "skip" | "replace" | "merge", anew: boolean) => string;
   /** Called once a note is written, before its stream is touched. */
   readonly onNote?: (restore: PendingRestore) => void;
 }
@@ -82,7 +82,12 @@ export class PendingRestores {
    * Writes a durable note that a stream is about to be deleted or created. Throws FILE_SYSTEM if the note cannot be
    * written next to the safety backup: then the caller must not delete anything.
    */
-  async note(stream: string, before: OriginalStream | null, after: RestoredInstead): Promise<OpenNote> {
+  async note(
+    stream: string,
+    before: OriginalStream | null,
+    after: RestoredInstead,
+    merge?: PendingRestore["merge"],
+  ): Promise<OpenNote> {
     const { command = plainCommand, registry } = this.#options;
     const { server, account } = await this.#connectedAs();
     // If the stream is a leftover of a killed restore, the original stream is still note.
@@ -98,7 +103,11 @@ export class PendingRestores {
       since: new Date().toISOString(),
       before: stood,
       after,
-      command: stood ? command(stood.backup, "skip", false) : command(after.backup, "replace", true),
+      merge,
+      command:
+        stood && !merge
+          ? command(stood.backup, "skip", false)
+          : command(after.backup, merge ? "merge" : "replace", true),
       process: { host: await hostMark(), pid: process.pid },
     };
     const text = formatNote(restore);

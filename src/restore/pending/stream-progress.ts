@@ -11,12 +11,13 @@ export type StreamProgress = "stands" | "missing" | "half-made";
 /** Checks whether the stream of a note is complete now. Undefined if the server does not say. */
 export async function streamProgress(
   api: JetStreamApi,
-  { stream, before, after }: PendingRestore,
+  { stream, before, after, merge }: PendingRestore,
 ): Promise<StreamProgress | undefined> {
   try {
     const info = await api.findStream(stream);
     if (!info) return "missing";
-    if (restoreLeftover(info.config)) return "half-made";
+    // Only a merge can tell whether the stream has all that an earlier one saved.
+    if (merge || restoreLeftover(info.config)) return "half-made";
     if (before && (await isAsBefore(api, info, before))) return "stands";
     return ((await hasLast(api, info, after)) ?? true) ? "stands" : "half-made";
   } catch (error) {

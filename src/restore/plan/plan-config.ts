@@ -1,6 +1,7 @@
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { withoutAside } from "../../jetstream/aside.ts";
 import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
 import { filterStreamConfig } from "../../jetstream/config-fields.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
@@ -21,7 +22,7 @@ export function planConfig(
   { changes, warnings }: { readonly changes: string[]; readonly warnings: string[] },
 ): StreamConfig {
   const rules = versionRules(target.version);
-  const filtered = filterStreamConfig(options.config ?? source.config, target.version);
+  const filtered = filterStreamConfig(options.config ?? withoutAside(source.config), target.version);
   const config: Record<string, unknown> = { ...filtered.config };
   if (options.config) {
     const fields = differingFields(comparedStream(source.config), comparedStream(options.config));

@@ -72,7 +72,7 @@ function planOneWay(source: RestoreSource, target: RestoreTarget, options: Resto
   const exists = existing !== undefined || target.missing.includes(stream);
   // For side-by-side, the plan already has a free name. A name requested with --as may be taken.
   const ifExists = options.ifExists === "side-by-side" ? "fail" : options.ifExists;
-  const outcome = exists ? ifExists : "create";
+  const outcome = exists || ifExists === "merge" ? ifExists : "create";
   const halfMade =
     existing && (restoreLeftover(existing.config) ?? target.halfMade?.find(({ name }) => name === stream));
   const found = runChecks(restoreChecks, {

@@ -25,7 +25,7 @@ export interface RestoreCase {
   /** What a killed restore left of it. */
   readonly halfMade: RestoreLeftover | undefined;
   /** What would become of the stream that has the name; "create" if there is none. */
-  readonly outcome: "create" | "fail" | "skip" | "replace";
+  readonly outcome: "create" | "fail" | "skip" | "replace" | "merge";
   /** Warnings about consumers. */
   readonly consumers: readonly string[];
   /** Ms since 1970. */
@@ -63,7 +63,7 @@ const checkName: Check = ({ config, outcome, halfMade, options, existing }) => {
         {
           code: "exists",
           text,
-          cure: "Pass --if-exists skip to leave it, or --if-exists replace to replace it after a safety backup, or --if-exists side-by-side to restore under another name.",
+          cure: "Pass --if-exists merge to add what it has lost, --if-exists skip to leave it, --if-exists replace to replace it after a safety backup, or --if-exists side-by-side to restore under another name.",
         },
       ];
 };
@@ -117,7 +117,7 @@ const checkLimits: Check = (one) => {
   const { facts } = source;
   const way = oneByOne(one);
   const size = { ...facts, decodedBytes: facts.decodedBytes + (way ? gapBytes(way, facts) : 0) };
-  const replaced = outcome === "replace" ? existing : undefined;
+  const replaced = outcome === "replace" || outcome === "merge" ? existing : undefined;
   return limitRefusals(config, size, target.account, replaced, unpackedBytes(route, facts, target.version));
 };
 
@@ -197,8 +197,14 @@ export const restoreChecks: readonly Check[] = [
   checkNewQueue,
   checkLimits,
   // Messages that are published again get a new time, so none of them has expired.
-  ({ source, config, route }): readonly Finding[] =>
-    checkAges(route === "by-message" ? 0 : source.expired, source.facts.messages, config, "at once"),
+  // A merge has left expired messages out already.
+  ({ source, config, route, outcome }): readonly Finding[] =>
+    checkAges(
+      route === "by-message" || outcome === "merge" ? 0 : source.expired,
+      source.facts.messages,
+      config,
+      "at once",
+    ),
   ({ source }) => checkTtl(source.facts.ttlMessages),
   ({ consumers }) => consumers,
   ({ config }) => checkCopying(config, "it is restored"),

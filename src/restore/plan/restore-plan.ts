@@ -4,9 +4,12 @@ import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
 import type { AccountInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { RestoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
+import type { Alignment } from "../../source/merge/align.ts";
+import type { MergedConsumer } from "../../source/merge/merge-consumers.ts";
+import type { RemovedAgain } from "../../source/merge/within-limits.ts";
 import type { Cut } from "../../source/read-edited.ts";
 
-export type IfExists = "fail" | "skip" | "replace" | "side-by-side";
+export type IfExists = "fail" | "skip" | "replace" | "merge" | "side-by-side";
 
 /** Options of the user. */
 export interface RestoreOptions {
@@ -73,7 +76,7 @@ export interface Refusal {
 /** Everything that a restore would do. `--dry-run` prints it, and `executeRestore` carries it out. */
 export interface RestorePlan {
   readonly stream: string;
-  readonly action: "create" | "skip" | "replace" | "refuse";
+  readonly action: "create" | "skip" | "replace" | "merge" | "refuse";
   /** The configuration that is sent. */
   readonly config: StreamConfig;
   readonly format: "v1" | "v2";
@@ -110,6 +113,38 @@ export interface RestorePlan {
     readonly streamLastSequence: number;
     readonly consumers: readonly string[];
   };
+  /** With `--if-exists merge`. `expected` then describes the merged stream. */
+  readonly merge?: MergePlan | undefined;
+}
+
+/** What a merge brings back, and what it keeps. */
+export interface MergePlan {
+  /**
+   * What has become of the stream since the backup. `continued`: it is the same stream. `went-back`: it lost its last
+   * messages, and may have given their sequences to others.
+   */
+  readonly found: "missing" | Alignment["relation"];
+  /** The messages that come back. */
+  readonly returning: MessageSpan;
+  /** How many messages the live stream has. They all stay. */
+  readonly staying: number;
+  /** Live messages that follow the returning ones under new sequences, which are higher `by` so much. */
+  readonly renumbered: (MessageSpan & { readonly by: number }) | null;
+  /** How many messages came after the backup, and are gone. Null: that cannot be known. */
+  readonly inNoBackup: number | null;
+  /** Messages of a work queue or an interest stream that do not come back, because its consumers have had them. */
+  readonly consumed: number;
+  readonly removedAgain: readonly RemovedAgain[];
+  readonly consumers: readonly MergedConsumer[];
+  /** An estimate of how long publishers get errors. */
+  readonly refusedSeconds: number;
+}
+
+/** Some messages. Both sequences are 0 if there is none. */
+export interface MessageSpan {
+  readonly messages: number;
+  readonly firstSequence: number;
+  readonly lastSequence: number;
 }
 
 /** Changes to the consumers of an archive. */
@@ -133,4 +168,6 @@ export type StreamRestoreEvent =
   | { readonly kind: "finishing"; readonly stream: string }
   /** The leader has the whole stream; Relight waits for the other replicas. */
   | { readonly kind: "replicating"; readonly stream: string }
+  /** A merge: publishers get errors from `blocking` until `opened`. */
+  | { readonly kind: "blocking" | "opened" | "putting-back"; readonly stream: string }
   | { readonly kind: "put-back"; readonly stream: string; readonly directory: string };

@@ -20,7 +20,8 @@ export async function removeHalfMade(
   startedMs: number,
 ): Promise<string | undefined> {
   const { plan } = prepared;
-  if (isRelightError(error, "STREAM_EXISTS")) return undefined;
+  // A merge tells its own stream from others by the subjects, and removes it itself.
+  if (plan.action === "merge" || isRelightError(error, "STREAM_EXISTS")) return undefined;
   // The end of an unverified backup was held back. So a stream is somebody else's, and only a cluster has a leftover.
   const isHeldBack = prepared.content.basis !== "verified";
   if (isHeldBack && !session.api.connection.info?.cluster) return undefined;

@@ -31,6 +31,8 @@ export interface SendOptions {
   readonly inFlight?: number | undefined;
   readonly signal?: AbortSignal | undefined;
   readonly connections?: Connections | undefined;
+  /** Frees the name at the last moment, when the first piece is ready. */
+  readonly beforeRequest?: (() => Promise<void>) | undefined;
 }
 
 /** A server that has taken more than the first S2 chunk has begun the restore. */
@@ -60,6 +62,7 @@ export async function sendArchive(session: Session, toSend: ToSend, options: Sen
     archive = new PaddedArchive(pieces, { stream: config.name, isInChunks, signal });
     await archive.ready();
     await turn.take();
+    await options.beforeRequest?.();
     let acknowledged = 0;
     const garbage = connection.transient ? undefined : new GarbageNudge();
     await restoreStream(connection, {

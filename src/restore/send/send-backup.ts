@@ -37,7 +37,8 @@ const pieceBytes = 512 * 1024;
  */
 export function verifiesWhileSending({ api }: Session, { plan, backup, content }: PreparedRestore): boolean {
   const isV1 = plan.route === "as-v1" || (plan.route === "as-is" && plan.format === "v1");
-  if (plan.action !== "create" || !isV1 || content.basis !== "described") return false;
+  const isNameFree = plan.action === "create" || plan.action === "merge";
+  if (!isNameFree || !isV1 || content.basis !== "described") return false;
   return backup.archive === undefined || (api.topology === "standalone" && backup.storedBytes > smallArchiveBytes);
 }
 

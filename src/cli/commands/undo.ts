@@ -1,0 +1,57 @@
+import type { Command } from "commander";
+import { RelightError } from "../../errors.ts";
+import { keepHeapSmall } from "../keep-heap-small.ts";
+import { addConnectionOptions } from "../options/connection-options.ts";
+import type { RepositoryFlags } from "../options/repository-options.ts";
+import { addRepositoryOptions, examples, openRepository } from "../options/repository-options.ts";
+import { parseMoment, streamInRepository } from "../options/values.ts";
+import { runWithSession } from "../run-command.ts";
+
+interface Flags extends RepositoryFlags {
+  readonly to?: Date;
+  readonly liftMaxAge?: boolean;
+  readonly yes?: boolean;
+  readonly dryRun?: boolean;
+  readonly progress: boolean;
+  readonly json?: boolean;
+}
+
+export function registerUndo(parent: Command): void {
+  const command = addRepositoryOptions(
+    parent
+      .command("undo")
+      .argument("[stream]", "", (name) => streamInRepository(name, [])[0])
+      .summary("bring back what a stream has lost, and keep what came since")
+      .description(
+        "Undoes a stream's last loss: a purge, a deletion, or a stream that was created again. Publishers and consumers\n" +
+          "may keep running: no acknowledged message is lost or doubled, and publishers get errors for a moment. It shows\n" +
+          "a plan and asks. Without a stream, it lists the accidents that it can undo.",
+      )
+      .option("--to <time>", "bring back what the stream had at this time", parseMoment)
+      .option("--lift-max-age", "remove the stream's max_age, so that old messages can come back")
+      .option("--yes", "do not ask")
+      .option("--dry-run", "show the plan; change nothing")
+      .option("--no-progress", "log lines instead of a progress bar")
+      .option("--json", "JSON lines on stdout, the last one a summary"),
+  ).addHelpText(
+    "after",
+    examples("undo -r /backups/nats", "undo ORDERS", "undo ORDERS --to 2026-12-18T03:10:00Z --dry-run") +
+      "\nExit codes: 0 undone, or nothing to undo, 1 failed or refused, 2 not asked for lack of a terminal, 11 another\n" +
+      "process merges the stream, 130 cancelled.\n",
+  );
+  addConnectionOptions(command).action(async (stream: string | undefined, flags: Flags) => {
+    keepHeapSmall();
+    await runWithSession(command, {}, async (context) => {
+      const { listAccidents, undoStream } = await import("../run-undo.ts");
+      if (stream === undefined && flags.to) {
+        throw new RelightError("USAGE", "--to needs the name of a stream", {
+          hint: `For all streams: relight restore ${flags.to.toISOString()} --if-exists merge`,
+        });
+      }
+      const repository = await openRepository(flags);
+      return stream === undefined
+        ? listAccidents(context, repository, flags)
+        : undoStream(context, repository, stream, flags);
+    });
+  });
+}

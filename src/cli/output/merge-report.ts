@@ -1,0 +1,103 @@
+import { formatDuration, formatSeconds } from "../../duration.ts";
+import type { ExecutedRestore } from "../../restore/execute-restore.ts";
+import type { MergePlan, MessageSpan, RestorePlan } from "../../restore/plan/restore-plan.ts";
+import type { Accident } from "../../restore/undo/find-accidents.ts";
+import { countText, groupDigits, timeText } from "../../text.ts";
+
+/** So many consumers get a line of their own. */
+const shownConsumers = 8;
+
+const happened: Readonly<Record<Accident["kind"], string>> = {
+  purged: "lost messages",
+  deleted: "was deleted",
+  "created-anew": "was deleted and created again",
+  "went-back": "went back to an earlier state",
+  unfinished: "is in the middle of a merge",
+};
+
+/** "ORDERS was deleted after its backup of ...". */
+export const accidentText = ({ stream, kind, backup }: Accident): string =>
+  `${stream} ${happened[kind]}${kind === "unfinished" ? "" : ` after its backup of ${timeText(backup)}`}`;
+
+const sequencesText = ({ firstSequence: first, lastSequence: last }: MessageSpan): string =>
+  first === last ? `sequence ${groupDigits(first)}` : `sequences ${groupDigits(first)} to ${groupDigits(last)}`;
+
+/** The form of a verb that fits a count: "1 stays", "2 stay". */
+const verb = (count: number, plural: string): string => (count === 1 ? `${plural}s` : plural);
+
+/** What a merge would do to a stream. */
+export function mergePlanText({ stream, action, changes, warnings }: RestorePlan, merge: MergePlan): string {
+  const { returning, found, refusedSeconds } = merge;
+  if (action === "skip") {
+    return block(`Stream "${stream}" is left as it is: nothing comes back.`, leftOutLines(merge));
+  }
+  const { messages } = returning;
+  const isOnlyOpened = found !== "missing" && messages === 0 && !merge.consumers.some(({ from }) => from === "backup");
+  if (isOnlyOpened) return block(`Stream "${stream}" is complete, and is opened for its publishers again.`, []);
+  return block(`Stream "${stream}"${found === "missing" ? " is created again" : ""}:`, [
+    `${countText(messages, "message")} ${verb(messages, "come")} back${messages > 0 ? ` (${sequencesText(returning)})` : ""}.`,
+    ...stayingLines(merge),
+    ...leftOutLines(merge),
+    ...consumerLines(merge),
+    ...(found === "missing" ? [] : [`Publishers get errors for about ${formatDuration(refusedSeconds * 1000)}.`]),
+    ...changes.map((change) => `change: ${change}`),
+    ...warnings.map((warning) => `warning: ${warning}`),
+  ]);
+}
+
+/** What a merge did. `isPlanShown`: what the plan said need not be repeated. */
+export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanShown: boolean): string {
+  const { plan, seconds, info, refusedSeconds, outcome, safety, safetySnapshot } = done;
+  const { messages } = merge.returning;
+  const back = `${countText(messages, "message")} ${messages === 1 ? "is" : "are"} back`;
+  return block(
+    `Merged stream "${plan.stream}" in ${formatSeconds(seconds)}: ${back}, of ${groupDigits(info.state.messages)} in all.`,
+    [
+      ...stayingLines(merge),
+      ...(isPlanShown ? [] : [...leftOutLines(merge), ...consumerLines(merge)]),
+      ...(refusedSeconds === undefined ? [] : [`Publishers got errors for ${formatSeconds(refusedSeconds)}.`]),
+      ...(isPlanShown ? [] : plan.warnings.map((warning) => `warning: ${warning}`)),
+      ...outcome.notes.map((note) => `note: ${note}`),
+      ...(safety ? [`The stream as it was is in ${safety}`] : []),
+      ...(safetySnapshot ? [`The stream as it was is in the held snapshot ${safetySnapshot}.`] : []),
+    ],
+  );
+}
+
+function stayingLines({ staying, renumbered }: MergePlan): string[] {
+  if (staying === 0) return [];
+  const stay = `${groupDigits(staying)} live ${staying === 1 ? "one" : "ones"} ${verb(staying, "stay")}`;
+  if (!renumbered) return [`${stay}, under the same ${staying === 1 ? "sequence" : "sequences"}.`];
+  const { messages, by } = renumbered;
+  const who = messages === staying ? `${stay}, and` : `${stay}. ${groupDigits(messages)} of them`;
+  return [
+    `${who} ${verb(messages, "follow")} the old ones under new sequences, ${groupDigits(by)} higher: ${sequencesText(renumbered)}.`,
+  ];
+}
+
+function leftOutLines({ removedAgain, inNoBackup, consumed }: MergePlan): string[] {
+  return [
+    ...removedAgain.map((one) => {
+      const limit = one.limit === "ttl" ? "their time to live" : one.limit;
+      return `Left out: ${countText(one.messages, "message")} (${sequencesText(one)}) that ${limit} would remove at once.`;
+    }),
+    ...(consumed > 0 ? [`Left out: ${countText(consumed, "message")} that its consumers have had.`] : []),
+    ...(inNoBackup
+      ? [`Lost: ${countText(inNoBackup, "message")} that came after the backup and before the loss.`]
+      : []),
+  ];
+}
+
+function consumerLines({ consumers }: MergePlan): string[] {
+  const sorted = consumers.toSorted((a, b) => b.twice - a.twice || b.gets - a.gets);
+  const more = sorted.length - shownConsumers;
+  const lines = sorted.slice(0, shownConsumers).map(({ name, from, gets, twice }) => {
+    const who = `Consumer "${name}"${from === "backup" ? " comes back, and" : from === "live" ? " stays, and" : ""}`;
+    const again = twice > 0 ? `It may get up to ${countText(twice, "message")} twice.` : "It gets none twice.";
+    return `${who} gets ${gets === 0 ? "none" : groupDigits(gets)} of the old messages. ${again}`;
+  });
+  return [...lines, ...(more > 0 ? [`${countText(more, "more consumer")}: see --json.`] : [])];
+}
+
+const block = (head: string, lines: readonly string[]): string =>
+  `${head}\n${lines.map((line) => `  ${line}\n`).join("")}`;

@@ -1,0 +1,96 @@
+import { accountName } from "../backup/repository/account-name.ts";
+import { ExitCode, RelightError } from "../errors.ts";
+import type { Repository } from "../repository/repository.ts";
+import type { Accident, FoundAccident } from "../restore/undo/find-accidents.ts";
+import { Accidents } from "../restore/undo/find-accidents.ts";
+import { exitCodeOf } from "../results/exit-code-of.ts";
+import { restoreResultJson } from "../results/restore-result-json.ts";
+import { shellCommand } from "../shell-command.ts";
+import type { RemovedAgain } from "../source/merge/within-limits.ts";
+import { repositorySources } from "../source/repository-source.ts";
+import { selectStreams } from "../source/select-streams.ts";
+import { nameList } from "../text.ts";
+import type { RestoreFlags } from "./options/restore-options.ts";
+import { accidentText } from "./output/merge-report.ts";
+import { printSummary, printText } from "./output/print-text.ts";
+import type { SessionContext } from "./run-command.ts";
+import { runRestore } from "./run-restore.ts";
+
+export interface UndoFlags extends Pick<RestoreFlags, "liftMaxAge" | "yes" | "dryRun" | "progress" | "json"> {
+  readonly to?: Date | undefined;
+}
+
+/** `relight undo` without a stream. */
+export async function listAccidents(
+  { session }: SessionContext,
+  repository: Repository,
+  { json }: UndoFlags,
+): Promise<ExitCode> {
+  const accidents = await (await Accidents.open(repository, session)).all();
+  if (json) return printSummary("undo", ExitCode.ok, { accidents: accidents.map(accidentJson), streams: [] });
+  if (accidents.length === 0) printText("No stream has lost anything that a backup has.\n");
+  for (const [stream, [last, ...earlier]] of Map.groupBy(accidents, (one) => one.stream)) {
+    if (last) printText(`${accidentText(last)}.\n  ${shellCommand`relight undo ${stream}`}\n`);
+    printEarlier(earlier);
+  }
+  return ExitCode.ok;
+}
+
+/** `relight undo <stream>`. Throws STREAM_NOT_FOUND, and what a merge throws. */
+export async function undoStream(
+  context: SessionContext,
+  repository: Repository,
+  name: string,
+  flags: UndoFlags,
+): Promise<ExitCode> {
+  const { session } = context;
+  const { to, json } = flags;
+  const account = await accountName(session.api);
+  const [state, other] = await selectStreams(repository, { snapshot: "latest", at: to, streams: [name], account });
+  if (!state || other) {
+    throw new RelightError("USAGE", `${name} is more than one stream`, {
+      hint: shellCommand`For several streams: relight restore ${to?.toISOString() ?? "latest"} ${name} --if-exists merge`,
+    });
+  }
+  const accidents = to ? [] : await (await Accidents.open(repository, session)).of(state.entry);
+  const [last, ...earlier] = accidents;
+  if (last && !json) printText(`${accidentText(last)}.\n`);
+  // States do not show every loss, so the messages have the last word.
+  const sources = repositorySources(repository, last?.states ?? [state]);
+  const results = await runRestore(
+    context,
+    { ...flags, ifExists: "merge" },
+    { sources, repository, details: false, evenIfConsumed: to !== undefined },
+  );
+  const errors = results.flatMap((result) => ("error" in result ? [result.error] : []));
+  const [result] = results;
+  const removed = result?.status === "skipped" && (to || last) ? result.plan.merge?.removedAgain : undefined;
+  const refused = removed?.length ? noRoom(state.entry.stream, removed, to?.toISOString() ?? "latest") : undefined;
+  if (refused) reportError(refused);
+  const exitCode = refused?.exitCode ?? exitCodeOf(errors, results.length);
+  if (json)
+    return printSummary("undo", exitCode, {
+      accidents: accidents.map(accidentJson),
+      streams: results.map(restoreResultJson),
+    });
+  printEarlier(earlier);
+  return exitCode;
+}
+
+const accidentJson = ({ states: _states, ...accident }: FoundAccident): Accident => accident;
+
+function printEarlier(accidents: readonly Accident[]): void {
+  for (const one of accidents) {
+    printText(`Earlier, ${accidentText(one)}.\n  ${shellCommand`relight undo ${one.stream} --to ${one.backup}`}\n`);
+  }
+}
+
+function noRoom(stream: string, removed: readonly RemovedAgain[], snapshot: string): RelightError {
+  const isAge = removed.every(({ limit }) => limit === "max_age");
+  return new RelightError("RESTORE_REFUSED", `the limits of "${stream}" leave no room for what it has lost`, {
+    context: { stream },
+    hint: isAge
+      ? shellCommand`Remove its max_age: relight undo ${stream} ${snapshot === "latest" ? [] : ["--to", snapshot]} --lift-max-age`
+      : `Raise ${nameList(removed.map(({ limit }) => limit))} with "nats stream edit", and run this again.`,
+  });
+}

@@ -1,0 +1,100 @@
+import assert from "node:assert/strict";
+import { mkdir } from "node:fs/promises";
+import { after, before, describe, it } from "node:test";
+import { checkedJson } from "../../test/support/checked-json.ts";
+import type { RelightProcess, RelightRun } from "../../test/support/relight-process.ts";
+import { startRelight } from "../../test/support/relight-process.ts";
+import { RepositoryStory } from "../../test/support/repository-story.ts";
+import { createConsumer, purgeStream } from "../../test/support/stream-setup.ts";
+import { UndoScene } from "../../test/support/undo-scene.ts";
+
+describe("relight undo", () => {
+  let story: RepositoryStory;
+  let flags: readonly string[];
+  let homes = 0;
+
+  before(async () => {
+    story = await RepositoryStory.start("2.15", { encrypted: false });
+    flags = ["--repository", story.store.address, "--server", story.server.server.url];
+  });
+  after(() => story[Symbol.asyncDispose]());
+
+  /** Each command runs as on another host. */
+  async function start(...words: readonly string[]): Promise<RelightProcess> {
+    const home = story.server.path(`home-${++homes}`);
+    await mkdir(home);
+    return startRelight(home, words);
+  }
+  const run = async (...words: readonly string[]): Promise<RelightRun> => (await start(...words)).ended;
+
+  async function purged(name: string): Promise<{ readonly scene: UndoScene; readonly texts: string[] }> {
+    const scene = await new UndoScene(name, story.server.session, story.repository).create();
+    await createConsumer(scene.nc, name, { durable_name: "billing" });
+    const old = await scene.publish(30);
+    await scene.backUp();
+    return { scene, texts: old };
+  }
+
+  it("lists an accident, shows the plan, wants an answer, and undoes it", async () => {
+    const { scene, texts } = await purged("ORDERS");
+    await purgeStream(scene.nc, "ORDERS");
+    texts.push(...(await scene.publish(4)));
+    assert.match(
+      (await run("undo", ...flags)).stdout,
+      /^ORDERS lost messages after its backup of .*\n {2}relight undo ORDERS/,
+    );
+    const asked = await run("undo", "ORDERS", ...flags);
+    assert.match(
+      asked.stdout,
+      /30 messages come back \(sequences 1 to 30\)\.\n {2}4 live ones stay[\s\S]*errors for about/,
+    );
+    assert.deepEqual([asked.code, await scene.texts()], [2, texts.slice(30)]);
+    const json = checkedJson(story.server.directory, () => "undo");
+    await json(0, "undo", "ORDERS", "--yes", ...flags);
+    assert.deepEqual([await scene.texts(), (await json(0, "undo", ...flags)).accidents], [texts, []]);
+  });
+
+  /** Kills a command when it sends a request. The server may or may not have carried that out. */
+  async function killedAt(request: string, words: readonly string[]): Promise<void> {
+    const { nc } = story.server;
+    const { child, ended } = await start(...words);
+    const watching = nc.subscribe(`$JS.API.STREAM.${request}`, { callback: () => void child.kill("SIGKILL") });
+    const { signal, stderr } = await ended;
+    watching.unsubscribe();
+    assert.equal(signal, "SIGKILL", stderr);
+  }
+
+  it("MG-09: goes on from another host after a kill at each step, although a controller creates the stream", async () => {
+    const { scene, texts } = await purged("KILLED");
+    await scene.createAgain();
+    texts.push(...(await scene.publish(4)));
+    const words = ["undo", "KILLED", "--yes", ...flags];
+    await killedAt("UPDATE.KILLED", words);
+    await killedAt("DELETE.KILLED", words);
+    await story.server.session.api.deleteStream("KILLED");
+    await scene.create();
+    texts.push(...(await scene.publish(2)));
+    assert.match((await run("undo", ...flags)).stdout, /KILLED is in the middle of a merge/);
+    const { code, stderr } = await run(...words);
+    assert.equal(code, 0, stderr);
+    texts.push(...(await scene.publish(1)));
+    assert.deepEqual([await scene.texts(), await scene.consumeAll("billing", 37)], [texts, texts]);
+  });
+
+  it("MG-09: finishes a merge from a directory that was killed after the deletion", async () => {
+    const { scene, texts } = await purged("FROMDIR");
+    const [directory, server] = [story.server.path("backups/FROMDIR"), flags.slice(2)];
+    assert.equal((await run("stream", "backup", "FROMDIR", directory, ...server)).code, 0);
+    await purgeStream(scene.nc, "FROMDIR");
+    texts.push(...(await scene.publish(4)));
+    const words = ["stream", "restore", directory, "--if-exists", "merge", "--yes", ...server];
+    await killedAt("DELETE.FROMDIR", words);
+    const { code, stderr } = await run(...words);
+    assert.equal(code, 0, stderr);
+    assert.match(stderr, /a merge of "FROMDIR" began/);
+    texts.push(...(await scene.publish(1)));
+    assert.deepEqual(await scene.texts(), texts);
+    const again = await run(...words);
+    assert.deepEqual([again.stdout, again.stderr], ['Stream "FROMDIR" is left as it is: nothing comes back.\n', ""]);
+  });
+});

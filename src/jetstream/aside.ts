@@ -1,0 +1,52 @@
+import type { StreamConfig } from "./api-types.ts";
+
+/**
+ * `blocked`: the stream is about to be deleted. `restored`: it was restored, and is not open yet. In both stages its
+ * subjects and sources have other names, so that it takes no message. The names keep the real ones, for whoever comes
+ * after a kill.
+ */
+export type AsideStage = "blocked" | "restored";
+
+const prefixes: Readonly<Record<AsideStage, string>> = { blocked: "_RELIGHT.BLOCKED.", restored: "_RELIGHT.RESTORED." };
+const stages = Object.keys(prefixes) as readonly AsideStage[];
+const sourceSuffix = "_relight_blocked";
+
+/** A restored stream keeps its sources: they still have what it copies. `config` must not be set aside. Pure. */
+export function setAside(config: StreamConfig, stage: AsideStage): StreamConfig {
+  const suffix = stage === "blocked" ? sourceSuffix : "";
+  return renamed(
+    config,
+    (subject) => prefixes[stage] + subject,
+    (source) => source + suffix,
+  );
+}
+
+/** Undefined if the stream is open. Pure. */
+export function asideStage({ subjects, sources }: StreamConfig): AsideStage | undefined {
+  if (sources?.some(({ name }) => name.endsWith(sourceSuffix))) return "blocked";
+  return stages.find((stage) => subjects?.some((subject) => subject.startsWith(prefixes[stage])));
+}
+
+/** The configuration with its real subjects and sources. Pure. */
+export function withoutAside(config: StreamConfig): StreamConfig {
+  const stage = asideStage(config);
+  if (stage === undefined) return config;
+  return renamed(
+    config,
+    (subject) => (subject.startsWith(prefixes[stage]) ? subject.slice(prefixes[stage].length) : subject),
+    (source) => (source.endsWith(sourceSuffix) ? source.slice(0, -sourceSuffix.length) : source),
+  );
+}
+
+function renamed(
+  config: StreamConfig,
+  subject: (name: string) => string,
+  source: (name: string) => string,
+): StreamConfig {
+  const { subjects, sources } = config;
+  return {
+    ...config,
+    ...(subjects && { subjects: subjects.map(subject) }),
+    ...(sources && { sources: sources.map((one) => ({ ...one, name: source(one.name) })) }),
+  };
+}

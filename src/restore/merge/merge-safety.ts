@@ -1,0 +1,52 @@
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
+import type { History } from "../../source/merge/history.ts";
+
+/** A live stream in a safe place. */
+export interface SavedStream {
+  /** Every message of it was read back. */
+  readonly history: History;
+  readonly place: SafetyPlaceOf;
+}
+
+/** Where a stream was saved. */
+export type SafetyPlaceOf = { readonly directory: string } | { readonly snapshot: string };
+
+/** A merge that has begun. */
+export interface BegunMerge {
+  /** The configuration that the stream gets in the end. */
+  readonly config: StreamConfig;
+  readonly backups: readonly BackupSource[];
+}
+
+/** What the next run finds of a merge that did not end. */
+export interface UnfinishedMerge extends BegunMerge {
+  /** RFC 3339. */
+  readonly since: string;
+  /** The live streams that it saved, and may have deleted; oldest first. */
+  readonly saved: readonly BackupSource[];
+}
+
+/** What a merge did. */
+export interface EndedMerge {
+  readonly info: StreamInfo;
+  readonly returned: number;
+}
+
+/**
+ * Keeps all that a merge deletes, and a note of it, so that another process can finish the merge. Each method has made
+ * its effect durable when it returns, and throws the errors of the place where it keeps things.
+ */
+export interface MergeSafety {
+  unfinished(stream: string): Promise<UnfinishedMerge | undefined>;
+  /** Whether a restore has made this stream. A cluster gives it a new creation time. */
+  isRestored(info: StreamInfo): boolean;
+  /** Notes the merges of a run, and saves the live streams as far as that shortens {@link save}. */
+  begin(merges: readonly BegunMerge[], live: readonly StreamInfo[]): Promise<void>;
+  /** Saves a stream that takes no messages, and adds it to its note. */
+  save(info: StreamInfo, merge: BegunMerge): Promise<SavedStream>;
+  /** The stream is complete, or as it was before the merge: its note is not needed any more. */
+  end(stream: string, done?: EndedMerge): Promise<void>;
+  /** Removes the notes that are not needed any more. Never throws. */
+  close(): Promise<void>;
+}

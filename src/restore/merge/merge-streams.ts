@@ -1,0 +1,213 @@
+import { asRelightError, RelightError } from "../../errors.ts";
+import { inParallel, readAhead } from "../../in-parallel.ts";
+import type { Session } from "../../jetstream/session.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
+import { readOnly, shifted } from "../../source/merge/history.ts";
+import { drain } from "../../source/read-edited.ts";
+import type { ExecutedRestore } from "../execute-restore.ts";
+import { JobMeter } from "../job-meter.ts";
+import type { PendingRestores } from "../pending/pending-restores.ts";
+import { refusal } from "../plan/prepare-restore.ts";
+import type { RestorePlan, RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
+import { inStages, runStage } from "../plan/schedule.ts";
+import { requireRestorable } from "../replace/may-restore.ts";
+import { SafetyPlace } from "../replace/safety-place.ts";
+import type { RunOptions, StreamRestoreResult } from "../restore-run.ts";
+import { known } from "../restore-run.ts";
+import { Connections } from "../send/connections.ts";
+import { openStream } from "./block-publishers.ts";
+import { claimStreams } from "./claim-streams.ts";
+import { DirectorySafety } from "./directory-safety.ts";
+import type { EndedMerge, MergeSafety } from "./merge-safety.ts";
+import type { PlannedMerge } from "./plan-merge.ts";
+import { planMerge } from "./plan-merge.ts";
+import { SnapshotSafety } from "./snapshot-safety.ts";
+import type { SwapOptions } from "./swap.ts";
+import { Swap } from "./swap.ts";
+
+export interface MergeStreamsOptions extends RunOptions {
+  /** Several of one stream are merged in their order, oldest first. */
+  readonly sources: readonly BackupSource[];
+  readonly pending: PendingRestores;
+  readonly target: RestoreTarget;
+}
+
+/** Streams that are planned at once, and streams that are merged at once. */
+const atOnce = { planned: 8, merged: 4 };
+/** A larger stream has the link and both cores to itself, so that its publishers wait no longer than they must. */
+const largeBytes = 8 * 1024 * 1024;
+
+/**
+ * Brings back what the streams have lost, and keeps what they have. Each stream has its own result. Throws USAGE,
+ * LOCKED, CANCELLED, and the errors of the repository, before any stream is touched.
+ */
+export async function mergeStreams(session: Session, options: MergeStreamsOptions): Promise<StreamRestoreResult[]> {
+  const { repository, signal, dryRun, tool, pending } = options;
+  if (options.as !== undefined || options.cut?.subjectRules?.length) {
+    throw new RelightError("USAGE", "a merge keeps the name and the subjects of a stream", {
+      hint: "Leave out --as and --subject-map, or --if-exists merge.",
+    });
+  }
+  const results = new Map<string, StreamRestoreResult>();
+  const settle = (result: StreamRestoreResult): void => {
+    results.set(result.stream, result);
+    options.onResult?.(result);
+  };
+  const fail = (stream: string, thrown: unknown, plan?: RestorePlan): void =>
+    settle({ stream, status: "failed", plan, error: known(thrown, signal) });
+  const byStream = await byName(options.sources, fail);
+  // Before the notes are read: those of a merge that still runs are no sign of a kill.
+  using _claim = dryRun ? undefined : await claimStreams(session, [...byStream.keys()]);
+  const safety: MergeSafety = repository
+    ? await SnapshotSafety.open(repository, session, { tool, signal })
+    : new DirectorySafety(session, { tool, pending, place: options.safety ?? new SafetyPlace(options) });
+  const planned = await planAll(session, byStream, { ...options, safety, fail });
+  const stages = inStages(
+    planned.map((one) => ({ one, config: one.config, priority: options.priority?.(one.prepared.source) ?? 0 })),
+  );
+  const work: PlannedMerge[] = [];
+  for (const { one } of stages.flat()) {
+    const { plan } = one.prepared;
+    const { stream, action } = plan;
+    options.onEvent?.({ kind: "planned", plan });
+    if (action === "refuse") settle({ stream, status: "refused", plan, error: refusal(one.prepared) });
+    else if (action === "skip") settle({ stream, status: "skipped", plan });
+    else if (dryRun) settle({ stream, status: "planned", plan, isVerified: false });
+    else work.push(one);
+  }
+  if (dryRun) return [...results.values()];
+  const plans = work.map(({ prepared }) => prepared.plan);
+  if (plans.length > 0 && options.agree && !(await options.agree(plans))) {
+    throw new RelightError("CANCELLED", "nothing was changed");
+  }
+  try {
+    // A killed merge may have opened its stream, and not have said so.
+    for (const one of planned) if (one.work === "none" && one.unfinished) await safety.end(one.config.name, endOf(one));
+    const ready = await prepareAll(session, work, { ...options, safety, fail });
+    await using connections = new Connections();
+    const meter = new JobMeter(
+      [...ready].map(({ prepared }) => prepared),
+      options.onProgress,
+    );
+    const onEvent = (event: StreamRestoreEvent): void => {
+      options.onEvent?.(event);
+      meter.see(event);
+    };
+    const restored = options.restored ?? new Map<string, number>();
+    for (const stage of stages) {
+      const items = stage.filter(({ one }) => ready.has(one)).map((item) => ({ ...item, weight: weightOf(item.one) }));
+      await runStage(items, options.parallel ?? atOnce.merged, async ({ one }) => {
+        const { stream } = one.prepared.plan;
+        try {
+          const done = await carryOut(session, one, { tool, signal, onEvent, safety, connections, restored });
+          restored.set(stream, done.plan.expected.streamLastSequence);
+          settle({ stream, status: "restored", plan: done.plan, done });
+        } catch (error) {
+          fail(stream, error, one.prepared.plan);
+        }
+        meter.finish(stream);
+      });
+    }
+  } finally {
+    await safety.close();
+  }
+  return [...results.values()];
+}
+
+type Fail = (stream: string, thrown: unknown, plan?: RestorePlan) => void;
+type Shared = Omit<MergeStreamsOptions, "safety"> & { readonly safety: MergeSafety; readonly fail: Fail };
+
+async function byName(sources: readonly BackupSource[], fail: Fail): Promise<Map<string, BackupSource[]>> {
+  const named: (readonly [string, BackupSource])[] = [];
+  for (const source of sources) {
+    try {
+      named.push([source.stream || (await source.describe()).config.name, source]);
+    } catch (error) {
+      fail(source.location, error);
+    }
+  }
+  return new Map(
+    [...Map.groupBy(named, ([name]) => name)].map(([name, all]) => [name, all.map(([, source]) => source)]),
+  );
+}
+
+async function planAll(
+  session: Session,
+  byStream: ReadonlyMap<string, BackupSource[]>,
+  options: Shared,
+): Promise<PlannedMerge[]> {
+  const { signal, fail, target } = options;
+  const plan = async ([stream, given]: readonly [string, BackupSource[]]): Promise<PlannedMerge[]> => {
+    try {
+      return [await planMerge(session, { stream, given }, target, options)];
+    } catch (error) {
+      if (signal?.aborted) throw known(error, signal);
+      fail(stream, error);
+      return [];
+    }
+  };
+  return (await Array.fromAsync(readAhead([...byStream], atOnce.planned, plan))).flat();
+}
+
+/** Does all that need not wait until publishers are blocked. Returns the merges that can go on. */
+async function prepareAll(
+  session: Session,
+  work: readonly PlannedMerge[],
+  options: Shared,
+): Promise<Set<PlannedMerge>> {
+  const { signal, onEvent, safety, fail } = options;
+  const ready = new Set(work);
+  // Without a live stream nothing is deleted, and the backup is verified while it is sent.
+  const swapped = work.filter(({ work, live }) => work === "swap" && live);
+  await inParallel(swapped, atOnce.merged, async (one) => {
+    const { older, returning, alignment } = one.merge;
+    const { stream } = one.prepared.plan;
+    const totalBytes = older.description.storedBytes;
+    const onRead = (bytes: number): void => onEvent?.({ kind: "checking", stream, bytes, totalBytes });
+    try {
+      await drain(readOnly(older.source, shifted(returning, -alignment.olderShift), () => {}, { signal, onRead }));
+      await requireRestorable(session, one.prepared);
+    } catch (error) {
+      ready.delete(one);
+      fail(stream, error, one.prepared.plan);
+    }
+  });
+  const live = await Array.fromAsync(
+    swapped.filter((one) => ready.has(one)),
+    ({ config }) => session.api.findStream(config.name),
+  );
+  try {
+    if (ready.size > 0)
+      await safety.begin(
+        [...ready],
+        live.filter((info) => info !== undefined),
+      );
+  } catch (error) {
+    for (const { config, unfinished } of ready) if (!unfinished) await safety.end(config.name);
+    throw known(error, signal);
+  }
+  return ready;
+}
+
+async function carryOut(session: Session, one: PlannedMerge, options: SwapOptions): Promise<ExecutedRestore> {
+  const { plan } = one.prepared;
+  const outcome = { mismatches: [], notes: [], consumers: [], arrived: 0 };
+  const done: ExecutedRestore =
+    one.work === "swap"
+      ? await new Swap(session, one, options).run()
+      : { plan, outcome, doubts: [], seconds: 0, info: await openStream(session, one.config) };
+  try {
+    await options.safety.end(plan.stream, { info: done.info, returned: one.merge.returning.count });
+    return done;
+  } catch (error) {
+    const note = `the merge is complete, but could not be recorded: ${asRelightError(error).message}`;
+    return { ...done, outcome: { ...done.outcome, notes: [...done.outcome.notes, note] } };
+  }
+}
+
+const endOf = ({ live }: PlannedMerge): EndedMerge | undefined => live && { info: live.info, returned: 0 };
+
+function weightOf({ prepared: { facts, plan } }: PlannedMerge): number {
+  const isAlone = facts.decodedBytes > largeBytes || plan.route === "by-message" || plan.route === "through-mirror";
+  return isAlone ? Number.POSITIVE_INFINITY : 1;
+}

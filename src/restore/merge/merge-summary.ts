@@ -1,0 +1,87 @@
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
+import { placesOf } from "../../source/merge/align.ts";
+import type { Merge, Merged } from "../../source/merge/merge-histories.ts";
+import { timeText } from "../../text.ts";
+import { consumerNames } from "../plan/consumer-names.ts";
+import type { MergePlan, MessageSpan, RestoreTarget } from "../plan/restore-plan.ts";
+import type { LiveHistory } from "./live-history.ts";
+import type { UnfinishedMerge } from "./merge-safety.ts";
+
+interface Facts {
+  readonly merge: Merge;
+  readonly live: LiveHistory | undefined;
+}
+
+/** Measured on two cores: the fixed cost of a swap, and the messages and bytes that a server takes in a second. */
+const rates = {
+  standalone: { seconds: 0.3, messages: 600_000, bytes: 200e6 },
+  cluster: { seconds: 1.5, messages: 150_000, bytes: 60e6 },
+} as const;
+
+/** What people and programs are told of a merge. Pure. */
+export function summaryOf(
+  { merge, merged, live, consumed }: Facts & { readonly merged: Merged; readonly consumed: number },
+  { clustered }: Pick<RestoreTarget, "clustered">,
+): MergePlan {
+  const { older, alignment, returning, removed } = merge;
+  const { relation, olderShift, fork, sharedShift, shift } = alignment;
+  const rate = rates[clustered ? "cluster" : "standalone"];
+  const { messages, decodedBytes } = merged.description.facts;
+  const moved = shift > 0 && live ? live.sequences.above(sharedShift > 0 ? 0 : fork - 1) : new SequenceRanges();
+  const firstNew = live?.sequences.above(older.lastSequence + olderShift).first || (live?.lastSequence ?? 0) + 1;
+  const hasGap =
+    relation === "continued" &&
+    shift === 0 &&
+    returning.count > 0 &&
+    (live?.info.config.retention ?? "limits") === "limits";
+  const reported = new Map(live?.reported.map((one) => [one.name, one]));
+  return {
+    // With a backup from after the loss, the stream continues that one.
+    found: !live ? "missing" : sharedShift > 0 ? "created-anew" : relation,
+    returning: spanOf(returning),
+    staying: live?.sequences.count ?? 0,
+    renumbered: moved.count > 0 ? { ...spanOf(placesOf(alignment, moved)), by: shift } : null,
+    inNoBackup: hasGap ? Math.max(0, firstNew - 1 - older.lastSequence - olderShift) : null,
+    consumed,
+    removedAgain: removed,
+    consumers: merged.outcomes.map((one) => ({ ...one, twice: one.twice + aboveFloor(reported.get(one.name)) })),
+    refusedSeconds: Math.ceil(rate.seconds + messages / rate.messages + decodedBytes / rate.bytes),
+  };
+}
+
+/** Servers do not say which messages are unacknowledged, so such a consumer goes on at its floor. */
+const aboveFloor = (info: ConsumerInfo | undefined): number =>
+  info && info.num_ack_pending > 0 ? info.delivered.consumer_seq - info.ack_floor.consumer_seq : 0;
+
+export const spanOf = ({ count, first, last }: SequenceRanges): MessageSpan => ({
+  messages: count,
+  firstSequence: first,
+  lastSequence: last,
+});
+
+/** Pure. */
+export function mergeWarnings({
+  merge: { older, alignment },
+  live,
+  config,
+  unfinished,
+}: Facts & { readonly config: StreamConfig; readonly unfinished: UnfinishedMerge | undefined }): string[] {
+  const warnings: string[] = [];
+  if (unfinished) warnings.push(`this continues a merge that began at ${timeText(unfinished.since)} and did not end`);
+  if (!live) return warnings;
+  if (alignment.overlapsInTime) {
+    warnings.push("the stream and the backup were written at the same time, so a search by time may miss messages");
+  }
+  const names = new Set(live.consumers.map(({ name }) => name));
+  const deleted = older.consumers.filter(({ name, config: own }) => own.durable_name && !names.has(name));
+  if (alignment.relation === "continued" && deleted.length > 0) {
+    warnings.push(`${consumerNames(deleted)}: deleted since the backup, and not brought back`);
+  }
+  if (alignment.relation !== "continued" && config.allow_msg_counter === true) {
+    warnings.push("counters that began again keep their new totals, without the old ones");
+  }
+  if (config.no_ack === true)
+    warnings.push("the stream acknowledges nothing: what is published during the swap is lost");
+  return warnings;
+}

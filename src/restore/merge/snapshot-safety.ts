@@ -1,0 +1,197 @@
+import { accountName } from "../../backup/repository/account-name.ts";
+import { backupToRepository } from "../../backup/repository/backup-to-repository.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { holdSnapshot } from "../../repository/holds.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
+import type { MergeNote, MergeReport, NotedState } from "../../repository/merge-notes.ts";
+import { readMergeReports, unfinishedMerges, writeMergeNotes } from "../../repository/merge-notes.ts";
+import type { Repository } from "../../repository/repository.ts";
+import type { RestoreRecord } from "../../repository/restore-records.ts";
+import { readRestores, recordRestore } from "../../repository/restore-records.ts";
+import type { StreamEntry } from "../../repository/snapshot.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
+import type { StreamState } from "../../source/choose-state.ts";
+import type { History } from "../../source/merge/history.ts";
+import { openHistory, readOnly } from "../../source/merge/history.ts";
+import { drain } from "../../source/read-edited.ts";
+import { RepositorySource } from "../../source/repository-source.ts";
+import type { BegunMerge, EndedMerge, MergeSafety, SavedStream, UnfinishedMerge } from "./merge-safety.ts";
+
+export interface SnapshotOptions {
+  readonly tool: string;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Live streams in a snapshot. */
+export interface SafetySnapshot {
+  readonly id: string;
+  readonly entries: ReadonlyMap<string, StreamEntry>;
+}
+
+/**
+ * Backs up these streams into the repository, and says nothing of the account's other streams. The caller holds the
+ * snapshot. Throws what a backup throws, also if only one stream fails.
+ */
+export async function takeSafetySnapshot(
+  repository: Repository,
+  session: Session,
+  listed: readonly StreamInfo[],
+  options: SnapshotOptions,
+): Promise<SafetySnapshot> {
+  const { snapshot, results } = await backupToRepository(repository, session, { ...options, listed });
+  const entries = results.map((result) => {
+    if (result.status === "failed") throw result.error;
+    return [result.stream, result.entry] as const;
+  });
+  return { id: snapshot.id, entries: new Map(entries) };
+}
+
+interface Earlier {
+  readonly info: StreamInfo;
+  readonly snapshot: SafetySnapshot;
+  /** Its messages up to here were read back. */
+  readonly verified: number;
+}
+
+/** Saves live streams as held snapshots, and keeps its notes in the repository. So any host can finish a merge. */
+export class SnapshotSafety implements MergeSafety {
+  readonly #repository: Repository;
+  readonly #session: Session;
+  readonly #options: SnapshotOptions & { readonly account: string };
+  readonly #reports: MergeReport[];
+  readonly #restores: readonly RestoreRecord[];
+  readonly #unfinished: ReadonlyMap<string, MergeNote>;
+  readonly #notes = new Map<string, MergeNote>();
+  readonly #earlier = new Map<string, Earlier>();
+  readonly #held = new Map<string, string>();
+  readonly #ended = new Set<string>();
+
+  private constructor(
+    repository: Repository,
+    session: Session,
+    options: SnapshotOptions & { readonly account: string },
+    found: { readonly reports: readonly MergeReport[]; readonly restores: readonly RestoreRecord[] },
+  ) {
+    this.#repository = repository;
+    this.#session = session;
+    this.#options = options;
+    this.#reports = [...found.reports];
+    this.#restores = found.restores;
+    this.#unfinished = unfinishedMerges(found.reports, found.restores);
+  }
+
+  /** Throws the repository's read errors. */
+  static async open(repository: Repository, session: Session, options: SnapshotOptions): Promise<SnapshotSafety> {
+    const [account, reports, restores] = await Promise.all([
+      accountName(session.api),
+      readMergeReports(repository),
+      readRestores(repository),
+    ]);
+    return new SnapshotSafety(repository, session, { ...options, account }, { reports, restores });
+  }
+
+  async unfinished(stream: string): Promise<UnfinishedMerge | undefined> {
+    const note = this.#unfinished.get(this.#keyOf(stream));
+    if (!note) return undefined;
+    const sourceOf = (state: NotedState): BackupSource => new RepositorySource(this.#repository, stateOfNote(state));
+    return { ...note, backups: note.backups.map(sourceOf), saved: note.saved.map((entry) => sourceOf({ entry })) };
+  }
+
+  isRestored({ config, created }: StreamInfo): boolean {
+    const last = this.#restores.findLast((one) => keyOf(one) === this.#keyOf(config.name));
+    return last !== undefined && Date.parse(last.after.created) === Date.parse(created);
+  }
+
+  async begin(merges: readonly BegunMerge[], live: readonly StreamInfo[]): Promise<void> {
+    await this.#note(merges, []);
+    if (live.length === 0) return;
+    const snapshot = await takeSafetySnapshot(this.#repository, this.#session, live, this.#options);
+    for (const info of live) {
+      const { lastSequence: verified } = await this.#readBack(snapshot, info.config.name, 0);
+      this.#earlier.set(info.config.name, { info, snapshot, verified });
+    }
+  }
+
+  async save(info: StreamInfo, merge: BegunMerge): Promise<SavedStream> {
+    const { name } = info.config;
+    const earlier = this.#earlier.get(name);
+    const isSameStream = earlier?.info.created === info.created;
+    this.#earlier.delete(name);
+    const counts = ({ state }: StreamInfo): string => `${state.last_seq} ${state.messages} ${state.consumer_count}`;
+    const snapshot =
+      earlier && isSameStream && counts(earlier.info) === counts(info)
+        ? earlier.snapshot
+        : await takeSafetySnapshot(this.#repository, this.#session, [info], { tool: this.#options.tool });
+    const [history] = await Promise.all([
+      this.#readBack(snapshot, name, earlier && isSameStream ? earlier.verified : 0),
+      holdSnapshot(this.#repository, snapshot.id),
+      this.#note([merge], [snapshot.entries.get(name) as StreamEntry]),
+    ]);
+    if (!this.#held.has(name)) this.#held.set(name, snapshot.id);
+    return { history, place: { snapshot: snapshot.id } };
+  }
+
+  async end(stream: string, done?: EndedMerge): Promise<void> {
+    this.#ended.add(this.#keyOf(stream));
+    if (!done) return;
+    const { created, state } = done.info;
+    const note = this.#notes.get(stream) ?? this.#unfinished.get(this.#keyOf(stream));
+    await recordRestore(this.#repository, {
+      ...{ account: this.#options.account, stream, action: "merge", returned: done.returned },
+      backups: note?.backups.map(({ entry }) => entry.takenAt) ?? [],
+      safety: this.#held.get(stream),
+      after: { created, messages: state.messages, lastSequence: state.last_seq, lastTime: state.last_ts },
+    });
+  }
+
+  async close(): Promise<void> {
+    const isOpen = (note: MergeNote): boolean =>
+      !this.#ended.has(keyOf(note)) && (this.#unfinished.has(keyOf(note)) || this.#notes.has(note.stream));
+    // Oldest first, so that no note of an ended merge becomes its last one.
+    for (const { name, merges } of this.#reports) {
+      if (!merges.some(isOpen)) await this.#repository.store.delete(name).catch(() => {});
+    }
+  }
+
+  #keyOf(stream: string): string {
+    return keyOf({ account: this.#options.account, stream });
+  }
+
+  async #note(merges: readonly BegunMerge[], saved: readonly StreamEntry[]): Promise<void> {
+    const { account } = this.#options;
+    const now = (await this.#repository.store.now()).toISOString();
+    const notes = merges.map(({ config, backups }): MergeNote => {
+      const before = this.#notes.get(config.name) ?? this.#unfinished.get(this.#keyOf(config.name));
+      // A store may tell whole seconds only, and the note must not seem older than the last restore.
+      const restored = this.#restores.findLast((one) => keyOf(one) === this.#keyOf(config.name))?.at ?? "";
+      const since = before?.since ?? (now > restored ? now : new Date(Date.parse(restored) + 1).toISOString());
+      const states = backups.flatMap((one) => (one instanceof RepositorySource ? [noteOfState(one.state)] : []));
+      return {
+        account,
+        stream: config.name,
+        since,
+        config,
+        backups: states,
+        saved: [...(before?.saved ?? []), ...saved],
+      };
+    });
+    for (const note of notes) this.#notes.set(note.stream, note);
+    this.#reports.push(await writeMergeNotes(this.#repository, notes));
+  }
+
+  async #readBack({ entries }: SafetySnapshot, stream: string, after: number): Promise<History> {
+    const history = await openHistory(
+      new RepositorySource(this.#repository, { entry: entries.get(stream) as StreamEntry }),
+    );
+    await drain(readOnly(history.source, history.sequences.above(after), () => {}));
+    return history;
+  }
+}
+
+const noteOfState = ({ entry, next, until }: StreamState): NotedState => ({ entry, next, until: until?.toISOString() });
+
+export const stateOfNote = ({ until, ...state }: NotedState): StreamState => ({
+  ...state,
+  until: until === undefined ? undefined : new Date(until),
+});

@@ -1,0 +1,199 @@
+import { isDeepStrictEqual } from "node:util";
+import { accountName } from "../../backup/repository/account-name.ts";
+import { exactState } from "../../backup/repository/live-messages.ts";
+import { readAhead } from "../../in-parallel.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { exactEntries, keyOf, readUndamaged } from "../../repository/latest-entries.ts";
+import type { MergeNote, MergeReport } from "../../repository/merge-notes.ts";
+import { readMergeReports, unfinishedMerges } from "../../repository/merge-notes.ts";
+import type { Repository } from "../../repository/repository.ts";
+import type { RestoreRecord } from "../../repository/restore-records.ts";
+import { isUndone, readRestores } from "../../repository/restore-records.ts";
+import type { StreamEntry } from "../../repository/snapshot.ts";
+import type { StreamState } from "../../source/choose-state.ts";
+import { earlierStreams, statesAt } from "../../source/choose-state.ts";
+import { findLed, reportedConsumers } from "../merge/live-history.ts";
+import { stateOfNote } from "../merge/snapshot-safety.ts";
+import type { LaterStream, LossKind } from "./loss-between.ts";
+import { lossBetween } from "./loss-between.ts";
+
+/** A loss that a merge can undo. */
+export interface Accident {
+  readonly account: string;
+  readonly stream: string;
+  /** `unfinished`: a merge was killed, and the stream may be blocked or missing. */
+  readonly kind: LossKind | "unfinished";
+  /** The time of the last backup before it; RFC 3339. */
+  readonly backup: string;
+  /** How many messages that backup has. */
+  readonly messages: number;
+}
+
+/** An accident, and what to merge to undo it, oldest first. */
+export interface FoundAccident extends Accident {
+  readonly states: readonly StreamState[];
+}
+
+/** How many snapshots are searched for a loss that no backup has reported. */
+const searched = 300;
+
+/** Finds the accidents of one account's streams. It reads no messages. Methods throw the errors of repository and API. */
+export class Accidents {
+  readonly #repository: Repository;
+  readonly #session: Session;
+  readonly #restores: readonly RestoreRecord[];
+  readonly #unfinished: ReadonlyMap<string, MergeNote>;
+
+  private constructor(
+    repository: Repository,
+    session: Session,
+    restores: readonly RestoreRecord[],
+    reports: readonly MergeReport[],
+  ) {
+    this.#repository = repository;
+    this.#session = session;
+    this.#restores = restores;
+    this.#unfinished = unfinishedMerges(reports, restores);
+  }
+
+  static async open(repository: Repository, session: Session): Promise<Accidents> {
+    const [restores, reports] = await Promise.all([readRestores(repository), readMergeReports(repository)]);
+    return new Accidents(repository, session, restores, reports);
+  }
+
+  /** The accidents of all streams, each stream's last one first. */
+  async all(): Promise<readonly FoundAccident[]> {
+    const { api } = this.#session;
+    const [account, entries, { streams, missing }] = await Promise.all([
+      accountName(api),
+      exactEntries(this.#repository),
+      api.streams(),
+    ]);
+    const infos = new Map(streams.map((info) => [info.config.name, info]));
+    const own = [...entries.values()].filter((one) => one.account === account && !missing.includes(one.stream));
+    const found = readAhead(own, 8, (entry) => this.#of(entry, infos.get(entry.stream)));
+    return (await Array.fromAsync(found)).flat();
+  }
+
+  /**
+   * The accidents of a stream that nobody has undone or released, the last one first. If there is none, a smaller loss
+   * counts too. `last`: its last backup.
+   */
+  async of(last: StreamEntry): Promise<readonly FoundAccident[]> {
+    const info = await findLed(this.#session, last.stream);
+    const found = await this.#of(last, info);
+    if (found.length > 0) return found;
+    const small = (await this.#sinceBackup(last, info, true)) ?? (await this.#search(last));
+    return small ? [small] : [];
+  }
+
+  /** All that `latest` means for a merge, oldest first: also the last backup before each loss that is not undone. */
+  async latestStates(state: StreamState): Promise<readonly StreamState[]> {
+    const last = state.entry;
+    const earlier = (await this.#reported(last)).toReversed().flatMap(({ states }) => states);
+    const states = [...earlier, ...(await this.#lastStates(last)).slice(0, -1), state];
+    return states.sort((a, b) => Date.parse(a.entry.takenAt) - Date.parse(b.entry.takenAt));
+  }
+
+  async #of(last: StreamEntry, info: StreamInfo | undefined): Promise<FoundAccident[]> {
+    const note = this.#unfinished.get(keyOf(last));
+    if (note) return [accident("unfinished", last, note.backups.map(stateOfNote))];
+    const latest = await this.#sinceBackup(last, info, false);
+    return [...(latest ? [latest] : []), ...(await this.#reported(last))];
+  }
+
+  async #sinceBackup(
+    last: StreamEntry,
+    info: StreamInfo | undefined,
+    evenSmall: boolean,
+  ): Promise<FoundAccident | undefined> {
+    if (!info) return accident("deleted", last, await this.#lastStates(last));
+    const known = await this.#repository.readRecord(last.record);
+    const now = (): string => new Date().toISOString();
+    const isQueue = (info.config.retention ?? "limits") !== "limits";
+    const exact = await exactState(this.#session, { info, takenAt: now() }, { known, now });
+    // After the messages: each that is gone by then has been delivered by now.
+    const consumers = isQueue ? await reportedConsumers(this.#session, info) : [];
+    const restored = this.#restores.findLast((one) => keyOf(one) === keyOf(last));
+    const isRestored = Date.parse(restored?.after.created ?? "") === Date.parse(info.created);
+    const later = { info: exact?.info ?? info, live: exact?.live, consumers, at: now(), isRestored };
+    const kind = lossBetween(known, later, evenSmall) ?? (restored && lossSince(restored, last, later));
+    return kind && accident(kind, last, await this.#lastStates(last));
+  }
+
+  /** Until a backup follows a merge, the last backup has only what the stream had before it. */
+  async #lastStates(last: StreamEntry): Promise<StreamState[]> {
+    const later = this.#restores.filter((one) => keyOf(one) === keyOf(last) && one.at > last.takenAt);
+    const times = [...new Set(later.flatMap(({ backups }) => backups))].filter((time) => time < last.takenAt).sort();
+    const states = await Array.fromAsync(times, async (time) =>
+      (await statesAt(this.#repository, new Date(time))).get(keyOf(last)),
+    );
+    return [...states.filter((state) => state !== undefined), { entry: last }];
+  }
+
+  /** The losses that backups have found. */
+  async #reported(last: StreamEntry): Promise<FoundAccident[]> {
+    if (!last.beforeLosses?.length) return [];
+    const { before, created } = await this.#repository.readRecord(last.record);
+    const entries = (await earlierStreams(this.#repository, last)).toReversed();
+    const found: FoundAccident[] = [];
+    let laterCreated = created;
+    for (const [at, entry] of entries.entries()) {
+      const known = await this.#repository.readRecord(entry.record);
+      const kind = before[at]?.isContinued ? "purged" : known.created === laterCreated ? "went-back" : "created-anew";
+      if (!isUndone(this.#restores, entry)) found.push(accident(kind, entry, [{ entry }]));
+      laterCreated = known.created;
+    }
+    return found;
+  }
+
+  /** A backup does not report the purge of a work queue, a small loss, or one that it was told to expect. */
+  async #search(last: StreamEntry): Promise<FoundAccident | undefined> {
+    const restored = this.#restores.findLast((one) => keyOf(one) === keyOf(last))?.at ?? "";
+    let later = { entry: last, record: await this.#repository.readRecord(last.record) };
+    for (const name of (await this.#repository.snapshots()).slice(-searched).reverse()) {
+      const entry = (await readUndamaged(this.#repository, name))?.streams.find((one) => keyOf(one) === keyOf(last));
+      if (!entry || entry.takenAt >= later.entry.takenAt || isDeepStrictEqual(entry.record, later.entry.record))
+        continue;
+      if (entry.takenAt < restored) break;
+      const record = await this.#repository.readRecord(entry.record);
+      const { config, created, state, live, consumers, takenAt: at } = later.record;
+      const kind = lossBetween(
+        record,
+        { info: { config, created, state }, live, consumers, at, isRestored: false },
+        true,
+      );
+      if (kind) return accident(kind, entry, [{ entry }]);
+      later = { entry, record };
+    }
+    return undefined;
+  }
+}
+
+function accident(kind: Accident["kind"], entry: StreamEntry, states: readonly StreamState[]): FoundAccident {
+  const { account, stream, takenAt: backup, messages } = (kind === "unfinished" && states.at(-1)?.entry) || entry;
+  return { account, stream, kind, backup, messages, states };
+}
+
+/** A loss after a restore that no backup has followed. */
+function lossSince(
+  { at, after }: RestoreRecord,
+  last: StreamEntry,
+  { info, isRestored }: LaterStream,
+): LossKind | undefined {
+  if (at <= last.takenAt || after.messages === 0) return undefined;
+  if (!isRestored) return "created-anew";
+  const { retention = "limits" } = info.config;
+  return retention === "limits" && info.state.first_seq > after.lastSequence ? "purged" : undefined;
+}
+
+/** The last backups of streams, each after those from before its losses. Throws the repository's read errors. */
+export async function withLosses(
+  repository: Repository,
+  session: Session,
+  latest: readonly StreamState[],
+): Promise<StreamState[]> {
+  const accidents = await Accidents.open(repository, session);
+  return (await Array.fromAsync(readAhead(latest, 16, (state) => accidents.latestStates(state)))).flat();
+}

@@ -1,0 +1,49 @@
+import { archivedConsumers } from "../../archive/captured-state.ts";
+import { findLoss } from "../../backup/repository/find-loss.ts";
+import { changeOf } from "../../backup/repository/find-loss-change.ts";
+import { evicted } from "../../backup/repository/find-loss-evicted.ts";
+import { consumerFacts } from "../../formats/directory/archive-facts.ts";
+import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
+import type { StreamRecord } from "../../repository/stream-record.ts";
+import { oldest } from "../../source/apply-limits.ts";
+import { wereConsumed } from "../merge/were-consumed.ts";
+
+/** `purged` also stands for deleted messages. `went-back`: the stream lost its last messages, as after a crash. */
+export type LossKind = "purged" | "deleted" | "created-anew" | "went-back";
+
+/** A stream at a later moment: live, or in a later backup. */
+export interface LaterStream {
+  readonly info: StreamInfo;
+  /** Undefined if the server does not list them. */
+  readonly live: SequenceRanges | undefined;
+  readonly consumers: readonly ConsumerInfo[];
+  /** RFC 3339. */
+  readonly at: string;
+  /** A restore has made it, which can give it a new creation time. */
+  readonly isRestored: boolean;
+}
+
+/**
+ * What a stream has lost since a backup, as far as states show it. `evenSmall`: also a few messages, which a backup
+ * takes for the work of a program. Pure.
+ */
+export function lossBetween(known: StreamRecord, later: LaterStream, evenSmall = false): LossKind | undefined {
+  const { info, live, consumers, at, isRestored } = later;
+  const { state, created } = info;
+  const isOther = created !== known.created && !isRestored;
+  const hasOldMessages = state.messages > 0 && Date.parse(state.first_ts) <= Date.parse(known.state.last_ts);
+  if (known.live.count === 0 && known.consumers.length === 0) return undefined;
+  if (isOther && !hasOldMessages) return "created-anew";
+  if (state.last_seq < known.state.last_seq) return "went-back";
+  if (!live) return undefined;
+  const current = { info, live };
+  if ((info.config.retention ?? "limits") === "limits") {
+    return findLoss(known, current, { expectPurges: [], now: () => at, evenSmall }) && "purged";
+  }
+  const change = changeOf(known, current);
+  const gone = change.gone.difference(oldest(change.gone, evicted(change, { now: () => at })));
+  const before = archivedConsumers(known.consumers, known.through).map(consumerFacts);
+  const isExplained = wereConsumed({ config: info.config, gone, unseen: change.unseen, before, after: consumers });
+  return gone.count === 0 || isExplained ? undefined : "purged";
+}

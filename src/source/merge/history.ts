@@ -1,0 +1,102 @@
+import { createHash } from "node:crypto";
+import type { ReadOptions } from "../../archive/read/message-source.ts";
+import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
+import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import { withinStream } from "../../formats/edit/edit-consumers.ts";
+import { messagesOf } from "../../formats/message-batches.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
+import { onlySequences } from "../../repository/segment-reader.ts";
+import type { BackupDescription, BackupSource } from "../backup-source.ts";
+import { drain } from "../read-edited.ts";
+
+/** A source whose sequences are known. */
+export interface History {
+  readonly source: BackupSource;
+  readonly description: BackupDescription;
+  readonly sequences: SequenceRanges;
+  /** The stream's last sequence, whose message may be gone. */
+  readonly lastSequence: number;
+  readonly consumers: readonly ArchivedConsumer[];
+}
+
+/** What tells a message from others. */
+export interface Stamp {
+  readonly sequence: number;
+  /** Nanoseconds since 1970. */
+  readonly time: bigint;
+  /** A hash of its subject and payload. */
+  readonly content: string;
+}
+
+/** Verifies and reads an archive, which does not list its sequences. Throws what the source throws. */
+export async function openHistory(source: BackupSource, signal?: AbortSignal): Promise<History> {
+  const described = await source.describe(signal);
+  const { facts } = (await described.archive?.verify({ signal })) ?? described;
+  const sequences = described.live ?? new SequenceRanges();
+  const list = ({ rows, count }: EntryBatch): void => {
+    for (const sequence of rows.sequence.subarray(0, count)) sequences.append(sequence);
+  };
+  if (!described.live) await drain(source.read(list, { signal }));
+  const lastSequence = Math.max(facts.streamLastSequence, sequences.last);
+  const consumers = (await source.consumers(signal))
+    .filter(({ config }) => !isOwnConsumer(config))
+    .map((one) => withinStream(one, lastSequence));
+  return { source, description: { ...described, facts }, sequences, lastSequence, consumers };
+}
+
+/** Passes the messages with these sequences to `take`. Throws what the source throws. */
+export async function* readOnly(
+  source: BackupSource,
+  only: SequenceRanges,
+  take: (batch: EntryBatch) => void,
+  options: Omit<ReadOptions, "only"> = {},
+): AsyncGenerator<void> {
+  if (only.count === 0) return;
+  const select = { ...options.select, firstSequence: only.first, lastSequence: only.last };
+  const takeWanted = (batch: EntryBatch): void => {
+    const wanted = onlySequences(batch, only);
+    if (wanted.count > 0) take(wanted);
+  };
+  yield* source.read(takeWanted, { ...options, select, only });
+}
+
+/** The first message from a sequence on. */
+export function firstFrom({ source, sequences }: History, sequence: number): Promise<Stamp | undefined> {
+  return firstOf((take) => readOnly(source, sequences.above(sequence - 1), take));
+}
+
+/** The first message that was stored at or after a time. Times ascend. */
+export async function firstSince(history: History, time: bigint): Promise<Stamp | undefined> {
+  const { source, description, sequences } = history;
+  // An archive is always read from its start, so one pass is quicker than a search.
+  if (description.archive) return await firstOf((take) => source.read(take, { select: { after: time } }));
+  let found: Stamp | undefined;
+  for (let [low, high] = [sequences.first, sequences.last]; low <= high && sequences.count > 0; ) {
+    const middle = Math.floor((low + high) / 2);
+    const stamp = await firstFrom(history, middle);
+    if (stamp && stamp.time < time) low = stamp.sequence + 1;
+    else [found, high] = [stamp ?? found, middle - 1];
+  }
+  return found;
+}
+
+async function firstOf(read: (take: (batch: EntryBatch) => void) => AsyncGenerator<void>): Promise<Stamp | undefined> {
+  let stamp: Stamp | undefined;
+  const take = (batch: EntryBatch): void => {
+    const [first] = stamp ? [] : messagesOf(batch);
+    if (!first) return;
+    const content = createHash("sha256").update(`${first.subject} `).update(first.payload).digest("base64");
+    stamp = { sequence: first.sequence, time: first.time, content };
+  };
+  for await (const _part of read(take)) if (stamp) break;
+  return stamp;
+}
+
+/** The same set under other sequences. Those that would lie below 1 are left out. Pure. */
+export function shifted(sequences: SequenceRanges, by: number): SequenceRanges {
+  if (by === 0) return sequences;
+  const moved = new SequenceRanges();
+  for (const [first, last] of by < 0 ? sequences.above(-by) : sequences) moved.appendRun(first + by, last + by);
+  return moved;
+}

@@ -1,0 +1,143 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import fc from "fast-check";
+import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import { factsOfSequences } from "../../formats/directory/archive-facts.ts";
+import { pendingAcks, redelivered } from "../../formats/filestore/consumer-state.ts";
+import { Kernels } from "../../formats/kernels/kernels.ts";
+import { MessageBatches, messagesOf } from "../../formats/message-batches.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { BackupSource } from "../backup-source.ts";
+import { drain } from "../read-edited.ts";
+import type { History } from "./history.ts";
+import { findMerge, mergeHistories } from "./merge-histories.ts";
+
+interface Modelled {
+  readonly sequence: number;
+  /** Also its time, and its payload. */
+  readonly id: number;
+}
+
+interface Moment {
+  readonly created: number;
+  readonly messages: readonly Modelled[];
+  readonly last: number;
+  /** The consumer has acknowledged up to this sequence. */
+  readonly floor: number;
+}
+
+function historyOf({ created, messages, last, floor }: Moment): History {
+  const at = { consumer: floor, stream: floor };
+  const state = { delivered: at, ackFloor: at, pending: pendingAcks([]), redelivered: redelivered([]) };
+  const consumers = [
+    { name: "C", config: { durable_name: "C", ack_policy: "explicit", filter_subject: "s.0" }, state },
+  ];
+  const sequences = SequenceRanges.from(messages.map(({ sequence }) => [sequence, sequence]));
+  const facts = factsOfSequences(sequences, { last_seq: last }, []);
+  const description = {
+    config: { name: "S" },
+    created: new Date(created).toISOString(),
+    facts,
+    storedBytes: 0,
+    warnings: [],
+    inexact: [],
+  };
+  const source: BackupSource = {
+    ...{ stream: "S", location: "model", close: async () => {} },
+    describe: async () => description,
+    consumers: async () => consumers,
+    async *read(take, { kernels = Kernels.create() }) {
+      const batches = new MessageBatches(kernels, take);
+      for (const { sequence, id } of messages) {
+        batches.add({
+          sequence,
+          time: BigInt(id),
+          subject: `s.${id % 2}`,
+          headers: new Uint8Array(),
+          payload: Buffer.from(`${id}`),
+        });
+        if (id % 3 > 0) continue;
+        batches.flush();
+        yield;
+      }
+      batches.flush();
+      return { lastSequence: last, lastTime: 0n };
+    },
+  };
+  return { source, description, sequences, lastSequence: last, consumers };
+}
+
+async function messagesIn({ source }: History): Promise<Modelled[]> {
+  const found: Modelled[] = [];
+  const take = (batch: EntryBatch): void => {
+    for (const { sequence, payload } of messagesOf(batch)) found.push({ sequence, id: Number(Buffer.from(payload)) });
+  };
+  await drain(source.read(take, {}));
+  return found;
+}
+
+const steps = fc.array(
+  fc.record({
+    accident: fc.constantFrom("none", "purge", "purge-subject", "purge-old", "create-again", "go-back"),
+    published: fc.nat(9),
+    acknowledged: fc.nat(9),
+  }),
+  { minLength: 2, maxLength: 4 },
+);
+
+describe("merged histories", () => {
+  it("MG-03, MG-04: have each message once and in its order, whatever happened between the backups", async () => {
+    const property = fc.asyncProperty(steps, async (all) => {
+      let now: Moment = { created: 1, messages: [], last: 0, floor: 0 };
+      let id = 0;
+      const acknowledged = new Set<number>();
+      const moments: Moment[] = [];
+      for (const step of all) {
+        const half = Math.floor(now.last / 2);
+        const keeping = (stays: (one: Modelled) => boolean): Modelled[] => now.messages.filter(stays);
+        if (step.accident === "purge") now = { ...now, messages: [], floor: now.last };
+        if (step.accident === "purge-subject") now = { ...now, messages: keeping((one) => one.id % 2 === 1) };
+        if (step.accident === "purge-old") now = { ...now, messages: keeping((one) => one.sequence > half) };
+        if (step.accident === "create-again") now = { created: now.created + 1, messages: [], last: 0, floor: 0 };
+        if (step.accident === "go-back") {
+          now = {
+            ...now,
+            messages: keeping((one) => one.sequence <= half),
+            last: half,
+            floor: Math.min(now.floor, half),
+          };
+        }
+        const added = Array.from({ length: step.published }, (_, at) => ({ sequence: now.last + at + 1, id: ++id }));
+        const last = now.last + step.published;
+        now = {
+          ...now,
+          messages: [...now.messages, ...added],
+          last,
+          floor: Math.min(last, now.floor + step.acknowledged),
+        };
+        for (const one of now.messages) if (one.sequence <= now.floor) acknowledged.add(one.id);
+        moments.push(now);
+      }
+      const [first = assert.fail(), ...later] = moments.map(historyOf);
+      const merged = await mergeHistories([first, ...later]);
+      const messages = await messagesIn(merged);
+      assert.deepEqual(
+        messages.map((one) => one.id),
+        Array.from({ length: id }, (_, at) => at + 1),
+      );
+      assert.ok(SequenceRanges.from(messages.map(({ sequence }) => [sequence, sequence])).equals(merged.sequences));
+      assert.ok(merged.lastSequence >= Math.max(...moments.map(({ last }) => last)));
+      const { delivered, pending } = merged.consumers[0]?.state ?? assert.fail();
+      const skipped = messages.filter(
+        ({ sequence }) => sequence <= delivered.stream && !pending.stream.includes(sequence),
+      );
+      assert.deepEqual(
+        skipped.filter((one) => one.id % 2 === 0 && !acknowledged.has(one.id)),
+        [],
+      );
+      assert.ok(messages.every((one) => one.id % 2 === 0 || !pending.stream.includes(one.sequence)));
+      for (const older of [first, merged]) assert.equal((await findMerge(older, merged)).returning.count, 0);
+    });
+    await fc.assert(property, { seed: 25, numRuns: process.env.RELIGHT_LONG ? 5_000 : 150 });
+  });
+});

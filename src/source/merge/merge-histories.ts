@@ -1,0 +1,163 @@
+import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import { consumerFacts, factsOfSequences } from "../../formats/directory/archive-facts.ts";
+import type { MessageSelection } from "../../formats/edit/message-filter.ts";
+import { MessageFilter } from "../../formats/edit/message-filter.ts";
+import { parseRfc3339 } from "../../formats/rfc3339.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { withoutAside } from "../../jetstream/aside.ts";
+import type { BackupDescription, BackupSource } from "../backup-source.ts";
+import { drain } from "../read-edited.ts";
+import type { Alignment, AlignOptions } from "./align.ts";
+import { align, placesOf } from "./align.ts";
+import type { History } from "./history.ts";
+import { firstSince, readOnly, shifted } from "./history.ts";
+import type { MergedConsumer } from "./merge-consumers.ts";
+import { mergeConsumers } from "./merge-consumers.ts";
+import type { Part } from "./read-parts.ts";
+import { readParts } from "./read-parts.ts";
+import { unacknowledged } from "./unacknowledged.ts";
+import type { RemovedAgain } from "./within-limits.ts";
+import { withinLimits } from "./within-limits.ts";
+
+/** What a merge takes from the older history. It holds while the newer one goes on. */
+export interface Merge {
+  readonly older: History;
+  readonly alignment: Alignment;
+  /** The messages that come back. This and all other sets hold merged sequences. */
+  readonly returning: SequenceRanges;
+  readonly removed: readonly RemovedAgain[];
+  /** Consumers that only the older history has, and that come back. */
+  readonly comingBack: ReadonlySet<string>;
+  readonly unacknowledged: ReadonlyMap<string, SequenceRanges>;
+}
+
+export interface MergeOptions extends AlignOptions {
+  /** Only these messages come back. */
+  readonly select?: MessageSelection | undefined;
+  /** Messages come back only as far as these limits leave room, at this time in ms since 1970. */
+  readonly limits?: { readonly config: StreamConfig; readonly now: number } | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface Merged extends History {
+  readonly outcomes: readonly MergedConsumer[];
+}
+
+/** Finds what `older` has and `newer` lacks. Throws what {@link align} throws. */
+export async function findMerge(older: History, newer: History, options: MergeOptions = {}): Promise<Merge> {
+  const { select, limits, signal } = options;
+  const alignment = await align(older, newer, options);
+  const { olderShift, relation } = alignment;
+  const staying = placesOf(alignment, newer.sequences);
+  let lacking = older.sequences.difference(shifted(staying, -olderShift));
+  if (select) lacking = await selected(older, lacking, select, signal);
+  const all = { older, alignment, returning: shifted(lacking, olderShift) };
+  const { returning, removed } = limits
+    ? await withinLimits({
+        ...{ ...limits, returning: all.returning, returningBytes: bytesOf(older, lacking.count) },
+        ...{ staying, stayingBytes: bytesOf(newer, staying.count) },
+        read: (only, take) => drain(readParts(partsOf(all, newer), take, { only, signal })),
+        firstSince: (time) => firstSince(older, time).then((first) => first && first.sequence + olderShift),
+      })
+    : { ...all, removed: [] };
+  // A consumer that is gone from a stream that still runs was deleted on purpose.
+  const live = new Set(newer.consumers.map(({ name }) => name));
+  const gone = older.consumers.filter(
+    ({ name, config }) => relation !== "continued" && config.durable_name && !live.has(name),
+  );
+  const open = await unacknowledged([...newer.consumers, ...gone], {
+    ...{ older, signal, returning: shifted(returning, -olderShift) },
+    hasSameSequences: relation === "continued" && olderShift === alignment.shift,
+  });
+  return {
+    ...{ older, alignment, returning, removed, comingBack: new Set(gone.map(({ name }) => name)) },
+    unacknowledged: new Map([...open].map(([name, sequences]) => [name, shifted(sequences, olderShift)])),
+  };
+}
+
+/**
+ * The merged stream, with the configuration of `newer`. That is the history that the merge was found for, or the same
+ * stream a little later. Pure.
+ */
+export function applyMerge(merge: Merge, newer: History): Merged {
+  const { older, alignment, returning } = merge;
+  const sequences = returning.union(placesOf(alignment, newer.sequences));
+  const lastSequence = newer.lastSequence + alignment.shift;
+  const { consumers, outcomes } = mergeConsumers({ ...merge, newer, sequences, lastSequence });
+  const histories = newer.sequences.count > 0 ? [older, newer] : [older];
+  const lastTime = histories.at(-1)?.description.facts.lastTime ?? null;
+  const said = {
+    ...{ last_seq: lastSequence, first_ts: older.description.facts.firstTime, last_ts: lastTime },
+    bytes: bytesOf(older, returning.count) + bytesOf(newer, newer.sequences.count),
+  };
+  const description: BackupDescription = {
+    config: withoutAside(newer.description.config),
+    created: newer.description.created ?? older.description.created,
+    facts: factsOfSequences(sequences, said, consumers.map(consumerFacts)),
+    live: sequences,
+    storedBytes: share(older, returning.count, older.description.storedBytes) + newer.description.storedBytes,
+    warnings: older.description.warnings,
+    inexact: [],
+  };
+  const source: BackupSource = {
+    stream: older.source.stream,
+    location: older.source.location,
+    describe: async () => description,
+    consumers: async () => consumers,
+    async *read(take, options) {
+      yield* readParts(partsOf(merge, newer), take, options);
+      return { lastSequence, lastTime: parseRfc3339(lastTime ?? "") ?? 0n };
+    },
+    close: async () => void (await Promise.all([older.source.close(), newer.source.close()])),
+  };
+  return { source, description, sequences, lastSequence, consumers, outcomes };
+}
+
+/** All messages of several histories of one stream, oldest first, each once. Throws what {@link align} throws. */
+export async function mergeHistories(
+  [first, ...later]: readonly [History, ...History[]],
+  options: Omit<MergeOptions, "select" | "limits"> = {},
+): Promise<History> {
+  let merged = first;
+  for (const newer of later) merged = applyMerge(await findMerge(merged, newer, options), newer);
+  return merged;
+}
+
+/** A message that both have is taken from the newer one. */
+function partsOf(
+  { older, alignment, returning }: Pick<Merge, "older" | "alignment" | "returning">,
+  { source, sequences }: History,
+): Part[] {
+  const { olderShift, fork, sharedShift, shift } = alignment;
+  const back = { source: older.source, sequences: shifted(returning, -olderShift), shift: olderShift };
+  if (sharedShift === shift) return [back, { source, sequences, shift }];
+  return [
+    back,
+    { source, sequences: sequences.upTo(fork - 1), shift: sharedShift },
+    { source, sequences: sequences.above(fork - 1), shift },
+  ];
+}
+
+async function selected(
+  { source }: History,
+  among: SequenceRanges,
+  select: MessageSelection,
+  signal: AbortSignal | undefined,
+): Promise<SequenceRanges> {
+  const [filter, found] = [new MessageFilter(select), new SequenceRanges()];
+  const take = (batch: EntryBatch): void => {
+    for (const sequence of batch.rows.sequence.subarray(0, filter.keep(batch))) found.append(sequence);
+  };
+  await drain(readOnly(source, among, take, { signal }));
+  return found;
+}
+
+const share = ({ sequences }: History, count: number, whole: number): number =>
+  Math.round((whole * count) / Math.max(1, sequences.count));
+
+/** About how large so many of a history's messages are. */
+function bytesOf(history: History, count: number): number {
+  const { bytes, decodedBytes } = history.description.facts;
+  return share(history, count, bytes ?? decodedBytes);
+}

@@ -1,0 +1,102 @@
+import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import { messagesOf } from "../../formats/message-batches.ts";
+import { messageTtl } from "../../formats/message-ttl.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { limitOf, storedBytes } from "../../jetstream/api-types.ts";
+import { oldest, overwritten } from "../apply-limits.ts";
+
+/** Messages of a backup that do not come back, because the stream would remove them at once. */
+export interface RemovedAgain {
+  /** `ttl`: their own time to live is over. `max_msgs_per_subject` includes rollups. */
+  readonly limit: "max_age" | "ttl" | "max_msgs_per_subject" | "max_msgs" | "max_bytes";
+  readonly messages: number;
+  readonly firstSequence: number;
+  readonly lastSequence: number;
+}
+
+/** A merged stream before its limits. All sequences are the merged ones. */
+export interface LimitsCase {
+  readonly config: StreamConfig;
+  readonly returning: SequenceRanges;
+  /** About how large they are. */
+  readonly returningBytes: number;
+  /** The messages of the live stream. They all stay. */
+  readonly staying: SequenceRanges;
+  readonly stayingBytes: number;
+  /** Reads some of the messages, in ascending order. */
+  readonly read: (only: SequenceRanges, take: (batch: EntryBatch) => void) => Promise<void>;
+  /** The first returning message that was stored at or after a time, in nanoseconds since 1970. */
+  readonly firstSince: (time: bigint) => Promise<number | undefined>;
+  /** The server's time; ms since 1970. */
+  readonly now: number;
+}
+
+/** Finds the returning messages for which the stream has room. The oldest give way. Throws what reading throws. */
+export async function withinLimits(
+  stream: LimitsCase,
+): Promise<{ readonly returning: SequenceRanges; readonly removed: readonly RemovedAgain[] }> {
+  const { config, staying, read } = stream;
+  let { returning } = stream;
+  const removed: RemovedAgain[] = [];
+  const limits: Record<RemovedAgain["limit"], () => Promise<SequenceRanges> | SequenceRanges> = {
+    max_age: () => overAge({ ...stream, returning }),
+    ttl: () => expired({ ...stream, returning }),
+    max_msgs_per_subject: () =>
+      overwritten({ config, live: returning.union(staying), added: staying, gone: returning, read }),
+    max_msgs: () => oldest(returning, returning.count + staying.count - limitOf(config.max_msgs)),
+    max_bytes: () => overBytes({ ...stream, returning }),
+  };
+  for (const limit of Object.keys(limits) as RemovedAgain["limit"][]) {
+    if (returning.count === 0) break;
+    const gone = (await limits[limit]()).intersection(returning);
+    const { count, first, last } = gone;
+    returning = returning.difference(gone);
+    if (count > 0) removed.push({ limit, messages: count, firstSequence: first, lastSequence: last });
+  }
+  return { returning, removed };
+}
+
+const nanoseconds = (ms: number): bigint => BigInt(Math.round(ms)) * 1_000_000n;
+
+async function overAge({ config, returning, firstSince, now }: LimitsCase): Promise<SequenceRanges> {
+  if (!Number.isFinite(limitOf(config.max_age))) return new SequenceRanges();
+  const young = await firstSince(nanoseconds(now) - BigInt(config.max_age ?? 0));
+  return young === undefined ? returning : returning.upTo(young - 1);
+}
+
+async function expired({ config, returning, read, now }: LimitsCase): Promise<SequenceRanges> {
+  const found = new SequenceRanges();
+  if (config.allow_msg_ttl !== true) return found;
+  await read(returning, (batch) => {
+    for (const { sequence, time, headers } of messagesOf(batch)) {
+      const ttl = messageTtl(headers);
+      if (typeof ttl === "bigint" && time + ttl <= nanoseconds(now)) found.append(sequence);
+    }
+  });
+  return found;
+}
+
+async function overBytes({
+  config,
+  returning,
+  returningBytes,
+  stayingBytes,
+  read,
+}: LimitsCase): Promise<SequenceRanges> {
+  const found = new SequenceRanges();
+  let excess = stayingBytes - limitOf(config.max_bytes);
+  // The estimate is rough.
+  if (excess + 4 * returningBytes < 0) return found;
+  await read(returning, (batch) => {
+    for (let row = 0; row < batch.count; row++) excess += storedBytes(batch, row, config);
+  });
+  if (excess <= 0) return found;
+  await read(returning, (batch) => {
+    for (let row = 0; row < batch.count && excess > 0; row++) {
+      excess -= storedBytes(batch, row, config);
+      found.append(batch.rows.sequence[row] as number);
+    }
+  });
+  return found;
+}
