@@ -49,7 +49,7 @@ export async function undoStream(
   const [state, other] = await selectStreams(repository, { snapshot: "latest", at: to, streams: [name], account });
   if (!state || other) {
     throw new RelightError("USAGE", `${name} is more than one stream`, {
-      hint: shellCommand`For several streams: relight restore ${to?.toISOString() ?? "latest"} ${name} --if-exists merge`,
+      hint: `For several streams: ${shellCommand`relight restore ${to?.toISOString() ?? "latest"} ${name} --if-exists merge`}`,
     });
   }
   const accidents = to ? [] : await (await Accidents.open(repository, session)).of(state.entry);
@@ -90,7 +90,7 @@ function noRoom(stream: string, removed: readonly RemovedAgain[], snapshot: stri
   return new RelightError("RESTORE_REFUSED", `the limits of "${stream}" leave no room for what it has lost`, {
     context: { stream },
     hint: isAge
-      ? shellCommand`Remove its max_age: relight undo ${stream} ${snapshot === "latest" ? [] : ["--to", snapshot]} --lift-max-age`
+      ? `Remove its max_age: ${shellCommand`relight undo ${stream} ${snapshot === "latest" ? [] : ["--to", snapshot]} --lift-max-age`}`
       : `Raise ${nameList(removed.map(({ limit }) => limit))} with "nats stream edit", and run this again.`,
   });
 }

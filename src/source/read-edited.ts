@@ -27,6 +27,16 @@ export interface ReadEditedOptions
 const spareKernels: Kernels[] = [];
 const keptBytes = 48 * 1024 * 1024;
 
+/** Kernels for one reading. They are reset when it ends. */
+export function borrowKernels(): { readonly kernels: Kernels } & Disposable {
+  const kernels = spareKernels.pop() ?? Kernels.create();
+  const giveBack = (): void => {
+    kernels.reset();
+    if (kernels.memoryBytes <= keptBytes) spareKernels.push(kernels);
+  };
+  return { kernels, [Symbol.dispose]: giveBack };
+}
+
 /** Reads a source through an edit, and yields after each part. Throws what the source throws. */
 export async function* readEdited(
   source: BackupSource,
@@ -35,19 +45,15 @@ export async function* readEdited(
   const { cut: { select, subjectRules } = {}, signal, onRead } = options;
   const edit = { select, subjects: subjectRules?.length ? new SubjectMap(subjectRules) : undefined };
   const consumers = await source.consumers(signal);
-  const kernels = spareKernels.pop() ?? Kernels.create();
-  try {
-    const write = options.begin(kernels, new ConsumerEditor(edit).result(consumers, undefined).kept);
+  using borrowed = borrowKernels();
+const { kernels } = borrowed;
+const write = options.begin(kernels, new ConsumerEditor(edit).result(consumers, undefined).kept);
     const editor = new StreamEditor(edit, { ...options, kernels, write });
     const range = select && { firstSequence: select.firstSequence, lastSequence: select.lastSequence };
     const end = yield* source.read((batch) => editor.messages(batch), { select: range, kernels, signal, onRead });
     const edited = editor.end(end, consumers);
     options.end?.(edited);
     return edited;
-  } finally {
-    kernels.reset();
-    if (kernels.memoryBytes <= keptBytes) spareKernels.push(kernels);
-  }
 }
 
 /** Reads to the end. Sockets and signals get their turn after each part. */

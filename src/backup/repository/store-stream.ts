@@ -1,6 +1,6 @@
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
-import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
+import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import { unlessTooLarge } from "../../jetstream/link-limit.ts";
 import { markDifference } from "../../repository/differences.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshot.ts";

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import type { RepositoryFlags } from "../options/repository-options.ts";
@@ -45,7 +46,7 @@ export function registerUndo(parent: Command): void {
       const { listAccidents, undoStream } = await import("../run-undo.ts");
       if (stream === undefined && flags.to) {
         throw new RelightError("USAGE", "--to needs the name of a stream", {
-          hint: `For all streams: relight restore ${flags.to.toISOString()} --if-exists merge`,
+          hint: `For all streams: ${shellCommand`relight restore ${flags.to.toISOString()} --if-exists merge`}`,
         });
       }
       const repository = await openRepository(flags);

@@ -2,8 +2,7 @@ import { asRelightError, RelightError } from "../../errors.ts";
 import { inParallel, readAhead } from "../../in-parallel.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
-import { readOnly, shifted } from "../../source/merge/history.ts";
-import { drain } from "../../source/read-edited.ts";
+import { verifyMerge } from "../../source/merge/merge-histories.ts";
 import type { ExecutedRestore } from "../execute-restore.ts";
 import { JobMeter } from "../job-meter.ts";
 import type { PendingRestores } from "../pending/pending-restores.ts";
@@ -160,12 +159,11 @@ async function prepareAll(
   // Without a live stream nothing is deleted, and the backup is verified while it is sent.
   const swapped = work.filter(({ work, live }) => work === "swap" && live);
   await inParallel(swapped, atOnce.merged, async (one) => {
-    const { older, returning, alignment } = one.merge;
     const { stream } = one.prepared.plan;
-    const totalBytes = older.description.storedBytes;
+    const totalBytes = one.merge.older.description.storedBytes;
     const onRead = (bytes: number): void => onEvent?.({ kind: "checking", stream, bytes, totalBytes });
     try {
-      await drain(readOnly(older.source, shifted(returning, -alignment.olderShift), () => {}, { signal, onRead }));
+      await verifyMerge(one.merge, { signal, onRead });
       await requireRestorable(session, one.prepared);
     } catch (error) {
       ready.delete(one);

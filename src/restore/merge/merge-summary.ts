@@ -1,6 +1,5 @@
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
-import { placesOf } from "../../source/merge/align.ts";
 import type { Merge, Merged } from "../../source/merge/merge-histories.ts";
 import { timeText } from "../../text.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
@@ -25,24 +24,23 @@ export function summaryOf(
   { clustered }: Pick<RestoreTarget, "clustered">,
 ): MergePlan {
   const { older, alignment, returning, removed } = merge;
-  const { relation, olderShift, fork, sharedShift, shift } = alignment;
+  const { relation, newer: shifts } = alignment;
   const rate = rates[clustered ? "cluster" : "standalone"];
   const { messages, decodedBytes } = merged.description.facts;
-  const moved = shift > 0 && live ? live.sequences.above(sharedShift > 0 ? 0 : fork - 1) : new SequenceRanges();
-  const firstNew = live?.sequences.above(older.lastSequence + olderShift).first || (live?.lastSequence ?? 0) + 1;
-  const hasGap =
-    relation === "continued" &&
-    shift === 0 &&
-    returning.count > 0 &&
-    (live?.info.config.retention ?? "limits") === "limits";
+  const moved = live && shifts.last > 0 ? live.sequences.above(shifts.firstMoved - 1) : new SequenceRanges();
+  const end = alignment.older.place(older.lastSequence);
+  const firstNew = live?.sequences.above(end).first || (live?.lastSequence ?? 0) + 1;
+  const isPurged = relation === "continued" && shifts.last === 0 && returning.count > 0;
+  const hasGap = isPurged && (live?.info.config.retention ?? "limits") === "limits";
+  // A stream that continues a backup from after the loss has moved all the same.
+  const isMoved = relation === "continued" && shifts.last > 0;
   const reported = new Map(live?.reported.map((one) => [one.name, one]));
   return {
-    // With a backup from after the loss, the stream continues that one.
-    found: !live ? "missing" : sharedShift > 0 ? "created-anew" : relation,
+    found: !live ? "missing" : !isMoved ? relation : shifts.firstMoved === 0 ? "created-anew" : "went-back",
     returning: spanOf(returning),
     staying: live?.sequences.count ?? 0,
-    renumbered: moved.count > 0 ? { ...spanOf(placesOf(alignment, moved)), by: shift } : null,
-    inNoBackup: hasGap ? Math.max(0, firstNew - 1 - older.lastSequence - olderShift) : null,
+    renumbered: moved.count > 0 ? { ...spanOf(shifts.placeAll(moved)), by: shifts.last } : null,
+    inNoBackup: hasGap ? Math.max(0, firstNew - 1 - end) : null,
     consumed,
     removedAgain: removed,
     consumers: merged.outcomes.map((one) => ({ ...one, twice: one.twice + aboveFloor(reported.get(one.name)) })),

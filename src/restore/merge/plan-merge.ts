@@ -117,7 +117,11 @@ function onlyConsumed({ older, alignment, returning }: Merge, live: LiveHistory)
   if (alignment.relation !== "continued") return false;
   return wereConsumed({
     ...{ config: live.info.config, gone: returning, before: older.consumers.map(consumerFacts), after: live.reported },
-    unseen: unseenAfter(older.lastSequence + alignment.olderShift - alignment.shift, live.sequences, live.lastSequence),
+    unseen: unseenAfter(
+      alignment.older.place(older.lastSequence) - alignment.newer.last,
+      live.sequences,
+      live.lastSequence,
+    ),
   });
 }
 

@@ -1,7 +1,6 @@
 import { RelightError } from "../../errors.ts";
-import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import type { History, Stamp } from "./history.ts";
-import { firstFrom, firstSince, shifted } from "./history.ts";
+import { firstFrom, firstSince, type History, type Stamp } from "./history.ts";
+import { Shifts } from "./shifts.ts";
 
 /** Where the messages of two histories lie in the merged stream. A message that both have gets one place. */
 export interface Alignment {
@@ -10,13 +9,9 @@ export interface Alignment {
    * gave the same sequences to other messages. `created-anew`: they share nothing.
    */
   readonly relation: "continued" | "went-back" | "created-anew";
-  /** Is added to the sequences of the older one. Not 0 if an earlier merge has moved its messages. */
-  readonly olderShift: number;
-  /** The first sequence of the newer one after what they share. */
-  readonly fork: number;
-  /** Are added to the sequences of the newer one: before the fork, and from it on. */
-  readonly sharedShift: number;
-  readonly shift: number;
+  /** The older one moves only to where an earlier merge has moved its messages. */
+  readonly older: Shifts;
+  readonly newer: Shifts;
   /** They were written at the same time, so the times of the merged stream do not ascend. */
   readonly overlapsInTime: boolean;
 }
@@ -30,38 +25,38 @@ export interface AlignOptions {
   readonly after?: number | undefined;
 }
 
-/** The last message of the newer history that belongs to the older one, and how far it has moved. */
-type Shared = { readonly last: number; readonly moved: number } | "nothing" | "unrelated";
+/** What two histories share. */
+interface Shared extends Pick<Alignment, "older" | "newer"> {
+  /** The last message of the newer one that belongs to the older one; 0 if there is none. */
+  readonly last: number;
+  readonly overlapsInTime?: boolean;
+}
+
+const upTo = (last: number): Shared => ({ last, older: new Shifts(), newer: new Shifts() });
 
 /**
  * Finds what two histories share. A message keeps its time through every restore and merge, so times identify messages
  * where sequences do not. Only a few messages are read.
  *
- * Throws RESTORE_REFUSED if they share messages in a way that one shift does not explain, and what the sources throw.
+ * Throws RESTORE_REFUSED if they share messages in a way that no merge explains, and what the sources throw.
  */
 export async function align(older: History, newer: History, options: AlignOptions = {}): Promise<Alignment> {
   const shared =
     (options.mayHaveNewTimes && (await sharedByContent(older, newer))) || (await sharedByTime(older, newer));
-  const { last, moved } = typeof shared === "string" ? { last: 0, moved: 0 } : shared;
-  const [olderShift, sharedShift] = [Math.max(0, moved), Math.max(0, -moved)];
-  const fork = newer.sequences.above(last).first || newer.lastSequence + 1;
-  const isSameStream = last > 0 || options.isRestored || isSameTime(older, newer);
+  const fork = newer.sequences.above(shared.last).first || newer.lastSequence + 1;
+  const [forkPlace, olderEnd] = [shared.newer.place(fork), shared.older.place(older.lastSequence)];
+  const isSameStream = shared.last > 0 || options.isRestored || isSameTime(older, newer);
   const goesOn =
-    fork + sharedShift > older.sequences.last + olderShift &&
-    newer.lastSequence + sharedShift >= older.lastSequence + olderShift;
+    forkPlace > shared.older.place(older.sequences.last) && shared.newer.place(newer.lastSequence) >= olderEnd;
   const relation = !isSameStream ? "created-anew" : goesOn ? "continued" : "went-back";
-  const end = Math.max(older.lastSequence + olderShift, options.after ?? 0);
-  const shift = relation === "continued" ? sharedShift : Math.max(sharedShift, end + 1 - fork);
-  return { relation, olderShift, fork, sharedShift, shift, overlapsInTime: shared === "unrelated" };
+  const further = relation === "continued" ? 0 : Math.max(olderEnd, options.after ?? 0) + 1 - forkPlace;
+  return {
+    relation,
+    older: shared.older,
+    newer: shared.newer.with(fork, further),
+    overlapsInTime: shared.overlapsInTime ?? false,
+  };
 }
-
-/** The sequence that a message of the newer history gets. Pure. */
-export const placeOf = ({ fork, sharedShift, shift }: Alignment, sequence: number): number =>
-  sequence + (sequence < fork ? sharedShift : shift);
-
-/** The same for a set. Pure. */
-export const placesOf = ({ fork, sharedShift, shift }: Alignment, sequences: SequenceRanges): SequenceRanges =>
-  shifted(sequences.upTo(fork - 1), sharedShift).union(shifted(sequences.above(fork - 1), shift));
 
 const isSameTime = ({ description: one }: History, { description: other }: History): boolean =>
   Date.parse(one.created ?? "") === Date.parse(other.created ?? "");
@@ -69,36 +64,78 @@ const isSameTime = ({ description: one }: History, { description: other }: Histo
 async function sharedByTime(older: History, newer: History): Promise<Shared> {
   const first = await firstFrom(newer, 1);
   const end = first && (await firstFrom(older, older.sequences.last));
-  if (!first || !end || first.time > end.time) return "nothing";
+  if (!first || !end || first.time > end.time) return upTo(0);
   // The usual case: the last message of the backup is still there, and vouches for all before it.
-  if (isSame(end, await firstFrom(newer, end.sequence))) return { last: end.sequence, moved: 0 };
+  const same = await firstFrom(newer, end.sequence);
+  if (same?.sequence === end.sequence && same.time === end.time) return upTo(end.sequence);
   const younger = await firstSince(newer, end.time + 1n);
-  const last = await firstFrom(newer, newer.sequences.upTo((younger?.sequence ?? newer.lastSequence + 1) - 1).last);
-  const moved = last && (await movedBy(older, last));
-  const begin = await firstFrom(older, 1);
-  const earliest = begin && (await firstSince(newer, begin.time));
-  const movedFirst = earliest && last && earliest.sequence < last.sequence ? await movedBy(older, earliest) : moved;
-  if (moved === undefined && movedFirst === undefined) return "unrelated";
-  if (last && moved !== undefined && moved === movedFirst) return { last: last.sequence, moved };
-  const { stream } = newer.source;
-  throw new RelightError("RESTORE_REFUSED", `"${stream}" has some messages of this backup, but not in their order`, {
+  const lastSequence = newer.sequences.upTo((younger?.sequence ?? newer.lastSequence + 1) - 1).last;
+  const last = (await firstFrom(newer, lastSequence)) ?? first;
+  const since = await firstSince(newer, (await firstFrom(older, 1))?.time ?? 0n);
+  let next: Stamp | undefined = since && since.sequence <= last.sequence ? since : last;
+  let shared = upTo(last.sequence);
+  // Each round follows one run of messages that lie the same distance apart. A merge after a rollback ends a run.
+  for (let isFirst = true; next; isFirst = false) {
+    const pair = (await fits(older, next, shared)) ? undefined : await pairFrom(older, newer, next);
+    if (pair) {
+      const ahead = pair.newer + shared.newer.last - pair.older - shared.older.last;
+      // Only one of them may have messages of its own between two runs.
+      const own = await firstFrom(older, next.sequence + shared.newer.last - shared.older.last);
+      if (!isFirst && (ahead < 0 ? pair.newer !== next.sequence : own?.sequence !== pair.older))
+        throw outOfOrder(newer.source.stream);
+      const [olderFrom, newerFrom] = isFirst ? [0, 0] : [pair.older, pair.newer];
+      shared = { ...shared, older: shared.older.with(olderFrom, ahead), newer: shared.newer.with(newerFrom, -ahead) };
+      next = await firstFrom(newer, pair.newer);
+    }
+    if (next && (await fits(older, next, shared))) next = await firstMisfit(older, newer, [next, last], shared);
+    else if (isFirst && !(await pairFrom(older, newer, last))) return { ...upTo(0), overlapsInTime: true };
+    else throw outOfOrder(newer.source.stream);
+  }
+  return shared;
+}
+
+/** Whether a message of the newer history is in its place in the older one, or that has a gap for it. */
+async function fits(older: History, stamp: Stamp, shared: Shared): Promise<boolean> {
+  const place = stamp.sequence + shared.newer.last - shared.older.last;
+  const there = await firstFrom(older, place);
+  if (!there || there.sequence === place) return there?.time === stamp.time;
+  return there.time > stamp.time && (await firstSince(older, stamp.time))?.sequence === there.sequence;
+}
+
+/** The sequences of the older history's first message since a message of the newer one, if both have it. */
+async function pairFrom(
+  older: History,
+  newer: History,
+  from: Stamp,
+): Promise<{ older: number; newer: number } | undefined> {
+  const one = await firstSince(older, from.time);
+  const other = one && (one.time === from.time ? from : await firstSince(newer, one.time));
+  const isSame = one && other?.time === one.time && other.content === one.content;
+  return isSame ? { older: one.sequence, newer: other.sequence } : undefined;
+}
+
+async function firstMisfit(
+  older: History,
+  newer: History,
+  [fitting, last]: readonly [Stamp, Stamp],
+  shared: Shared,
+): Promise<Stamp | undefined> {
+  if (fitting.sequence >= last.sequence || (await fits(older, last, shared))) return undefined;
+  let misfit = last;
+  for (let [low, high] = [fitting.sequence + 1, last.sequence - 1]; low <= high; ) {
+    const middle = Math.floor((low + high) / 2);
+    const stamp = (await firstFrom(newer, middle)) ?? misfit;
+    if (stamp.sequence < misfit.sequence && (await fits(older, stamp, shared))) low = stamp.sequence + 1;
+    else [misfit, high] = [stamp, middle - 1];
+  }
+  return misfit;
+}
+
+const outOfOrder = (stream: string): RelightError =>
+  new RelightError("RESTORE_REFUSED", `"${stream}" has some messages of this backup, but not in their order`, {
     context: { stream },
     hint: "A merge could double them. Restore the backup beside the stream: --if-exists side-by-side",
   });
-}
-
-/** How far a message of another history lies from its place in this one. Undefined: it does not belong here. */
-async function movedBy(history: History, stamp: Stamp): Promise<number | undefined> {
-  const same = await firstFrom(history, stamp.sequence);
-  if (isSame(stamp, same)) return 0;
-  const next = await firstSince(history, stamp.time);
-  if (next?.time === stamp.time && next.content === stamp.content) return stamp.sequence - next.sequence;
-  // The history may have lost the message, which then fits into a gap.
-  return next && next.sequence > stamp.sequence && next.sequence === same?.sequence ? 0 : undefined;
-}
-
-const isSame = (one: Stamp, other: Stamp | undefined): boolean =>
-  one.sequence === other?.sequence && one.time === other.time;
 
 async function sharedByContent(older: History, newer: History): Promise<Shared | undefined> {
   const both = older.sequences.intersection(newer.sequences);
@@ -107,5 +144,5 @@ async function sharedByContent(older: History, newer: History): Promise<Shared |
     const [one, other] = [await firstFrom(older, sequence), await firstFrom(newer, sequence)];
     if (one?.content !== other?.content) return undefined;
   }
-  return { last: older.lastSequence, moved: 0 };
+  return upTo(older.lastSequence);
 }

@@ -1,3 +1,5 @@
+import { Kernels } from "../../formats/kernels/kernels.ts";
+import { borrowKernels } from "../read-edited.ts";
 import { createHash } from "node:crypto";
 import type { ReadOptions } from "../../archive/read/message-source.ts";
 import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
@@ -63,14 +65,14 @@ export async function* readOnly(
 
 /** The first message from a sequence on. */
 export function firstFrom({ source, sequences }: History, sequence: number): Promise<Stamp | undefined> {
-  return firstOf((take) => readOnly(source, sequences.above(sequence - 1), take));
+  return firstOf((take, kernels) => readOnly(source, sequences.above(sequence - 1), take, { kernels }));
 }
 
 /** The first message that was stored at or after a time. Times ascend. */
 export async function firstSince(history: History, time: bigint): Promise<Stamp | undefined> {
   const { source, description, sequences } = history;
   // An archive is always read from its start, so one pass is quicker than a search.
-  if (description.archive) return await firstOf((take) => source.read(take, { select: { after: time } }));
+  if (description.archive) return await firstOf((take, kernels) => source.read(take, { kernels, select: { after: time } }));
   let found: Stamp | undefined;
   for (let [low, high] = [sequences.first, sequences.last]; low <= high && sequences.count > 0; ) {
     const middle = Math.floor((low + high) / 2);
@@ -81,7 +83,7 @@ export async function firstSince(history: History, time: bigint): Promise<Stamp 
   return found;
 }
 
-async function firstOf(read: (take: (batch: EntryBatch) => void) => AsyncGenerator<void>): Promise<Stamp | undefined> {
+async function firstOf(read: (take: (batch: EntryBatch) => void, kernels: Kernels) => AsyncGenerator<void>): Promise<Stamp | undefined> {
   let stamp: Stamp | undefined;
   const take = (batch: EntryBatch): void => {
     const [first] = stamp ? [] : messagesOf(batch);
@@ -89,14 +91,7 @@ async function firstOf(read: (take: (batch: EntryBatch) => void) => AsyncGenerat
     const content = createHash("sha256").update(`${first.subject} `).update(first.payload).digest("base64");
     stamp = { sequence: first.sequence, time: first.time, content };
   };
-  for await (const _part of read(take)) if (stamp) break;
+  using borrowed = borrowKernels();
+for await (const _part of read(take, borrowed.kernels)) if (stamp) break;
   return stamp;
-}
-
-/** The same set under other sequences. Those that would lie below 1 are left out. Pure. */
-export function shifted(sequences: SequenceRanges, by: number): SequenceRanges {
-  if (by === 0) return sequences;
-  const moved = new SequenceRanges();
-  for (const [first, last] of by < 0 ? sequences.above(-by) : sequences) moved.appendRun(first + by, last + by);
-  return moved;
 }

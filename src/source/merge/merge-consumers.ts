@@ -1,12 +1,10 @@
 import { dayMs } from "../../duration.ts";
 import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
-import type { ConsumerState } from "../../formats/filestore/consumer-state.ts";
-import { pendingAcks, redelivered } from "../../formats/filestore/consumer-state.ts";
+import { type ConsumerState, pendingAcks, redelivered } from "../../formats/filestore/consumer-state.ts";
 import { PendingColumns } from "../../formats/filestore/pending-columns.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { limitOf } from "../../jetstream/api-types.ts";
+import { limitOf } from "../../jetstream/limit-of.ts";
 import type { Alignment } from "./align.ts";
-import { placeOf, placesOf } from "./align.ts";
 import type { History } from "./history.ts";
 
 /** What a merge means for one consumer. */
@@ -53,7 +51,8 @@ export function mergeConsumers(stream: ConsumersCase): {
     const { name, state } = consumer;
     const gets = unacknowledged.get(name)?.count ?? 0;
     const moved =
-      state && stateAt(state, state.delivered.stream + alignment.olderShift, pendingOf(state, alignment.olderShift));
+      state &&
+      stateAt(state, alignment.older.place(state.delivered.stream), alignment.older.placeAll(pendingOf(state)));
     merged.push([
       { ...consumer, state: moved },
       { name, from: "backup", gets, twice: gets },
@@ -75,14 +74,14 @@ function mergeOne(
   if (!consumer.state && wanted.count === 0) return [consumer, { ...outcome, twice: 0 }];
 
   const next = newer.sequences.above(state.delivered.stream).first;
-  const position = next > 0 ? placeOf(alignment, next) - 1 : stream.lastSequence;
-  const waiting = placesOf(alignment, pendingOf(state, 0).intersection(newer.sequences));
+  const position = next > 0 ? alignment.newer.place(next) - 1 : stream.lastSequence;
+  const waiting = alignment.newer.placeAll(pendingOf(state).intersection(newer.sequences));
   const open = wanted.upTo(position).union(waiting);
   const between = open.count > 0 ? sequences.upTo(position).above(open.first).difference(open).count : 0;
   const repeated = Math.min(between, state.delivered.consumer + (before?.state?.delivered.consumer ?? 0));
   // A client may still acknowledge a message under its old sequence, which must not stand for a returning one.
   const inFlight = open.upTo(newer.lastSequence).above(state.ackFloor.stream);
-  const isSafe = known !== undefined && (alignment.shift === 0 || inFlight.count === 0);
+  const isSafe = known !== undefined && (alignment.newer.last === 0 || inFlight.count === 0);
   const staysAhead =
     wanted.upTo(position).count === 0 ||
     (repeated > mostRepeated && open.count <= mostPending && isSafe && mayWait(config));
@@ -118,8 +117,8 @@ const fresh: ConsumerState = {
   redelivered: redelivered([]),
 };
 
-const pendingOf = ({ pending }: ConsumerState, shift: number): SequenceRanges =>
-  SequenceRanges.from(Array.from(pending.stream, (sequence) => [sequence + shift, sequence + shift] as const));
+const pendingOf = ({ pending }: ConsumerState): SequenceRanges =>
+  SequenceRanges.from(Array.from(pending.stream, (sequence) => [sequence, sequence] as const));
 
 /** Delivery numbers ascend with the sequences, or an acknowledgement would move the floor over a pending message. */
 function stateAt(state: ConsumerState, position: number, waiting: SequenceRanges): ConsumerState {

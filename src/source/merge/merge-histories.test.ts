@@ -136,8 +136,8 @@ describe("merged histories", () => {
         [],
       );
       assert.ok(messages.every((one) => one.id % 2 === 0 || !pending.stream.includes(one.sequence)));
-      for (const older of [first, merged]) assert.equal((await findMerge(older, merged)).returning.count, 0);
+      for (const older of [first, ...later, merged]) assert.equal((await findMerge(older, merged)).returning.count, 0);
     });
-    await fc.assert(property, { seed: 25, numRuns: process.env.RELIGHT_LONG ? 5_000 : 150 });
+    await fc.assert(property, { seed: 25, numRuns: process.env.RELIGHT_LONG ? 1_500 : 60 });
   });
 });

@@ -1,3 +1,4 @@
+import type { ReadOptions } from "../../archive/read/message-source.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { consumerFacts, factsOfSequences } from "../../formats/directory/archive-facts.ts";
 import type { MessageSelection } from "../../formats/edit/message-filter.ts";
@@ -9,9 +10,9 @@ import { withoutAside } from "../../jetstream/aside.ts";
 import type { BackupDescription, BackupSource } from "../backup-source.ts";
 import { drain } from "../read-edited.ts";
 import type { Alignment, AlignOptions } from "./align.ts";
-import { align, placesOf } from "./align.ts";
+import { align } from "./align.ts";
 import type { History } from "./history.ts";
-import { firstSince, readOnly, shifted } from "./history.ts";
+import { firstSince, readOnly } from "./history.ts";
 import type { MergedConsumer } from "./merge-consumers.ts";
 import { mergeConsumers } from "./merge-consumers.ts";
 import type { Part } from "./read-parts.ts";
@@ -48,17 +49,17 @@ export interface Merged extends History {
 export async function findMerge(older: History, newer: History, options: MergeOptions = {}): Promise<Merge> {
   const { select, limits, signal } = options;
   const alignment = await align(older, newer, options);
-  const { olderShift, relation } = alignment;
-  const staying = placesOf(alignment, newer.sequences);
-  let lacking = older.sequences.difference(shifted(staying, -olderShift));
+  const { relation } = alignment;
+  const staying = alignment.newer.placeAll(newer.sequences);
+  let lacking = older.sequences.difference(alignment.older.placedIn(staying, older.sequences));
   if (select) lacking = await selected(older, lacking, select, signal);
-  const all = { older, alignment, returning: shifted(lacking, olderShift) };
+  const all = { older, alignment, returning: alignment.older.placeAll(lacking) };
   const { returning, removed } = limits
     ? await withinLimits({
         ...{ ...limits, returning: all.returning, returningBytes: bytesOf(older, lacking.count) },
         ...{ staying, stayingBytes: bytesOf(newer, staying.count) },
         read: (only, take) => drain(readParts(partsOf(all, newer), take, { only, signal })),
-        firstSince: (time) => firstSince(older, time).then((first) => first && first.sequence + olderShift),
+        firstSince: (time) => firstSince(older, time).then((first) => first && alignment.older.place(first.sequence)),
       })
     : { ...all, removed: [] };
   // A consumer that is gone from a stream that still runs was deleted on purpose.
@@ -67,12 +68,12 @@ export async function findMerge(older: History, newer: History, options: MergeOp
     ({ name, config }) => relation !== "continued" && config.durable_name && !live.has(name),
   );
   const open = await unacknowledged([...newer.consumers, ...gone], {
-    ...{ older, signal, returning: shifted(returning, -olderShift) },
-    hasSameSequences: relation === "continued" && olderShift === alignment.shift,
+    ...{ older, signal, returning: alignment.older.placedIn(returning, lacking) },
+    hasSameSequences: relation === "continued" && alignment.older.last === alignment.newer.last,
   });
   return {
     ...{ older, alignment, returning, removed, comingBack: new Set(gone.map(({ name }) => name)) },
-    unacknowledged: new Map([...open].map(([name, sequences]) => [name, shifted(sequences, olderShift)])),
+    unacknowledged: new Map([...open].map(([name, sequences]) => [name, alignment.older.placeAll(sequences)])),
   };
 }
 
@@ -82,8 +83,8 @@ export async function findMerge(older: History, newer: History, options: MergeOp
  */
 export function applyMerge(merge: Merge, newer: History): Merged {
   const { older, alignment, returning } = merge;
-  const sequences = returning.union(placesOf(alignment, newer.sequences));
-  const lastSequence = newer.lastSequence + alignment.shift;
+  const sequences = returning.union(alignment.newer.placeAll(newer.sequences));
+  const lastSequence = newer.lastSequence + alignment.newer.last;
   const { consumers, outcomes } = mergeConsumers({ ...merge, newer, sequences, lastSequence });
   const histories = newer.sequences.count > 0 ? [older, newer] : [older];
   const lastTime = histories.at(-1)?.description.facts.lastTime ?? null;
@@ -124,20 +125,21 @@ export async function mergeHistories(
   return merged;
 }
 
-/** A message that both have is taken from the newer one. */
-function partsOf(
-  { older, alignment, returning }: Pick<Merge, "older" | "alignment" | "returning">,
-  { source, sequences }: History,
-): Part[] {
-  const { olderShift, fork, sharedShift, shift } = alignment;
-  const back = { source: older.source, sequences: shifted(returning, -olderShift), shift: olderShift };
-  if (sharedShift === shift) return [back, { source, sequences, shift }];
-  return [
-    back,
-    { source, sequences: sequences.upTo(fork - 1), shift: sharedShift },
-    { source, sequences: sequences.above(fork - 1), shift },
-  ];
+/** Reads the messages that come back, and keeps none. Throws what the source throws. */
+export const verifyMerge = (merge: Merge, options: Pick<ReadOptions, "signal" | "onRead">): Promise<void> =>
+  drain(readParts(returningParts(merge), () => {}, options));
+
+type Placed = Pick<Merge, "older" | "alignment" | "returning">;
+
+function returningParts({ older: { source, sequences }, alignment: { older: shifts }, returning }: Placed): Part[] {
+  return shifts.split(shifts.placedIn(returning, sequences)).map((part) => ({ ...part, source }));
 }
+
+/** A message that both have is taken from the newer one. */
+const partsOf = (merge: Placed, { source, sequences }: History): Part[] => [
+  ...returningParts(merge),
+  ...merge.alignment.newer.split(sequences).map((part) => ({ ...part, source })),
+];
 
 async function selected(
   { source }: History,

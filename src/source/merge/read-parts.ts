@@ -6,7 +6,8 @@ import { MessageFilter } from "../../formats/edit/message-filter.ts";
 import { Kernels } from "../../formats/kernels/kernels.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { BackupSource } from "../backup-source.ts";
-import { readOnly, shifted } from "./history.ts";
+import { readOnly } from "./history.ts";
+import { shifted } from "./shifts.ts";
 
 /** Some messages of a source, under other sequences. */
 export interface Part {

@@ -3,7 +3,7 @@ import { messagesOf } from "../../formats/message-batches.ts";
 import { messageTtl } from "../../formats/message-ttl.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
-import { limitOf, storedBytes } from "../../jetstream/api-types.ts";
+import { limitOf, storedBytes } from "../../jetstream/limit-of.ts";
 import { oldest, overwritten } from "../apply-limits.ts";
 
 /** Messages of a backup that do not come back, because the stream would remove them at once. */
