@@ -46,14 +46,14 @@ export async function* readEdited(
   const edit = { select, subjects: subjectRules?.length ? new SubjectMap(subjectRules) : undefined };
   const consumers = await source.consumers(signal);
   using borrowed = borrowKernels();
-const { kernels } = borrowed;
-const write = options.begin(kernels, new ConsumerEditor(edit).result(consumers, undefined).kept);
-    const editor = new StreamEditor(edit, { ...options, kernels, write });
-    const range = select && { firstSequence: select.firstSequence, lastSequence: select.lastSequence };
-    const end = yield* source.read((batch) => editor.messages(batch), { select: range, kernels, signal, onRead });
-    const edited = editor.end(end, consumers);
-    options.end?.(edited);
-    return edited;
+  const { kernels } = borrowed;
+  const write = options.begin(kernels, new ConsumerEditor(edit).result(consumers, undefined).kept);
+  const editor = new StreamEditor(edit, { ...options, kernels, write });
+  const range = select && { firstSequence: select.firstSequence, lastSequence: select.lastSequence };
+  const end = yield* source.read((batch) => editor.messages(batch), { select: range, kernels, signal, onRead });
+  const edited = editor.end(end, consumers);
+  options.end?.(edited);
+  return edited;
 }
 
 /** Reads to the end. Sockets and signals get their turn after each part. */

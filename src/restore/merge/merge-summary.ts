@@ -60,7 +60,7 @@ export const spanOf = ({ count, first, last }: SequenceRanges): MessageSpan => (
 
 /** Pure. */
 export function mergeWarnings({
-  merge: { older, alignment },
+  merge: { older, alignment, comingBack },
   live,
   config,
   unfinished,
@@ -72,8 +72,10 @@ export function mergeWarnings({
     warnings.push("the stream and the backup were written at the same time, so a search by time may miss messages");
   }
   const names = new Set(live.consumers.map(({ name }) => name));
-  const deleted = older.consumers.filter(({ name, config: own }) => own.durable_name && !names.has(name));
-  if (alignment.relation === "continued" && deleted.length > 0) {
+  const deleted = older.consumers.filter(
+    ({ name, config: own }) => own.durable_name && !names.has(name) && !comingBack.has(name),
+  );
+  if (deleted.length > 0) {
     warnings.push(`${consumerNames(deleted)}: deleted since the backup, and not brought back`);
   }
   if (alignment.relation !== "continued" && config.allow_msg_counter === true) {

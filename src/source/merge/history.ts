@@ -1,16 +1,15 @@
-import { Kernels } from "../../formats/kernels/kernels.ts";
-import { borrowKernels } from "../read-edited.ts";
 import { createHash } from "node:crypto";
 import type { ReadOptions } from "../../archive/read/message-source.ts";
 import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { withinStream } from "../../formats/edit/edit-consumers.ts";
+import type { Kernels } from "../../formats/kernels/kernels.ts";
 import { messagesOf } from "../../formats/message-batches.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { onlySequences } from "../../repository/segment-reader.ts";
 import type { BackupDescription, BackupSource } from "../backup-source.ts";
-import { drain } from "../read-edited.ts";
+import { borrowKernels, drain } from "../read-edited.ts";
 
 /** A source whose sequences are known. */
 export interface History {
@@ -20,6 +19,8 @@ export interface History {
   /** The stream's last sequence, whose message may be gone. */
   readonly lastSequence: number;
   readonly consumers: readonly ArchivedConsumer[];
+  /** A merged history: its consumers that were lost with an earlier stream. */
+  readonly comingBack?: ReadonlySet<string>;
 }
 
 /** What tells a message from others. */
@@ -72,7 +73,8 @@ export function firstFrom({ source, sequences }: History, sequence: number): Pro
 export async function firstSince(history: History, time: bigint): Promise<Stamp | undefined> {
   const { source, description, sequences } = history;
   // An archive is always read from its start, so one pass is quicker than a search.
-  if (description.archive) return await firstOf((take, kernels) => source.read(take, { kernels, select: { after: time } }));
+  if (description.archive)
+    return await firstOf((take, kernels) => source.read(take, { kernels, select: { after: time } }));
   let found: Stamp | undefined;
   for (let [low, high] = [sequences.first, sequences.last]; low <= high && sequences.count > 0; ) {
     const middle = Math.floor((low + high) / 2);
@@ -83,7 +85,9 @@ export async function firstSince(history: History, time: bigint): Promise<Stamp 
   return found;
 }
 
-async function firstOf(read: (take: (batch: EntryBatch) => void, kernels: Kernels) => AsyncGenerator<void>): Promise<Stamp | undefined> {
+async function firstOf(
+  read: (take: (batch: EntryBatch) => void, kernels: Kernels) => AsyncGenerator<void>,
+): Promise<Stamp | undefined> {
   let stamp: Stamp | undefined;
   const take = (batch: EntryBatch): void => {
     const [first] = stamp ? [] : messagesOf(batch);
@@ -92,6 +96,6 @@ async function firstOf(read: (take: (batch: EntryBatch) => void, kernels: Kernel
     stamp = { sequence: first.sequence, time: first.time, content };
   };
   using borrowed = borrowKernels();
-for await (const _part of read(take, borrowed.kernels)) if (stamp) break;
+  for await (const _part of read(take, borrowed.kernels)) if (stamp) break;
   return stamp;
 }

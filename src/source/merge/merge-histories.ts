@@ -65,7 +65,8 @@ export async function findMerge(older: History, newer: History, options: MergeOp
   // A consumer that is gone from a stream that still runs was deleted on purpose.
   const live = new Set(newer.consumers.map(({ name }) => name));
   const gone = older.consumers.filter(
-    ({ name, config }) => relation !== "continued" && config.durable_name && !live.has(name),
+    ({ name, config }) =>
+      (relation !== "continued" || older.comingBack?.has(name)) && config.durable_name && !live.has(name),
   );
   const open = await unacknowledged([...newer.consumers, ...gone], {
     ...{ older, signal, returning: alignment.older.placedIn(returning, lacking) },
@@ -112,7 +113,7 @@ export function applyMerge(merge: Merge, newer: History): Merged {
     },
     close: async () => void (await Promise.all([older.source.close(), newer.source.close()])),
   };
-  return { source, description, sequences, lastSequence, consumers, outcomes };
+  return { source, description, sequences, lastSequence, consumers, outcomes, comingBack: merge.comingBack };
 }
 
 /** All messages of several histories of one stream, oldest first, each once. Throws what {@link align} throws. */
