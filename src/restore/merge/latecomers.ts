@@ -15,10 +15,15 @@ export interface Latecomer {
  * time to create the stream once more. Reading throws STREAM_EXISTS if the latecomer changes what was sent.
  */
 export function withLatecomers(sent: History, find: () => Promise<Latecomer | undefined>): BackupSource {
+  const { source: first } = sent;
   return {
-    ...sent.source,
+    stream: first.stream,
+    location: first.location,
+    describe: (signal) => first.describe(signal),
+    consumers: (signal) => first.consumers(signal),
+    close: () => first.close(),
     async *read(take, options) {
-      const end = yield* sent.source.read(take, options);
+      const end = yield* first.read(take, options);
       const latecomer = await find();
       if (!latecomer) return end;
       const { source, sequences, consumers } = latecomer.merged;
