@@ -1,8 +1,10 @@
 import { RelightError } from "../errors.ts";
 import type { StreamInfo } from "../jetstream/api-types.ts";
 import type { Session } from "../jetstream/session.ts";
+import { setCopyStarts, wakeCopies } from "./copies/continue-copies.ts";
 import type { OpenNote, PendingRestores } from "./pending/pending-restores.ts";
 import { configToSend, lateConsumers, setInterestRetention } from "./plan/interest-last.ts";
+import { withContentNow, withCopiesNow } from "./plan/observe-live.ts";
 import { deletionNotes } from "./plan/plan-lifetimes.ts";
 import { type PreparedRestore, refusal } from "./plan/prepare-restore.ts";
 import { replicasBehind, type WaitBudget } from "./plan/replicas-behind.ts";
@@ -61,29 +63,35 @@ export async function executeRestore(
   given: PreparedRestore,
   options: ExecuteOptions,
 ): Promise<ExecutedRestore> {
-  const { action, route, stream } = given.plan;
+  const { action, stream } = given.plan;
   if (action === "refuse" || action === "skip") throw refusal(given);
   const started = Date.now();
-  const { origins = new RestoredOrigins(), pending, safety } = options;
+  const { origins = new RestoredOrigins(), pending, safety, signal } = options;
   let { replaced } = options;
+  let prepared = given;
   if (action === "replace" && !replaced && pending && safety) {
-    replaced = await replaceStream(session, given, { ...options, safety, pending, restore: executeRestore });
+    prepared = await withContentNow(session.api, given, signal);
+    replaced = await replaceStream(session, prepared, { ...options, safety, pending, restore: executeRestore });
   }
   const begun = replaced ? undefined : await noteHalfMade(session, given, pending);
-  let prepared = given;
   const onVerified = (verified: PreparedRestore): void => {
     prepared = verified;
   };
   try {
+    prepared = await withCopiesNow(session.api, prepared, replaced?.lastSequence, signal);
+    const { route, refusals, copies = [] } = prepared.plan;
+    if (refusals.length > 0) throw refusal(prepared);
+    const notes = await setCopyStarts(session.api, copies);
     const oneByOne = route === "by-message" || route === "through-mirror";
     const { info, outcome } = oneByOne
-      ? await publish(session, given, options)
-      : await transfer(session, given, { ...options, onVerified });
+      ? await publish(session, prepared, options)
+      : await transfer(session, prepared, { ...options, onVerified });
     const seconds = (Date.now() - started) / 1000;
     origins.wasRestored(prepared, replaced);
     await (replaced ?? begun)?.remove();
     await pending?.settle(stream);
-    const notes = (info.config.num_replicas ?? 1) > 1 ? await replicaNotes(session, stream, options) : [];
+    if ((info.config.num_replicas ?? 1) > 1) notes.push(...(await replicaNotes(session, stream, options)));
+    notes.push(...(await wakeCopies(session.api, copies)));
     return {
       plan: prepared.plan,
       doubts: [...prepared.backup.warnings, ...(prepared.content.warnings ?? [])],

@@ -1,10 +1,15 @@
 import { basename, resolve } from "node:path";
 import { readAhead } from "../in-parallel.ts";
+import type { StreamConfig } from "../jetstream/api-types.ts";
+import type { JetStreamApi } from "../jetstream/jetstream-api.ts";
 import type { BackupSource } from "../source/backup-source.ts";
 import { GarbageNudge } from "../system/files/garbage-nudge.ts";
 import type { PendingRestores } from "./pending/pending-restores.ts";
 import type { RestoreJournal } from "./pending/restore-journal.ts";
 import { withStream } from "./plan/account-limits.ts";
+import { liveCopies } from "./plan/live-copies.ts";
+import { withLiveContent } from "./plan/observe-live.ts";
+import { restoreName } from "./plan/plan-config.ts";
 import { type PreparedRestore, prepareRestore } from "./plan/prepare-restore.ts";
 import { type VerifyOptions, verifyRestore } from "./plan/read-content.ts";
 import type { RestoreOptions, RestorePlan, RestoreTarget } from "./plan/restore-plan.ts";
@@ -27,6 +32,7 @@ export const isNameTaken = ({ action, refusals }: RestorePlan): boolean =>
 
 /** Plans the restores of a run from their descriptions. All streams must fit into the account together. */
 export async function planJob(
+  api: JetStreamApi,
   sources: readonly BackupSource[],
   seen: RestoreTarget,
   options: PlanJobOptions,
@@ -62,10 +68,20 @@ export async function planJob(
       options.ifExists === "skip" && halfMade.some(({ before }) => before?.backup === resolve(location));
     return isWayBack ? { ...options, ifExists: "replace" } : options;
   };
+  const nameOf = ({ name }: StreamConfig): string => restoreName(options.config?.name ?? name, seen, options);
+  const names = new Set(configs.map(nameOf).filter((name) => options.ifExists === "replace" || !byName.has(name)));
+  const others = seen.streams.filter(({ config }) => !names.has(config.name));
+  const copies = await liveCopies(api, others, (name) => names.has(name), signal);
   const planned: PreparedRestore[] = [];
   for (const { source, backup } of described) {
     try {
-      let prepared = prepareRestore(source, backup, target, optionsFor(source));
+      const name = nameOf(backup.config);
+      const existing = byName.get(name);
+      const live = { copies: copies.get(name) ?? [], existing };
+      let prepared = prepareRestore(source, backup, target, optionsFor(source), live);
+      if (existing && prepared.plan.action === "replace") {
+        prepared = await withLiveContent(api, prepared, existing, signal);
+      }
       // Messages that have to be published may refuse the restore, and the stream then takes no room.
       const isPublished = prepared.plan.route === "by-message" && (prepared.backup.archive || !options.dryRun);
       if ((prepared.content.basis === "rough" || isPublished) && !isNameTaken(prepared.plan)) {

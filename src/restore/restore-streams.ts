@@ -1,6 +1,7 @@
 import type { Session } from "../jetstream/session.ts";
 import type { BackupSource } from "../source/backup-source.ts";
 import { mergeStreams } from "./merge/merge-streams.ts";
+import { attachLeftSources } from "./copies/continue-copies.ts";
 import { PendingRestores } from "./pending/pending-restores.ts";
 import { observeTarget } from "./plan/observe-target.ts";
 import type { PreparedRestore } from "./plan/prepare-restore.ts";
@@ -30,7 +31,8 @@ export async function restoreStreams(session: Session, options: RestoreStreamsOp
   opened.defer(async () => void (await Promise.all(sources.map((source) => source.close()))));
   const pending = options.pending ?? (await PendingRestores.open(session.api));
   if (!dryRun) await journal?.cleanUp(session, pending);
-  const target = options.target ?? (await observeTarget(session));
+  const seen = options.target ?? (await observeTarget(session));
+  const target = dryRun ? seen : await attachLeftSources(session.api, seen);
   if (options.ifExists === "merge") return await mergeStreams(session, { ...options, pending, target });
   const unplanned: StreamRestoreResult[] = [];
   const onFailure = (stream: string, thrown: unknown): void => {
@@ -39,7 +41,7 @@ export async function restoreStreams(session: Session, options: RestoreStreamsOp
     unplanned.push({ stream, status: "failed", error });
     options.onResult?.({ stream, status: "failed", error });
   };
-  const planned = await planJob(sources, target, { ...options, pending, onFailure });
+  const planned = await planJob(session.api, sources, target, { ...options, pending, onFailure });
   const stages = inStages(
     planned.map((prepared) => ({
       prepared,

@@ -17,6 +17,8 @@ export interface EncodeOptions
   readonly consumerEdit?: Pick<ArchiveEdit, "leaveOutConsumers" | "changeConsumers"> | undefined;
   /** v2: the result of an earlier reading, as the archive begins with it. Without it, the source is read twice. */
   readonly known?: EditedStream | undefined;
+  /** The stream ends no earlier than at this sequence. */
+  readonly continuesAfter?: number | undefined;
   /** A piece stays valid until so many further ones were taken. Default 1. */
   readonly inUse?: number | undefined;
   /** Sees the messages too. */
@@ -39,7 +41,8 @@ export async function* encodeArchive(source: BackupSource, options: EncodeOption
   const known = isV2
     ? (options.known ?? (await drain(readEdited(source, { ...options, begin: () => () => {} }))))
     : undefined;
-  const head = known ? describeHead(known.content, edit(known.consumers)) : [];
+  const lastOf = ({ content }: EditedStream): number => Math.max(content.lastSequence, options.continuesAfter ?? 0);
+  const head = known ? describeHead({ ...known.content, lastSequence: lastOf(known) }, edit(known.consumers)) : [];
   let writer: V1Writer | V2Writer;
   let whole: EditedStream | undefined;
   const parts = readEdited(source, {
@@ -57,7 +60,7 @@ export async function* encodeArchive(source: BackupSource, options: EncodeOption
       const { content, consumers, kept } = edited;
       if (known && !known.kept.equals(kept)) throw changedMeanwhile(source);
       if (writer instanceof V2Writer) writer.end(head);
-      else writer.end(content.lastSequence, content.lastTime ?? 0n, edit(consumers));
+      else writer.end(lastOf(edited), content.lastTime ?? 0n, edit(consumers));
       whole = edited;
     },
   });

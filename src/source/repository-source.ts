@@ -8,9 +8,10 @@ import type { StreamEnd } from "../formats/edit/stream-editor.ts";
 import { decodeConsumerState } from "../formats/filestore/consumer-state.ts";
 import { parseRfc3339 } from "../formats/rfc3339.ts";
 import type { SequenceRanges } from "../formats/sequence-ranges.ts";
-import { isDamage, keyOf } from "../repository/latest-entries.ts";
+import { isDamage, keyOf, latestEntries } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
 import { slicesOf } from "../repository/segment-outline.ts";
+import type { StreamEntry } from "../repository/snapshot.ts";
 import type { BackupDescription, BackupSource, ConsumerOutcome } from "./backup-source.ts";
 import type { StreamState } from "./choose-state.ts";
 import { consumersOfMoment } from "./consumers-of-moment.ts";
@@ -20,11 +21,21 @@ import { type LostMessages, StreamReader } from "./stream-reader.ts";
 /** If set, damaged messages are left out, and reported here once. */
 type OnLost = ((lost: LostMessages) => void) | undefined;
 
-export const repositorySources = (
+/** The newest backup of each stream. */
+type Latest = () => Promise<ReadonlyMap<string, StreamEntry>>;
+
+export function repositorySources(
   repository: Repository,
   states: readonly StreamState[],
   onLost?: OnLost,
-): BackupSource[] => states.map((state) => new RepositorySource(repository, state, onLost));
+): BackupSource[] {
+  let entries: ReturnType<Latest> | undefined;
+  const latest: Latest = () => {
+    entries ??= latestEntries(repository);
+    return entries;
+  };
+  return states.map((state) => new RepositorySource(repository, state, onLost, latest));
+}
 
 /**
  * A stream of a repository at some moment. Its description comes from its record. Only a moment between two backups
@@ -36,17 +47,24 @@ export class RepositorySource implements BackupSource {
   readonly #repository: Repository;
   readonly state: StreamState;
   readonly #onLost: OnLost;
+  readonly #latest: Latest;
   /** The first sequence of each loss that was reported. */
   readonly #lost: number[] = [];
   #opened: StreamReader | undefined;
 
-  constructor(repository: Repository, state: StreamState, onLost?: OnLost) {
+  constructor(
+    repository: Repository,
+    state: StreamState,
+    onLost?: OnLost,
+    latest: Latest = () => latestEntries(repository),
+  ) {
     const { entry, until } = state;
     this.stream = entry.stream;
     this.location = `${repository.store.address} (${keyOf(entry)} of ${until?.toISOString() ?? entry.takenAt})`;
     this.#repository = repository;
     this.state = state;
     this.#onLost = onLost;
+    this.#latest = latest;
   }
 
   async describe(): Promise<BackupDescription> {
@@ -91,6 +109,13 @@ export class RepositorySource implements BackupSource {
     const reader = await this.#open();
     yield* reader.read(take, { ...options, onLost: (lost) => this.#lose(lost) });
     return this.#end(reader);
+  }
+
+  async newest(): Promise<BackupDescription | undefined> {
+    const { entry: own, until } = this.#state;
+    const entry = (await this.#latest()).get(keyOf(own));
+    if (!entry || (entry.takenAt === own.takenAt && !until)) return undefined;
+    return await new RepositorySource(this.#repository, { entry }).describe();
   }
 
   async close(): Promise<void> {

@@ -173,9 +173,18 @@ function notes(status: ClusterStatus, { earlier, later }: ClusterState): string 
       lines.push(`Consumers of ${stream} without a leader: ${nameList(leaderlessConsumers.slice(0, 10))}`);
     }
   }
+  for (const { stream, hint } of status.streams.filter(({ hint }) => hint).slice(0, shortList)) {
+    lines.push(
+      `${stream} may have messages that its origin has lost. Back it up, and make it again without its consumers:`,
+      `  ${hint}`,
+    );
+  }
   lines.push(...notSeenLines(status.notSeen));
   // A plan needs the system account and a cluster.
-  if (status.light !== "green" && isKnown(later.sight.system) && !later.sight.standalone) {
+  const isPlanned = [status.meta, ...status.servers, ...status.streams].some(
+    (one) => one.light !== "green" && !("hint" in one),
+  );
+  if (status.light !== "green" && isPlanned && isKnown(later.sight.system) && !later.sight.standalone) {
     lines.push("Next: relight cluster plan, with the same flags. It shows the steps and changes nothing.");
   }
   const probes =

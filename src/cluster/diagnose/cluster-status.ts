@@ -9,6 +9,7 @@ import { type Regression, regressions } from "../state/regressions.ts";
 import { diagnoseMeta, type MetaVerdict } from "./diagnose-meta.ts";
 import { diagnoseServer, removedAndBack, type ServerVerdict } from "./diagnose-server.ts";
 import { diagnoseStreams, type StreamState, type StreamVerdict, silentConsumers } from "./diagnose-stream.ts";
+import { type DifferingMirror, remakeMirrorCommand } from "./differing-mirrors.ts";
 import { differenceText, replicaDifferences } from "./replica-differences.ts";
 
 /** The state of a stream, with other facts for a person. */
@@ -21,6 +22,8 @@ export interface StreamStatus extends StreamVerdict {
   readonly lastSeq: number | null;
   /** Consumers that deliver nothing, because they have no leader or do not answer. */
   readonly leaderlessConsumers: readonly string[];
+  /** For a mirror that differs from its origin: the commands that back it up and make it again. */
+  readonly hint?: string;
 }
 
 export interface ClusterStatus {
@@ -51,13 +54,14 @@ export function clusterStatus(
   clusterState: ClusterState,
   ledger: Ledger = emptyLedger,
   unlisted: readonly StreamVerdict[] = [],
+  mirrors: readonly DifferingMirror[] = [],
 ): ClusterStatus {
   const { later } = clusterState;
   const less = regressions(ledger, clusterState);
   const meta = diagnoseMeta(later);
   const servers = later.servers.map((server) => diagnoseServer(server, later, ledger));
   const streams = [...diagnoseStreams(clusterState), ...unlisted].map((verdict) =>
-    worseFor(streamStatus(verdict, clusterState), less),
+    asMirror(worseFor(streamStatus(verdict, clusterState), less), mirrors),
   );
   // A stable sort: within one light they stay in the probe's order.
   streams.sort((a, b) => byLight(a.light, b.light));
@@ -79,6 +83,13 @@ function worseFor(status: StreamStatus, less: readonly Regression[]): StreamStat
   });
   if (sign === undefined || status.light === "red") return status;
   return { ...status, light: sign.certain ? "red" : "yellow", reason: `${sign.text}; ${status.reason}` };
+}
+
+function asMirror(status: StreamStatus, mirrors: readonly DifferingMirror[]): StreamStatus {
+  const found = mirrors.find(({ account, stream }) => account === status.account && stream === status.stream);
+  if (!found) return status;
+  const hint = remakeMirrorCommand(status.stream);
+  return { ...status, light: "red", reason: `this mirror differs: ${found.text}; ${status.reason}`, hint };
 }
 
 function streamStatus(verdict: StreamVerdict, { earlier, later }: ClusterState): StreamStatus {

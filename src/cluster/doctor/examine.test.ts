@@ -362,6 +362,14 @@ const cases: readonly Case[] = [
     evidence: /^n1: 1001$/,
   },
   {
+    title: "a mirror with another message than its origin",
+    later: healthy,
+    background: { mirrors: [{ account: "APP", stream: "M", text: "its message 3 is not that of its origin S" }] },
+    id: "D21",
+    severity: "critical",
+    evidence: /^APP > M: its message 3/,
+  },
+  {
     title: "a monitoring port that other machines can reach, but not one on 127.0.0.1",
     later: healthy,
     background: {

@@ -3,6 +3,7 @@ import { isKnown } from "../state/known.ts";
 import { checkBackups, checkRegressions } from "./check-backups.ts";
 import { checkContent, checkDivergence } from "./check-divergence.ts";
 import { checkMembers, checkReturned } from "./check-members.ts";
+import { checkMirrors } from "./check-mirrors.ts";
 import { checkLeaders, checkReplicas, checkSpread } from "./check-replicas.ts";
 import { checkAnswers, checkBacklog, checkClocks, checkLoad, checkMonitoring, checkVersions } from "./check-servers.ts";
 import { checkSingleCopies } from "./check-single-copies.ts";
@@ -32,6 +33,7 @@ export const checks: readonly Check[] = [
   checkMonitoring, // D18: open monitoring ports
   checkLeftovers, // D19: leftovers of killed restores
   checkLoad, // D20: servers with very many replicas
+  checkMirrors, // D21: mirrors that differ from their origins
 ];
 
 export interface Examination {

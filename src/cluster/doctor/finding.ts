@@ -1,4 +1,5 @@
 import type { MonitoringPort } from "../observe/describe-servers.ts";
+import type { DifferingMirror } from "../diagnose/differing-mirrors.ts";
 import type { UsableBackup } from "../plan/plan-request.ts";
 import { type ClusterState, type ObservedStream, streamIn } from "../state/cluster-state.ts";
 import type { Ledger } from "../state/ledger.ts";
@@ -13,6 +14,8 @@ export interface Background {
   readonly backups?: readonly UsableBackup[] | undefined;
   /** What the replicas were found to hold. */
   readonly verified?: readonly VerifiedStream[] | undefined;
+  /** Mirrors that were found to differ from their origins. Default: those that the counters show. */
+  readonly mirrors?: readonly DifferingMirror[] | undefined;
   /** Where the servers listen for monitoring over HTTP. */
   readonly monitoring?: readonly MonitoringPort[] | undefined;
 }

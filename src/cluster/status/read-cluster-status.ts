@@ -16,6 +16,7 @@ import {
   verifyCluster,
 } from "../verify/verify-cluster.ts";
 import { openClusterMemory, type ProbeRequest, type RememberedProbeRequest, tellNoStreams } from "./probe-request.ts";
+import { compareMirrors } from "../verify/compare-mirrors.ts";
 
 /** Probes again only when something is wrong. Throws what connecting and reading the ledger throw. */
 export async function readClusterStatus({
@@ -30,12 +31,17 @@ export async function readClusterStatus({
   await using session = await connect();
   const memory = await openClusterMemory(ledger, session, onNotice);
   const known = session.system ? memory.before : undefined;
-  const enough = (first: ClusterState["later"]): boolean => once || isPlainlyHealthy(first, known);
+  // Without its account's credential, only a second probe shows whether a mirror is ahead.
+  const isUnsure = ({ mirror, origin }: MirrorPair): boolean =>
+    mirror.answer.kind === "not-asked" && lastOf(mirror) > lastOf(origin);
+  const enough = (first: ClusterState["later"]): boolean =>
+    once || (isPlainlyHealthy(first, known) && !mirrorPairs(first).some(isUnsure));
   const clusterState = await readClusterState({ ...observersOf(session), enough, onWait, signal });
   await memory.remember(clusterState);
   await tellNoStreams(session, clusterState, onNotice);
   const vanished = known === undefined ? [] : vanishedStreams(known, clusterState);
-  return { status: clusterStatus(clusterState, known, vanished), clusterState };
+  const mirrors = await compareMirrors(clusterState, { ...observersOf(session), signal });
+  return { status: clusterStatus(clusterState, known, vanished, mirrors), clusterState };
 }
 
 interface ExamineRequest extends RememberedProbeRequest {
@@ -73,6 +79,7 @@ export async function examineCluster(
     now: new Date().toISOString(),
     ledger: memory.before,
     backups: usable?.backups,
+    mirrors: await compareMirrors(clusterState, { ...observers, signal }),
     verified: verified?.streams,
     monitoring: session.system && (await monitoringPorts(session.system, clusterState.later)),
   });

@@ -1,15 +1,8 @@
 import { ByteWriter } from "../byte-writer.ts";
 import { headerFields } from "../header-block.ts";
 import { RowFlag } from "../kernels/kernels.ts";
+import { type SourceHeader, sourceHeaderOf } from "../source-header.ts";
 import type { EntryBatch } from "./archive-sink.ts";
-
-/** How far a stream has copied one of its sources. */
-interface Progress {
-  readonly origin: string;
-  readonly sequence: number;
-  /** Identity of the origin: its creation time. "" if the server that copied the message did not store it. */
-  readonly identity: string;
-}
 
 const utf8 = new TextEncoder();
 
@@ -23,7 +16,7 @@ const utf8 = new TextEncoder();
  */
 export class SourceProgress {
   readonly #restored: Readonly<Record<string, number>>;
-  readonly #progress = new Map<string, Progress>();
+  readonly #progress = new Map<string, SourceHeader>();
 
   /** `restored`: origins that were restored with their content, and their last sequences. */
   constructor(restored: Readonly<Record<string, number>>) {
@@ -36,20 +29,10 @@ export class SourceProgress {
       if (((rows.flags[row] as number) & RowFlag.headers) === 0) continue;
       const at = (rows.offset[row] as number) + (rows.nameLength[row] as number);
       const fields = headerFields(kernels.bytes.subarray(at, at + (rows.headerLength[row] as number)));
-      const value = fields.find(({ name }) => name === "Nats-Stream-Source")?.value;
-      if (value !== undefined) this.#note(value);
+      const header = sourceHeaderOf(fields);
+      // The server searches for a header from before 2.10 itself, as for every source that is not in the file.
+      if (header?.key !== undefined) this.#progress.set(header.key, header);
     }
-  }
-
-  /**
-   * Parses "origin sequence filter destination subject [identity]". Servers before 2.10 wrote fewer fields and no
-   * identity. If the last message of a source has such a header, the server searches for it itself, as for every source
-   * that is not in the file.
-   */
-  #note(value: string): void {
-    const [origin = "", sequence = "", filter, destination, , identity = ""] = value.split(" ");
-    if (filter === undefined || destination === undefined || !/^\d+$/.test(sequence)) return;
-    this.#progress.set(`${origin} ${filter} ${destination}`, { origin, sequence: Number(sequence), identity });
   }
 
   /** Returns the file; undefined if it would tell a server nothing new. `lastSequence`: of the stream. */

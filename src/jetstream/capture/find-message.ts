@@ -12,13 +12,14 @@ export interface MessageQuery {
   readonly next_by_subj?: string;
 }
 
-/** A message without its payload. */
 export interface FoundMessage {
   readonly seq: number;
   /** Milliseconds since 1970. */
   readonly timeMs: number;
   /** The header block in Latin-1. The server may have added a field. */
   readonly headers: string;
+  /** Undefined if it could be too large for the link. */
+  readonly payload?: Uint8Array;
 }
 
 /**
@@ -34,9 +35,11 @@ export async function findMessage(
 ): Promise<FoundMessage | undefined> {
   if (!mayGetMessages(api, info)) return findByConsumer(api, info, query);
   try {
-    type Answer = { readonly message: { readonly seq: number; readonly time: string; readonly hdrs?: string } };
-    const { seq, time, hdrs = "" } = (await api.request<Answer>(`STREAM.MSG.GET.${info.config.name}`, query)).message;
-    return { seq, timeMs: Date.parse(time), headers: Buffer.from(hdrs, "base64").toString("latin1") };
+    type Message = { readonly seq: number; readonly time: string; readonly hdrs?: string; readonly data?: string };
+    const { message } = await api.request<{ readonly message: Message }>(`STREAM.MSG.GET.${info.config.name}`, query);
+    const { seq, time, hdrs = "", data = "" } = message;
+    const headers = Buffer.from(hdrs, "base64").toString("latin1");
+    return { seq, timeMs: Date.parse(time), headers, payload: Buffer.from(data, "base64") };
   } catch (error) {
     if (isRelightError(error, "API_ERROR")) return undefined;
     throw error;

@@ -4,14 +4,19 @@ import { type ArchiveFacts, type ConsumerFacts, factsOfSequences } from "../../f
 import type { EditReport } from "../../formats/edit/archive-edit.ts";
 import { renameConsumerFilters } from "../../formats/edit/edit-consumers.ts";
 import type { EditedStream } from "../../formats/edit/stream-editor.ts";
+import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { SubjectMap } from "../../formats/subjects/subject-map.ts";
 import { withFields } from "../../jetstream/adapt-consumer.ts";
-import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
 import { limitsFor } from "./account-limits.ts";
 import { unpackedBytes } from "./choose-route.ts";
 import { consumersAhead, withoutConsumersAhead } from "./consumers-ahead.ts";
+import { type LiveContent, sequencesOf } from "./live-content.ts";
+import type { LiveCopy } from "./live-copies.ts";
 import { restoreName } from "./plan-config.ts";
+import { copyText, highestSeen, planCopies } from "./plan-copies.ts";
+import { leavingWarnings, planLeaving } from "./plan-leaving.ts";
 import { planRestore } from "./plan-restore.ts";
 import type { RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
 
@@ -34,6 +39,15 @@ interface RestoreBasis {
   readonly options: RestoreOptions;
   /** Set if the stream gets other messages, subjects or consumer positions than the backup has. */
   readonly edit: EditPlan | undefined;
+  readonly live: LiveSurroundings;
+}
+
+/** What the server has under the stream's name, and who copies from that name. */
+export interface LiveSurroundings {
+  readonly copies: readonly LiveCopy[];
+  readonly existing?: StreamInfo | undefined;
+  /** What `existing` holds, if it is replaced. */
+  readonly content?: LiveContent | undefined;
 }
 
 /** What is known of the stream that is to be restored, after the edit. */
@@ -43,6 +57,8 @@ export interface Content extends Pick<RestoreSource, "facts" | "expired" | "ackn
    * `rough`: the description does not show what the edit leaves.
    */
   readonly basis: "verified" | "described" | "rough";
+  /** The sequences of its messages. Default: those of the backup. */
+  readonly kept?: SequenceRanges | undefined;
   readonly changes?: readonly string[];
   readonly warnings?: readonly string[];
   readonly setBack?: EditReport["setBack"];
@@ -81,18 +97,20 @@ export function prepareRestore(
   backup: BackupDescription,
   target: RestoreTarget,
   options: RestoreOptions,
+  live: LiveSurroundings = { copies: [] },
 ): PreparedRestore {
-  const basis = { source, backup, target, options, edit: plannedEdit(backup, target, options) };
+  const basis = { source, backup, target, options, live, edit: plannedEdit(backup, target, options) };
   return withContent(basis, estimate(basis));
 }
 
 /** Plans the restore again, with what is known of its content now. */
 export function withContent(basis: RestoreBasis, content: Content): PreparedRestore {
-  const { source, backup, target, options, edit } = basis;
-  const { facts } = content;
+  const { source, backup, target, options, edit, live } = basis;
+  const facts = endingAt(content.facts, continuesAfter(basis));
   const planned = planRestore(
     {
       ...content,
+      facts,
       config: edit?.config ?? backup.config,
       isStreamed: backup.archive === undefined || edit !== undefined,
       unarchived: edit ? [] : backup.archive?.unarchived,
@@ -102,13 +120,50 @@ export function withContent(basis: RestoreBasis, content: Content): PreparedRest
     target,
     options,
   );
-  const plan = {
+  const plan = withSurroundings(basis, content, {
     ...planned,
     changes: [...editChanges(basis, content), ...planned.changes],
     warnings: [...backup.warnings, ...(content.warnings ?? []), ...planned.warnings],
-  };
+  });
   const isMaxBytesLast = plan.action === "replace" && setsMaxBytesLast(plan, facts, target);
-  return { source, backup, target, options, edit, content, facts: asSent(content, plan), plan, isMaxBytesLast };
+  const sent = endingAt(asSent(content, plan), facts.streamLastSequence);
+  return { source, backup, target, options, edit, live, content, facts: sent, plan, isMaxBytesLast };
+}
+
+/** New messages must come after this sequence. A mirror fetches the messages that had its sequences again. Pure. */
+export function continuesAfter({ live, backup, edit, options }: RestoreBasis): number {
+  return (options.config ?? edit?.config ?? backup.config).mirror ? 0 : highestSeen(live.copies, live.existing);
+}
+
+function endingAt(facts: ArchiveFacts, last: number): ArchiveFacts {
+  if (last <= facts.streamLastSequence) return facts;
+  const gap = facts.messages > 0 ? last - facts.lastSequence : 0;
+  return { ...facts, streamLastSequence: last, largestGap: Math.max(facts.largestGap, gap) };
+}
+
+/** Adds what becomes of the live messages and of the copies. */
+function withSurroundings({ live, backup, target }: RestoreBasis, content: Content, plan: RestorePlan): RestorePlan {
+  const { stream, action, route, format, expected } = plan;
+  if (action !== "create" && action !== "replace") return plan;
+  const { streamLastSequence: last, lastTime } = content.facts;
+  const keepsCreated = !target.clustered && (route === "as-v1" || (route === "as-is" && format === "v1"));
+  const created = keepsCreated ? backup.created : undefined;
+  const copies = planCopies({ ...live, existing: live.existing, last, lastTime, created, version: target.version });
+  const leaving = live.content && planLeaving(live.content, content.kept ?? sequencesOf(backup));
+  const skipped =
+    `new messages get sequences from ${expected.streamLastSequence + 1} on, not from ${last + 1}, ` +
+    "because a copy has seen those before";
+  return {
+    ...plan,
+    changes: [...plan.changes, ...(expected.streamLastSequence > last ? [skipped] : [])],
+    warnings: [
+      ...plan.warnings,
+      ...(leaving ? leavingWarnings(leaving, stream) : []),
+      ...copies.map((copy) => copyText(copy, stream, last)),
+    ],
+    ...(copies.length > 0 && { copies }),
+    ...(leaving && { leaving }),
+  };
 }
 
 /**
@@ -166,6 +221,7 @@ function estimate(basis: RestoreBasis): Content {
     expired: before === undefined ? 0 : live.countUpTo(lastBefore?.(before) ?? 0),
     warnings: config.allow_msg_ttl === true ? ["messages whose own time to live is over are dropped"] : [],
     basis: "described",
+    kept: live,
   };
 }
 

@@ -107,7 +107,7 @@ export class ContentSurvey {
       ...{ bytes: report.bytes, decodedBytes: report.bytes - 14 * report.messages, ttlMessages: withTtl.count },
     };
     return {
-      ...{ basis: "verified", facts, expired: expired.count, setBack: report.setBack },
+      ...{ basis: "verified", facts, expired: expired.count, setBack: report.setBack, kept },
       acknowledged: this.#acknowledged?.count,
       unpublishable: this.#unpublishable,
       ...(edit && { changes: editNotes(edit, report) }),

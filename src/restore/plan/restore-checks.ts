@@ -9,7 +9,6 @@ import { ConsumerFit } from "./consumer-fit.ts";
 import { gapBytes, messageRefusals, messageWarnings } from "./plan-by-message.ts";
 import { checkAges, checkCopying, checkTtl, type Finding, type PlanCheck } from "./plan-checks.ts";
 import type { Refusal, RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
-import { targetStreams } from "./target-streams.ts";
 
 /** What the checks of a restore look at. */
 export interface RestoreCase {
@@ -166,17 +165,6 @@ const checkMessageRoute: Check = (one) => {
   return way ? messageWarnings(way, one.source.facts, one.config, one.target) : [];
 };
 
-/** Streams that copy from this one. */
-const checkCopies: Check = ({ source, target, config, route, rules }) => {
-  const isNew = target.clustered || (route === "as-is" && source.facts.format === "v2");
-  const copied = targetStreams(target).sourced.has(config.name);
-  if (!rules.remembersOrigins || !isNew || !copied) return [];
-  return [
-    "streams that source this one will copy everything again, because its creation time is new: remove this source from " +
-      "their configurations first, and add it again afterwards with an opt_start_seq after the last message that they have",
-  ];
-};
-
 const checkLeftovers: Check = ({ source, target, options, config }) => {
   const backedUp = options.config ? undefined : restoreLeftover(source.config);
   const incomplete =
@@ -212,7 +200,6 @@ export const restoreChecks: readonly Check[] = [
   checkSources,
   checkPending,
   checkMessageRoute,
-  checkCopies,
   checkLeftovers,
 ];
 

@@ -115,6 +115,10 @@ export interface RestorePlan {
   };
   /** With `--if-exists merge`. `expected` then describes the merged stream. */
   readonly merge?: MergePlan | undefined;
+  /** The live streams that copy from this one. `warnings` has a sentence about each. */
+  readonly copies?: readonly PlannedCopy[];
+  /** With `replace`: what leaves the live stream. Missing if that could not be read. */
+  readonly leaving?: Leaving;
 }
 
 /** What a merge brings back, and what it keeps. */
@@ -145,6 +149,38 @@ export interface MessageSpan {
   readonly messages: number;
   readonly firstSequence: number;
   readonly lastSequence: number;
+}
+
+/** A mirror, or one source of a stream, that lives on while its origin is restored. It keeps all that it has. */
+export interface PlannedCopy {
+  readonly stream: string;
+  readonly kind: "mirror" | "source";
+  /** Which source it is: its origin, filters and destinations. */
+  readonly source?: string;
+  /** The last sequence of the origin that it has copied. */
+  readonly seen: number;
+  /** False: its last messages are gone or cannot be read, so `seen` is an estimate. */
+  readonly isExact: boolean;
+  /** It gets the messages of the restored stream from this sequence on. */
+  readonly continuesAt: number;
+  /** The source gets this `opt_start_seq`, because it would otherwise copy everything again. */
+  readonly startSequence?: number;
+  /** The source is detached for a moment, so that it continues at once. */
+  readonly reconnects: boolean;
+}
+
+/** The live messages that the restored stream does not have. The safety backup keeps them. */
+export interface Leaving {
+  readonly messages: number;
+  /** How many of them are neither in this backup nor in the newest one of the repository. */
+  readonly notBackedUp: number;
+  /** For a bucket: its keys or objects, and those whose current value leaves. `names` has the first 100 of these. */
+  readonly keys?: {
+    readonly live: number;
+    readonly leaving: number;
+    readonly notBackedUp: number;
+    readonly names: readonly string[];
+  };
 }
 
 /** Changes to the consumers of an archive. */

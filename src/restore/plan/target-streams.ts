@@ -4,8 +4,6 @@ import type { RestoreTarget } from "./restore-plan.ts";
 
 interface StreamIndex {
   readonly byName: ReadonlyMap<string, StreamInfo>;
-  /** Names of the streams that are a source of another. */
-  readonly sourced: ReadonlySet<string>;
 }
 
 const indexes = new WeakMap<readonly StreamInfo[], StreamIndex>();
@@ -14,7 +12,6 @@ const indexes = new WeakMap<readonly StreamInfo[], StreamIndex>();
 export function targetStreams({ streams }: RestoreTarget): StreamIndex {
   const index = indexes.get(streams) ?? {
     byName: new Map(streams.map((info) => [info.config.name, info])),
-    sourced: new Set(streams.flatMap(({ config }) => (config.sources ?? []).map(({ name }) => name))),
   };
   indexes.set(streams, index);
   return index;

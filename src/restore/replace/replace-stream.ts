@@ -17,6 +17,7 @@ export interface ReplacedStream {
   readonly directory: string;
   /** RFC 3339. */
   readonly created: string | undefined;
+  readonly lastSequence: number;
   /** The new stream is complete: removes the note. */
   remove(): Promise<void>;
   /** Restores the original stream. Returns the error to throw, which also says whether that worked. */
@@ -83,6 +84,7 @@ export async function replaceStream(
   const replaced: ReplacedStream = {
     directory,
     created: manifest.created,
+    lastSequence: streamLastSequence,
     remove: note.remove,
     putBack: async (error, origins) => {
       const base =

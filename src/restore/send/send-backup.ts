@@ -7,7 +7,7 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import { changedMeanwhile, type EncodeOptions, encodeArchive } from "../../source/encode-archive.ts";
 import { readInTurns } from "../../system/files/read-in-turns.ts";
 import { lateConsumers } from "../plan/interest-last.ts";
-import { type PreparedRestore, withContent } from "../plan/prepare-restore.ts";
+import { continuesAfter, type PreparedRestore, withContent } from "../plan/prepare-restore.ts";
 import { ContentSurvey, verifyRestore } from "../plan/read-content.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { EndGate, type RunningProof } from "./end-gate.ts";
@@ -123,7 +123,8 @@ export async function sendBackup(
 }
 
 function isSentUnchanged(prepared: PreparedRestore): boolean {
-  const { plan, backup, edit } = prepared;
+  const { plan, backup, edit, content } = prepared;
+  if (plan.expected.streamLastSequence > content.facts.streamLastSequence) return false;
   const { leaveOut, change } = plan.consumerEdit;
   const consumers = [leaveOut, change, lateConsumers(prepared), backup.archive?.unarchived ?? []];
   return plan.route === "as-is" && !edit && consumers.every(({ length }) => length === 0);
@@ -147,6 +148,7 @@ function encodingOf(
     created: backup.created ?? new Date().toISOString(),
     cut: edit?.spec,
     known: content.edited,
+    continuesAfter: continuesAfter(prepared),
     consumerEdit: {
       leaveOutConsumers: [...plan.consumerEdit.leaveOut, ...late],
       changeConsumers: plan.consumerEdit.change,

@@ -2,7 +2,7 @@ import { isRelightError } from "../../errors.ts";
 import { messageTtl } from "../../formats/message-ttl.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { captureStream } from "../../jetstream/capture/capture-stream.ts";
-import { findMessage } from "../../jetstream/capture/find-message.ts";
+import { lastStoredBy } from "../../jetstream/capture/last-stored-by.ts";
 import { subjectPages } from "../../jetstream/capture/read-by-subject.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { linkLimit } from "../../jetstream/link-limit.ts";
@@ -62,17 +62,11 @@ async function countOverEach(api: JetStreamApi, info: StreamInfo, each: number):
   return over;
 }
 
-/** Counts messages older than a time, with a binary search: later sequences have later times. */
+/** Counts messages older than a time. */
 async function countBefore(api: JetStreamApi, info: StreamInfo, momentMs: number): Promise<number> {
   const { state } = info;
   if (Date.parse(state.last_ts) < momentMs) return state.messages;
-  let [low, high] = [state.first_seq, state.last_seq];
-  while (low < high) {
-    const middle = Math.floor((low + high) / 2);
-    const found = await findMessage(api, info, { seq: middle, next_by_subj: ">" });
-    if (found === undefined || found.timeMs >= momentMs) high = middle;
-    else low = found.seq + 1;
-  }
+  const low = (await lastStoredBy(api, info, Math.ceil(momentMs) - 1)) + 1;
   const deleted = Number(state.num_deleted ?? 0);
   const answer = deleted === 0 || deleted > mostDeleted ? undefined : await streamWithDeleted(api, info);
   const before = ((answer?.state.deleted ?? []) as readonly number[]).filter((seq) => seq < low).length;

@@ -1,0 +1,59 @@
+import { shellCommand } from "../../shell-command.ts";
+import { allStreams, type ClusterState, type ObservedStream, type Probe, streamIn } from "../state/cluster-state.ts";
+import { isKnown, knownOr } from "../state/known.ts";
+
+/** A mirror whose content is not its origin's. */
+export interface DifferingMirror {
+  readonly account: string;
+  readonly stream: string;
+  /** "it ends at 30, but its origin ORDERS at 20, ...". */
+  readonly text: string;
+}
+
+export interface MirrorPair {
+  readonly mirror: ObservedStream;
+  readonly origin: ObservedStream;
+}
+
+/** The mirrors with messages whose origins are in the same account, where both have a leader. Pure. */
+export function mirrorPairs(probe: Probe): readonly MirrorPair[] {
+  return allStreams(probe).flatMap((mirror) => {
+    const of = knownOr(mirror.config, null)?.mirror;
+    const origin = of?.external === null ? streamIn(probe, mirror.account, of.name) : undefined;
+    const hasMessages = isKnown(mirror.state) && mirror.state.messages > 0;
+    return origin && isKnown(origin.state) && hasMessages ? [{ mirror, origin }] : [];
+  });
+}
+
+export const aheadText = (origin: string, lasts: { readonly mirror: number; readonly origin: number }): string =>
+  `it ends at ${lasts.mirror}, but its origin ${origin} at ${lasts.origin}, so it will miss the next ` +
+  `${lasts.mirror - lasts.origin} messages`;
+
+/** A probe takes less than this, also by the clocks of the servers. */
+const probeMs = 60_000;
+
+/**
+ * The mirrors that are ahead of their origins, by the counters alone. A probe may see a mirror a moment after its
+ * origin, so the mirror must have been that far before the origin was asked. Pure.
+ */
+export function mirrorsAhead({ earlier, later }: ClusterState, pairs = mirrorPairs(later)): readonly DifferingMirror[] {
+  return pairs.flatMap(({ mirror: { account, name, state }, origin }) => {
+    if (!isKnown(state) || !isKnown(origin.state) || state.lastSeq <= origin.state.lastSeq) return [];
+    const before = streamIn(earlier, account, name)?.state;
+    const wasAhead = before !== undefined && isKnown(before) && before.lastSeq > origin.state.lastSeq;
+    const stored = Date.parse(state.lastTime ?? "");
+    const isOld = stored < Date.parse(origin.state.lastTime ?? "") || stored < Date.parse(later.takenAt) - probeMs;
+    const text = aheadText(origin.name, { mirror: state.lastSeq, origin: origin.state.lastSeq });
+    return wasAhead || isOld ? [{ account, stream: name, text }] : [];
+  });
+}
+
+/** No server repairs a mirror, and its origin cannot be changed. The backup keeps what only the mirror has. Pure. */
+export function remakeMirrorCommand(stream: string): string {
+  const directory = `./${stream}.differing`;
+  return [
+    shellCommand`relight stream backup ${stream} ${directory}`,
+    shellCommand`nats stream rm ${stream} --force`,
+    shellCommand`nats stream add --config ${`${directory}/backup.json`}`,
+  ].join(" && ");
+}

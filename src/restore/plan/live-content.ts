@@ -1,0 +1,98 @@
+import { bucketKind, objectDescription } from "../../archive/read/bucket-content.ts";
+import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
+import { isKeyMarker } from "../../formats/header-block.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { subjectText } from "../../formats/subjects/subject-text.ts";
+import { inParallel } from "../../in-parallel.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { findMessage } from "../../jetstream/capture/find-message.ts";
+import { lastStoredBy } from "../../jetstream/capture/last-stored-by.ts";
+import { readOutlines } from "../../jetstream/capture/read-outlines.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
+import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
+
+/** What a stream holds that is to be replaced, in terms of sequences. */
+export interface LiveContent {
+  readonly sequences: SequenceRanges;
+  /** Up to this sequence, it and the backup mean the same message by a sequence. */
+  readonly sameThrough: number;
+  /** Those of its messages that this backup or the stream's newest one has. */
+  readonly backedUp: SequenceRanges;
+  /** For a bucket: the sequence of the current value of each key or object. */
+  readonly keys?: ReadonlyMap<string, number> | undefined;
+}
+
+/** The sequences of a backup. Where it does not list them, the gaps count too: a live stream has those as well. */
+export const sequencesOf = ({ live, facts }: Pick<BackupDescription, "live" | "facts">): SequenceRanges =>
+  live ?? SequenceRanges.from(facts.messages > 0 ? [[facts.firstSequence, facts.lastSequence]] : []);
+
+/** Compares a live stream with its backups, and reads no message of those. Throws what the API and the source throw. */
+export async function liveContent(
+  api: JetStreamApi,
+  info: StreamInfo,
+  { source, backup }: { readonly source: BackupSource; readonly backup: BackupDescription },
+  signal?: AbortSignal,
+): Promise<LiveContent> {
+  if (info.state.messages === 0)
+    return { sequences: new SequenceRanges(), sameThrough: 0, backedUp: new SequenceRanges() };
+  const { sequences, keys } = await listStream(api, info, signal);
+  const sameThrough = await lastInCommon(api, info, backup.facts);
+  let backedUp = sequencesOf(backup).upTo(sameThrough);
+  const newest = sequences.difference(backedUp).count > 0 ? await source.newest?.(signal) : undefined;
+  if (newest) backedUp = backedUp.union(sequencesOf(newest).upTo(await lastInCommon(api, info, newest.facts)));
+  return { sequences, sameThrough, backedUp, keys };
+}
+
+/**
+ * A stream that was created again, or restored to an earlier state, uses sequences of the backup for other messages.
+ * These are younger than all of the backup. Creation times cannot tell: a restore in a cluster changes them.
+ */
+async function lastInCommon(api: JetStreamApi, info: StreamInfo, facts: ArchiveFacts): Promise<number> {
+  const { state } = info;
+  const [begins, ends] = [Date.parse(facts.firstTime ?? ""), Date.parse(facts.lastTime ?? "")];
+  const isOlder = state.first_seq >= facts.firstSequence && Date.parse(state.first_ts) < begins;
+  return facts.messages === 0 || isOlder ? 0 : await lastStoredBy(api, info, ends, facts.lastSequence);
+}
+
+async function listStream(
+  api: JetStreamApi,
+  info: StreamInfo,
+  signal: AbortSignal | undefined,
+): Promise<Pick<LiveContent, "sequences" | "keys">> {
+  const { first_seq: from, last_seq: through, messages } = info.state;
+  const kind = bucketKind(info.config);
+  const all = SequenceRanges.from([[from, through]]);
+  if (!kind) {
+    if (messages === all.count) return { sequences: all };
+    const deleted = (await streamWithDeleted(api, info))?.state.deleted as readonly number[] | undefined;
+    if (deleted) return { sequences: all.difference(SequenceRanges.from(deleted.map((one) => [one, one]))) };
+  }
+  const sequences = new SequenceRanges();
+  const keys = new Map<string, number>();
+  await readOutlines(api, info, { from, through, signal }, ({ sequence, subject, fields }) => {
+    sequences.append(sequence);
+    const [, key] = (kind && keyPatterns[kind].exec(subjectText(subject))) || [];
+    if (key === undefined) return;
+    if (isKeyMarker(fields)) keys.delete(key);
+    else keys.set(key, sequence);
+  });
+  return { sequences, keys: kind === "objects" ? await objectsOf(api, info, keys) : kind && keys };
+}
+
+const keyPatterns = { "key-value": /^\$KV\.[^.]+\.(.+)$/s, objects: /^\$O\.[^.]+\.M\.(.+)$/s } as const;
+
+/** Only the description of an object says whether it is deleted. */
+async function objectsOf(
+  api: JetStreamApi,
+  info: StreamInfo,
+  descriptions: ReadonlyMap<string, number>,
+): Promise<Map<string, number>> {
+  const objects = new Map<string, number>();
+  await inParallel([...descriptions], 16, async ([key, seq]) => {
+    const payload = (await findMessage(api, info, { seq }))?.payload;
+    if (!(payload && objectDescription({ payload })?.deleted))
+      objects.set(Buffer.from(key, "base64url").toString(), seq);
+  });
+  return objects;
+}

@@ -1,0 +1,46 @@
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { liveContent } from "./live-content.ts";
+import { copiesNow, unlessCancelled } from "./live-copies.ts";
+import { type PreparedRestore, withContent } from "./prepare-restore.ts";
+
+/** Plans a replacement again with what the live stream holds. Throws CANCELLED. */
+export async function withLiveContent(
+  api: JetStreamApi,
+  prepared: PreparedRestore,
+  existing: StreamInfo,
+  signal?: AbortSignal,
+): Promise<PreparedRestore> {
+  const content = await liveContent(api, existing, prepared, signal).catch(unlessCancelled);
+  return withContent({ ...prepared, live: { ...prepared.live, existing, content } }, prepared.content);
+}
+
+/** Plans a replacement again if the live stream has changed since it was planned. Throws what the API throws. */
+export async function withContentNow(
+  api: JetStreamApi,
+  prepared: PreparedRestore,
+  signal?: AbortSignal,
+): Promise<PreparedRestore> {
+  const before = prepared.live.existing?.state;
+  const now = before && (await api.findStream(prepared.plan.stream));
+  if (!now || (now.state.last_seq === before.last_seq && now.state.messages === before.messages)) return prepared;
+  return await withLiveContent(api, prepared, now, signal);
+}
+
+/**
+ * Plans a restore again with what its copies have by now. Call it once the origin is gone: they cannot move then.
+ * `lastSequence`: of the stream that was deleted. Throws CANCELLED.
+ */
+export async function withCopiesNow(
+  api: JetStreamApi,
+  prepared: PreparedRestore,
+  lastSequence: number | undefined,
+  signal?: AbortSignal,
+): Promise<PreparedRestore> {
+  const { live } = prepared;
+  if (live.copies.length === 0) return prepared;
+  const state = live.existing && { ...live.existing.state, last_seq: lastSequence ?? live.existing.state.last_seq };
+  const existing = live.existing && state && { ...live.existing, state };
+  const copies = await copiesNow(api, live.copies, signal);
+  return withContent({ ...prepared, live: { ...live, existing, copies } }, prepared.content);
+}
