@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { CopiedOrders, numbered } from "../../../test/support/copied-orders.ts";
 import { mirrorsAhead } from "../diagnose/differing-mirrors.ts";
-import { readClusterState } from "../observe/read-cluster-state.ts";
+import { readClusterState } from "../observe/observe-cluster.ts";
 import { compareMirrors } from "./compare-mirrors.ts";
 
 it("finds mirrors that are ahead or have other messages, and no mirror that only has fewer", async () => {

@@ -9,8 +9,8 @@ import {
   mirrorPairs,
   mirrorsAhead,
 } from "../diagnose/differing-mirrors.ts";
-import { byAccount } from "../state/by-account.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
+import { byAccount } from "../state/cluster-state.ts";
 import type { VerifyClusterOptions } from "./verify-cluster.ts";
 
 /** The messages and bytes that are compared of all mirrors together, and the fewest and most messages of one. */
