@@ -27,4 +27,8 @@ export const ApiErrorCode = {
   peerRemapFailed: 10075,
   memberChangeInProgress: 10202,
   noLimitsForReplicas: 10120,
+  wrongLastSequence: 10071,
+  subjectNotReady: 10163,
+  subjectInFlight: 10164,
+  tooManyRequests: 10167,
 } as const;

@@ -52,14 +52,19 @@ interface Chunks {
   hash: Hash | string;
 }
 
-interface ObjectMeta {
+/** The description of an object. */
+export interface ObjectMeta {
   readonly name?: string;
   readonly nuid?: string;
   readonly size?: number;
   readonly chunks?: number;
   readonly digest?: string;
   readonly deleted?: boolean;
-  readonly options?: { readonly link?: unknown };
+  readonly mtime?: string;
+  readonly description?: string;
+  readonly headers?: object | null;
+  readonly metadata?: object | null;
+  readonly options?: { readonly link?: object | null };
 }
 
 /** The description of an object; undefined where the message is none. */
@@ -137,11 +142,13 @@ export class ObjectList {
     if ((found?.count ?? 0) !== chunks) return `only ${found?.count ?? 0} of its ${chunks} chunks exist`;
     if ((found?.bytes ?? 0) !== size) return `its chunks have ${found?.bytes ?? 0} bytes, but should have ${size}`;
     if (digest === undefined || chunks === 0) return undefined;
-    const right = `SHA-256=${finish(found)}`;
-    // Some clients pad the base64 text, some do not.
-    return digest.replace(/=+$/, "") === right.replace(/=+$/, "") ? undefined : "its content does not match its digest";
+    return matchesDigest(digest, finish(found)) ? undefined : "its content does not match its digest";
   }
 }
+
+/** `hash`: SHA-256 in base64url. Some clients pad that text, some do not. */
+export const matchesDigest = (digest: string, hash: string | undefined): boolean =>
+  digest.replace(/=+$/, "") === `SHA-256=${hash}`;
 
 /** Finishes the hash. No chunk may be added afterwards. */
 function finish(chunks: Chunks | undefined): string | undefined {

@@ -202,6 +202,8 @@ function sampleSequences(live: SequenceRanges): number[] {
 }
 
 /** Formats a time as RFC 3339 with nanoseconds. */
+export function isoTime(nanoseconds: bigint): string;
+export function isoTime(nanoseconds: bigint | undefined): string | null;
 export function isoTime(nanoseconds: bigint | undefined): string | null {
   if (nanoseconds === undefined) return null;
   const second = 1_000_000_000n;

@@ -8,7 +8,9 @@ export interface HeaderRules {
   readonly allowTtl: boolean;
 }
 
-const latin1 = new TextDecoder("latin1");
+/** It keeps every byte. The "latin1" of a TextDecoder is Windows-1252, which does not. */
+const latin1 = (block: Uint8Array): string =>
+  Buffer.from(block.buffer, block.byteOffset, block.length).toString("latin1");
 
 /**
  * True for a header that has an unwanted effect when the message is published again:
@@ -53,7 +55,7 @@ export function withoutActedUpon(
 ): { readonly block: Uint8Array; readonly removed: readonly string[] } {
   if (block.length === 0) return { block, removed: [] };
   const removed: string[] = [];
-  const lines = latin1.decode(block).split("\r\n");
+  const lines = latin1(block).split("\r\n");
   const kept = lines.filter((line, index) => {
     const colon = line.indexOf(":");
     if (index === 0 || colon <= 0) return true;
@@ -71,7 +73,7 @@ export function withoutActedUpon(
 /** The first value of a header, found in the same way as servers do. */
 export function fieldOf(block: Uint8Array, name: string): string | undefined {
   if (block.length === 0) return undefined;
-  const text = latin1.decode(block);
+  const text = latin1(block);
   const at = text.indexOf(`\r\n${name}:`);
   if (at < 0) return undefined;
   const from = at + name.length + 3;
@@ -81,8 +83,7 @@ export function fieldOf(block: Uint8Array, name: string): string | undefined {
 /** Names of the headers that a mirror does not copy. Source: server/stream.go (`processMirrorMsg`). */
 export function leftOutByMirrors(block: Uint8Array): readonly string[] {
   if (block.length === 0) return [];
-  return latin1
-    .decode(block)
+  return latin1(block)
     .split("\r\n")
     .map((line) => line.slice(0, Math.max(0, line.indexOf(":"))))
     .filter((name) => /^Nats-(?:Expected|Batch)-/.test(name));

@@ -234,6 +234,6 @@ export class MessagePublisher {
 }
 
 /** Passes raw headers to the client, which only calls encode() on them. */
-function rawHeaders(block: Uint8Array): { headers?: MsgHdrs } {
+export function rawHeaders(block: Uint8Array): { headers?: MsgHdrs } {
   return block.length === 0 ? {} : { headers: { encode: () => block } as unknown as MsgHdrs };
 }

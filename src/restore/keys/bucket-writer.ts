@@ -1,0 +1,119 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { BucketKind } from "../../archive/read/bucket-content.ts";
+import { isRelightError, RelightError } from "../../errors.ts";
+import { requestError } from "../../jetstream/api-error.ts";
+import { type ApiErrorBody, ApiErrorCode, type StreamInfo } from "../../jetstream/api-types.ts";
+import { getMessage } from "../../jetstream/capture/read-by-message-get.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { linkLimit, maxPayloadOf, messageGetBytes } from "../../jetstream/link-limit.ts";
+import { parseAck, permissionDenied } from "../../jetstream/permission-denied.ts";
+import { rawHeaders } from "../publish/message-publisher.ts";
+import { entryPrefix } from "./bucket-entry.ts";
+import type { LeftKey } from "./keys-plan.ts";
+
+/** Why a write was not stored. Undefined: it was. */
+export type NotWritten = Omit<LeftKey, "key"> | undefined;
+
+export const failed = (reason: string): NotWritten => ({ outcome: "failed", reason });
+export const changedMeanwhile: NotWritten = { outcome: "changed", reason: "it was changed after the plan was made" };
+
+/** How long a bucket may be without an answer, as during the election of a leader. */
+const patienceMs = 30_000;
+const pauseMs = 100;
+/** The server has not stored the write, and may take it in a moment. */
+const busy: readonly unknown[] = [
+  ApiErrorCode.subjectNotReady,
+  ApiErrorCode.subjectInFlight,
+  ApiErrorCode.tooManyRequests,
+];
+const noAnswer = ["TIMEOUT", "JETSTREAM_UNAVAILABLE", "CONNECTION_LOST", "STREAM_OFFLINE"] as const;
+
+/** Publishes to a live bucket, next to its other clients. */
+export class BucketWriter {
+  readonly #api: JetStreamApi;
+  readonly #info: StreamInfo;
+  readonly #entries: string;
+  /** What comes before a subject. Servers keep the subjects of keys inside a domain, and map this form to them. */
+  readonly #route: string;
+  readonly #signal: AbortSignal | undefined;
+
+  constructor(api: JetStreamApi, info: StreamInfo, kind: BucketKind, signal: AbortSignal | undefined) {
+    this.#api = api;
+    this.#info = info;
+    this.#entries = entryPrefix(kind, info.config.name);
+    this.#route = kind === "key-value" && api.prefix !== "$JS.API" ? `${api.prefix}.` : "";
+    this.#signal = signal;
+  }
+
+  /**
+   * Writes an entry whose headers expect a revision. That makes it safe to send again when no answer comes. Throws
+   * PERMISSION_DENIED, and TIMEOUT or CONNECTION_LOST if the outcome stays unknown.
+   */
+  async writeEntry(tail: string, headers: Uint8Array, payload: Uint8Array): Promise<NotWritten> {
+    const subject = this.#entries + tail;
+    const until = Date.now() + patienceMs;
+    for (let mayBeStored = false; ; await sleep(pauseMs)) {
+      try {
+        const error = await this.#publish(subject, headers, payload);
+        if (error?.err_code === ApiErrorCode.wrongLastSequence) {
+          return mayBeStored && (await this.#isLast(subject, payload)) ? undefined : changedMeanwhile;
+        }
+        if (!error || !busy.includes(error.err_code)) return refusalOf(error);
+        if (Date.now() >= until) throw new RelightError("TIMEOUT", `the server stays busy: ${error.description}`);
+      } catch (error) {
+        const isOver = Date.now() >= until || this.#signal?.aborted || this.#api.connection.isClosed();
+        if (isOver || !noAnswer.some((code) => isRelightError(error, code))) throw error;
+        mayBeStored = true;
+      }
+    }
+  }
+
+  /** Sends a chunk once, because a second one could be stored too. Throws what `writeEntry` throws. */
+  async writeChunk(subject: string, payload: Uint8Array): Promise<NotWritten> {
+    return refusalOf(await this.#publish(subject, new Uint8Array(0), payload));
+  }
+
+  async #publish(subject: string, headers: Uint8Array, payload: Uint8Array): Promise<ApiErrorBody | undefined> {
+    const { connection, timeoutMs: timeout } = this.#api;
+    const { name } = this.#info.config;
+    if (headers.length + payload.length > maxPayloadOf(this.#api)) {
+      return { code: 400, description: "a message is larger than max_payload" };
+    }
+    const answer = await connection
+      .request(this.#route + subject, payload, { timeout, ...rawHeaders(headers) })
+      .catch((error: unknown) => {
+        throw this.#explained(requestError(subject, error, connection.isClosed()));
+      });
+    const ack = ackIn(answer.string());
+    if (ack.error || ack.stream === name) return ack.error;
+    // A program that listens to the bucket's subjects has answered first.
+    throw new RelightError("TIMEOUT", `the answer to ${subject} is not from "${name}"`);
+  }
+
+  /** The user needs the permission for all keys, not for the first one. */
+  #explained(error: RelightError): RelightError {
+    if (error.code !== "PERMISSION_DENIED" || error.context.operation !== "publish") return error;
+    const subject = `${this.#route}${this.#entries.replace(/^(\$O\.[^.]+\.)M\.$/, "$1")}>`;
+    return permissionDenied({ operation: "publish", subject }, { cause: error });
+  }
+
+  /** Whether the newest entry of a subject has this payload. */
+  async #isLast(subject: string, payload: Uint8Array): Promise<boolean> {
+    if (messageGetBytes(payload.length) > linkLimit(this.#api, this.#info)) {
+      throw new RelightError("RESTORE_FAILED", `${subject} was not answered in time, and is too large to read back`);
+    }
+    const last = await getMessage(this.#api, this.#info.config.name, { last_by_subj: subject });
+    return last !== undefined && Buffer.from(last.data ?? "", "base64").equals(payload);
+  }
+}
+
+const refusalOf = (error: ApiErrorBody | undefined): NotWritten =>
+  error && failed(`the server refused it: ${error.description ?? `error ${error.code}`}`);
+
+function ackIn(text: string): { readonly stream?: string; readonly error?: ApiErrorBody } {
+  try {
+    return parseAck(text) ?? {};
+  } catch {
+    return {};
+  }
+}

@@ -1,0 +1,84 @@
+import { asRelightError, RelightError } from "../../errors.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { countText, groupDigits } from "../../text.ts";
+import { BucketWriter } from "./bucket-writer.ts";
+import { byKey, entryWord, type KeysOutcome, type KeysPlan, type LeftKey } from "./keys-plan.ts";
+import type { KeysRun } from "./keys-run.ts";
+import type { PreparedKeys } from "./prepare-keys.ts";
+import { writeObjects } from "./write-objects.ts";
+import { writeValues } from "./write-values.ts";
+
+export interface ExecuteKeysOptions {
+  readonly signal?: AbortSignal | undefined;
+  /** Is called after each key. */
+  readonly onProgress?: ((done: number, total: number) => void) | undefined;
+}
+
+/**
+ * Carries out a plan. A key that has changed since, or that the server refuses, is left alone and named in the outcome.
+ * Throws RESTORE_REFUSED and PLAN_OUTDATED before any write. Later errors say how far it came: a new plan has the rest.
+ */
+export async function executeKeys(
+  api: JetStreamApi,
+  prepared: PreparedKeys,
+  { signal, onProgress }: ExecuteKeysOptions = {},
+): Promise<KeysOutcome> {
+  const { plan, writes } = prepared;
+  const { stream, kind } = plan;
+  if (plan.refusals.length > 0) throw keysRefusal(plan);
+  const info = await api.streamInfo(stream);
+  if (info.created !== prepared.info.created) {
+    // A new bucket counts its revisions from 1, so a write could meet the expected one by chance.
+    throw new RelightError("PLAN_OUTDATED", `"${stream}" was created again after the plan was made`);
+  }
+  const written = { "change-back": 0, "bring-back": 0, delete: 0, expired: 0, impossible: 0 };
+  const left: LeftKey[] = plan.keys.flatMap(({ key, reason }) => (reason ? [{ key, outcome: "failed", reason }] : []));
+  let done = 0;
+  const settle: KeysRun["settle"] = ({ planned: { key, action } }, notWritten) => {
+    if (notWritten) left.push({ key, ...notWritten });
+    else written[action]++;
+    onProgress?.(++done, writes.length);
+  };
+  const run = { api, prepared, info, signal, settle, writer: new BucketWriter(api, info, kind, signal) };
+  try {
+    const notes = kind === "objects" ? await writeObjects(run) : await writeValues(run).then(() => []);
+    const counts = { changedBack: written["change-back"], broughtBack: written["bring-back"], deleted: written.delete };
+    return { ...counts, left: left.sort(byKey), notes };
+  } catch (thrown) {
+    const error = signal?.aborted ? new RelightError("CANCELLED", "the restore was cancelled") : asRelightError(thrown);
+    const count = Object.values(written).reduce((sum, one) => sum + one);
+    const isUnknown = ["TIMEOUT", "CONNECTION_LOST", "JETSTREAM_UNAVAILABLE"].includes(error.code);
+    const howFar = `${groupDigits(count)} of ${countText(writes.length, entryWord(kind))} of "${stream}"`;
+    const again = "Run the same command again: it writes only what is still missing.";
+    throw new RelightError(error.code, `${error.message}; ${isUnknown ? "at least " : ""}${howFar} were written`, {
+      cause: thrown,
+      context: { ...error.context, stream, written: count },
+      hint: isUnknown || error.code === "CANCELLED" ? again : error.hint,
+    });
+  }
+}
+
+/** The error for a plan with refusals. Pure. */
+export function keysRefusal({ stream, refusals }: KeysPlan): RelightError {
+  const [texts, hints] = [refusals.map(({ text }) => text), refusals.map(({ hint }) => hint)];
+  return new RelightError("RESTORE_REFUSED", texts.join("; "), {
+    context: { stream, refusals },
+    hint: hints.join(" "),
+  });
+}
+
+/**
+ * The error for an outcome that is not what the plan wanted. Where only missing keys come back, a key that somebody has
+ * written meanwhile is as it should be. Pure.
+ */
+export function keysShortfall({ stream, kind, to }: KeysPlan, { left }: KeysOutcome): RelightError | undefined {
+  const short = left.filter(({ outcome }) => outcome === "failed" || to !== null);
+  if (short.length === 0) return undefined;
+  const verb = short.length === 1 ? "was" : "were";
+  return new RelightError("PARTIAL", `${countText(short.length, entryWord(kind))} of "${stream}" ${verb} left alone`, {
+    context: { stream, left: short.length },
+    hint: short.every(({ outcome }) => outcome === "changed")
+      ? "To overwrite the newer values too, run the same command again."
+      : "Correct what is listed with each, then run the same command again.",
+  });
+}

@@ -1,0 +1,84 @@
+import { type BucketKind, bucketKind } from "../../archive/read/bucket-content.ts";
+import { limitOf, type StreamInfo } from "../../jetstream/api-types.ts";
+import { formatBytes, shortNameList } from "../../text.ts";
+import type { BucketContents } from "./bucket-contents.ts";
+import type { BucketEntry } from "./bucket-entry.ts";
+import { type KeySelection, patternHint } from "./key-selection.ts";
+import { entryWord, type KeysRefusal } from "./keys-plan.ts";
+
+export interface CheckedWrites {
+  readonly kind: BucketKind;
+  readonly info: StreamInfo;
+  readonly backups: readonly BucketContents[];
+  /** It has seen every name. */
+  readonly selection: KeySelection;
+  /** The old entry of each write; undefined for a deletion. */
+  readonly writes: readonly (BucketEntry | undefined)[];
+}
+
+const underAnotherName = "Restore the backup under another name with --as, and copy what you need.";
+
+/** Why nothing may be written. Pure. */
+export function keysRefusals(checked: CheckedWrites): readonly KeysRefusal[] {
+  const { kind, info, backups, selection, writes } = checked;
+  const { name, mirror, sealed, no_ack, subject_transform, discard } = info.config;
+  const refuse = (code: KeysRefusal["code"], text: string, hint: string): KeysRefusal[] => [{ code, text, hint }];
+  if (backups.some(({ origin }) => bucketKind(origin.config) !== kind)) {
+    return refuse("other-kind", `"${name}" has ${entryWord(kind)}s, but the backup has none`, underAnotherName);
+  }
+  if (selection.unmatched.length > 0) {
+    const patterns = shortNameList(selection.unmatched.map((pattern) => `"${pattern}"`));
+    return refuse(
+      "no-match",
+      `no ${entryWord(kind)} of "${name}" or its backup matches ${patterns}`,
+      patternHint(kind),
+    );
+  }
+  if (writes.length === 0) return [];
+  if (mirror) {
+    const hint = `Undo the change in "${mirror.name}". The mirror copies what is written there.`;
+    return refuse("mirror", `"${name}" is a mirror of "${mirror.name}", and takes no writes`, hint);
+  }
+  if (sealed) return refuse("sealed", `"${name}" is sealed, and takes no writes`, underAnotherName);
+  if (no_ack || subject_transform) {
+    const setting = no_ack ? "no_ack" : "subject_transform";
+    const text = `"${name}" has ${setting}, so a write cannot depend on the revision of a key`;
+    return refuse("unwritable", text, `Remove ${setting} from the stream, then run the command again.`);
+  }
+  const limit = discard === "new" ? undefined : exceededLimit(checked);
+  if (!limit) return [];
+  const text = `the writes may exceed ${limit}, and "${name}" would then drop its oldest ${entryWord(kind)}s`;
+  return refuse("no-room", text, "Raise the limit, or select less with --key.");
+}
+
+/** What a person should know before the writes. Pure. */
+export function keysWarnings(checked: CheckedWrites): readonly string[] {
+  const { kind, info, writes } = checked;
+  const { config } = info;
+  const values = writes.filter((entry) => entry !== undefined);
+  const limit = config.discard === "new" && exceededLimit(checked);
+  const sources = shortNameList((config.sources ?? []).map(({ name }) => name));
+  return [
+    limit && `the writes may exceed ${limit}; the server refuses those that do not fit`,
+    values.length > 0 && config.max_age && `max_age starts again for each ${entryWord(kind)} that is written`,
+    !config.allow_msg_ttl &&
+      values.some(({ ttl }) => ttl !== undefined) &&
+      "some keys had a TTL, and come back without it, because the bucket allows none now",
+    writes.length > 0 && sources && `the bucket copies from ${sources}; nothing is changed there`,
+  ].filter((text) => typeof text === "string" && text !== "") as readonly string[];
+}
+
+/** What a store counts for a message besides its name and value, at most: its frame, its subject and our headers. */
+const overheadBytes = 160;
+
+/** It does not count on the room that replaced values free. */
+function exceededLimit({ info: { config, state }, writes }: CheckedWrites): string | undefined {
+  let { bytes, messages } = state;
+  for (const entry of writes) {
+    const count = 1 + (entry?.object?.chunks ?? 0);
+    messages += count;
+    bytes += count * overheadBytes + (entry ? entry.tail.length + entry.messageBytes : 0) + (entry?.object?.size ?? 0);
+  }
+  if (bytes > limitOf(config.max_bytes)) return `max_bytes (${formatBytes(limitOf(config.max_bytes))})`;
+  return messages > limitOf(config.max_msgs) ? `max_msgs (${config.max_msgs})` : undefined;
+}

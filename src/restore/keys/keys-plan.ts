@@ -1,0 +1,65 @@
+import type { BucketKind } from "../../archive/read/bucket-content.ts";
+
+/** What happens to one key or object. */
+export interface PlannedKey {
+  /** The key, or the name of the object. */
+  readonly key: string;
+  /**
+   * `change-back`: it has another value now. `bring-back`: it has none. `delete`: it did not exist then. `expired`: its
+   * lifetime is over, so it stays away. `impossible`: it is left alone, for `reason`.
+   */
+  readonly action: "change-back" | "bring-back" | "delete" | "expired" | "impossible";
+  /** The live revision that the write expects; 0 if the bucket has no entry for the key. */
+  readonly revision: number;
+  /** The old value. `writtenAt`: RFC 3339. */
+  readonly value?: { readonly writtenAt: string; readonly bytes: number } | undefined;
+  readonly reason?: string | undefined;
+}
+
+export interface KeysRefusal {
+  readonly code: "other-kind" | "mirror" | "sealed" | "unwritable" | "no-room" | "no-match";
+  readonly text: string;
+  readonly hint: string;
+}
+
+/** What is written into a live bucket or object store. */
+export interface KeysPlan {
+  readonly stream: string;
+  readonly kind: BucketKind;
+  /** The moment to go back to, RFC 3339. Null: only what the bucket has no entry for comes back. */
+  readonly to: string | null;
+  /** Sorted by name. */
+  readonly keys: readonly PlannedKey[];
+  /** How many selected keys have the old value already. */
+  readonly unchanged: number;
+  /** How many selected keys stay as they are, because they were written or deleted after the backup. */
+  readonly newer: number;
+  readonly warnings: readonly string[];
+  /** With any of these, nothing is written. */
+  readonly refusals: readonly KeysRefusal[];
+}
+
+/** A key that the plan would have written, and that was left alone. */
+export interface LeftKey {
+  readonly key: string;
+  /** `changed`: somebody wrote it after the plan was made. `failed`: it could not be written. */
+  readonly outcome: "changed" | "failed";
+  readonly reason: string;
+}
+
+/** What was written. The server has acknowledged each write. */
+export interface KeysOutcome {
+  readonly changedBack: number;
+  readonly broughtBack: number;
+  readonly deleted: number;
+  /** Sorted by name. It includes the keys that the plan calls impossible. */
+  readonly left: readonly LeftKey[];
+  readonly notes: readonly string[];
+}
+
+export const isWrite = ({ action }: PlannedKey): boolean => action !== "expired" && action !== "impossible";
+
+/** "key" or "object". */
+export const entryWord = (kind: BucketKind): string => (kind === "objects" ? "object" : "key");
+
+export const byKey = (a: { readonly key: string }, b: { readonly key: string }): number => (a.key < b.key ? -1 : 1);

@@ -1,0 +1,35 @@
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import type { BucketContents } from "./bucket-contents.ts";
+import type { BucketWriter, NotWritten } from "./bucket-writer.ts";
+import type { KeyWrite } from "./plan-keys.ts";
+import type { PreparedKeys } from "./prepare-keys.ts";
+import { backupFeed, liveFeed, type MessageFeed } from "./read-contents.ts";
+
+/** What the writes of one plan share. */
+export interface KeysRun {
+  readonly api: JetStreamApi;
+  readonly prepared: PreparedKeys;
+  /** The bucket just before the writes. */
+  readonly info: StreamInfo;
+  readonly writer: BucketWriter;
+  readonly signal: AbortSignal | undefined;
+  /** Is called once for each write whose outcome is known. */
+  readonly settle: (write: KeyWrite, notWritten: NotWritten) => void;
+}
+
+/** The writes that need an old value, with the messages of the backup or the live history that has it. */
+export function* byOrigin(
+  { api, prepared, info, signal }: KeysRun,
+  writes: readonly KeyWrite[],
+): Generator<readonly [MessageFeed, readonly KeyWrite[]]> {
+  for (const [from, some] of Map.groupBy(writes, ({ old }) => old?.from as BucketContents)) {
+    const source = prepared.sources.get(from);
+    const lastSequence = some.reduce((last, { old }) => Math.max(last, old?.entry.sequence ?? 0), 0);
+    const history = { ...info, state: { ...info.state, last_seq: lastSequence } };
+    yield [
+      source ? backupFeed(source, { signal, select: { lastSequence } }) : liveFeed(api, history, { signal }),
+      some,
+    ];
+  }
+}
