@@ -1,7 +1,7 @@
 import type { Session } from "../jetstream/session.ts";
 import type { BackupSource } from "../source/backup-source.ts";
-import { mergeStreams } from "./merge/merge-streams.ts";
 import { attachLeftSources } from "./copies/continue-copies.ts";
+import { mergeStreams } from "./merge/merge-streams.ts";
 import { PendingRestores } from "./pending/pending-restores.ts";
 import { observeTarget } from "./plan/observe-target.ts";
 import type { PreparedRestore } from "./plan/prepare-restore.ts";

@@ -112,7 +112,7 @@ export class RepositorySource implements BackupSource {
   }
 
   async newest(): Promise<BackupDescription | undefined> {
-    const { entry: own, until } = this.#state;
+    const { entry: own, until } = this.state;
     const entry = (await this.#latest()).get(keyOf(own));
     if (!entry || (entry.takenAt === own.takenAt && !until)) return undefined;
     return await new RepositorySource(this.#repository, { entry }).describe();

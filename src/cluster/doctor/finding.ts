@@ -1,5 +1,5 @@
-import type { MonitoringPort } from "../observe/describe-servers.ts";
 import type { DifferingMirror } from "../diagnose/differing-mirrors.ts";
+import type { MonitoringPort } from "../observe/describe-servers.ts";
 import type { UsableBackup } from "../plan/plan-request.ts";
 import { type ClusterState, type ObservedStream, streamIn } from "../state/cluster-state.ts";
 import type { Ledger } from "../state/ledger.ts";

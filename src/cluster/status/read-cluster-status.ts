@@ -3,12 +3,16 @@ import { observersOf } from "../apply/cluster-session.ts";
 import { findBackups } from "../apply/find-backups.ts";
 import { usableBackups } from "../apply/usable-backups.ts";
 import { type ClusterStatus, clusterStatus, isPlainlyHealthy, vanishedStreams } from "../diagnose/cluster-status.ts";
+import type { MirrorPair } from "../diagnose/differing-mirrors.ts";
+import { mirrorPairs } from "../diagnose/differing-mirrors.ts";
 import { type Examination, examine } from "../doctor/examine.ts";
 import { checkLedger } from "../ledger/open-ledger.ts";
 import { monitoringPorts } from "../observe/describe-servers.ts";
 import { readClusterState } from "../observe/observe-cluster.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
-import { isKnown } from "../state/known.ts";
+import { isKnown, knownOr } from "../state/known.ts";
+import type { ObservedStream } from "../state/observed-stream.ts";
+import { compareMirrors } from "../verify/compare-mirrors.ts";
 import {
   chosenStreams,
   type VerifiedCluster,
@@ -16,7 +20,8 @@ import {
   verifyCluster,
 } from "../verify/verify-cluster.ts";
 import { openClusterMemory, type ProbeRequest, type RememberedProbeRequest, tellNoStreams } from "./probe-request.ts";
-import { compareMirrors } from "../verify/compare-mirrors.ts";
+
+const lastOf = ({ state }: ObservedStream): number => knownOr(state, null)?.lastSeq ?? 0;
 
 /** Probes again only when something is wrong. Throws what connecting and reading the ledger throw. */
 export async function readClusterStatus({

@@ -1,5 +1,6 @@
 import { type BucketKind, bucketKind } from "../../archive/read/bucket-content.ts";
-import { limitOf, type StreamInfo } from "../../jetstream/api-types.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { limitOf } from "../../jetstream/limit-of.ts";
 import { formatBytes, shortNameList } from "../../text.ts";
 import type { BucketContents } from "./bucket-contents.ts";
 import type { BucketEntry } from "./bucket-entry.ts";
