@@ -1,5 +1,5 @@
 import { closeSync, openSync, readSync } from "node:fs";
-import type { ReadArchive } from "../formats/archive/read-archive.ts";
+import type { ReadArchive } from "../formats/archive/archive-sink.ts";
 import { archiveFormat } from "../formats/edit/run-edit.ts";
 import { Kernels } from "../formats/kernels/kernels.ts";
 import { natsarcMagic } from "../formats/natsarc/entry-head.ts";

@@ -6,7 +6,7 @@ import { archiveHead } from "./archive-head.ts";
 import { packSnapshot } from "./pack-snapshot.ts";
 import type { StoredStream } from "./read-backup.ts";
 import { storeFiles } from "./store-directory.ts";
-import { unpackTgz } from "./unpack-tgz.ts";
+import { unpackTgz } from "./tgz.ts";
 
 export interface OpenedArchive extends AsyncDisposable {
   /** Its `archive` is a snapshot that a server accepts. */

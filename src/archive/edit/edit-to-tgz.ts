@@ -5,8 +5,8 @@ import { RelightError } from "../../errors.ts";
 import { archiveName } from "../../formats/directory/backup-json.ts";
 import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { syncDirectory } from "../../system/files/staged-directory.ts";
-import { packTgz } from "../pack-tgz.ts";
 import type { StoredStream } from "../read-backup.ts";
+import { packTgz } from "../tgz.ts";
 import { type EditOptions, type EditResult, editArchive } from "./edit-archive.ts";
 
 /**

@@ -1,7 +1,7 @@
 /** The worker that edits an archive: it reads one file, several times if necessary, and writes another. */
 import { closeSync, openSync, readSync } from "node:fs";
 import { RelightError } from "../../errors.ts";
-import type { ReadArchive } from "../../formats/archive/read-archive.ts";
+import type { ReadArchive } from "../../formats/archive/archive-sink.ts";
 import { Obfuscator } from "../../formats/edit/obfuscator.ts";
 import { runEdit, WrongForecast } from "../../formats/edit/run-edit.ts";
 import { Kernels } from "../../formats/kernels/kernels.ts";

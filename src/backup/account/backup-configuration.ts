@@ -1,6 +1,6 @@
 import { rename, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { packTgz } from "../../archive/pack-tgz.ts";
+import { packTgz } from "../../archive/tgz.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
 import { configFileName, formatConfigEntry } from "../../formats/directory/config-layout.ts";
 import { silentStream } from "../../jetstream/api-error.ts";

@@ -3,8 +3,7 @@ import type { CheckedArchive, RunningCheck } from "../../archive/check/archive-c
 import { readFrom } from "../../archive/format-of.ts";
 import { RelightError } from "../../errors.ts";
 import { ArchiveInspector } from "../../formats/archive/archive-inspector.ts";
-import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
-import type { ReadArchive } from "../../formats/archive/read-archive.ts";
+import type { EntryBatch, ReadArchive } from "../../formats/archive/archive-sink.ts";
 import { Kernels } from "../../formats/kernels/kernels.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { SpoolFile } from "../../system/files/spool-file.ts";

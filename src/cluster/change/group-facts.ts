@@ -1,11 +1,11 @@
 import { RelightError } from "../../errors.ts";
-import { keepsUp } from "../../jetstream/keeps-up.ts";
 import { nameList } from "../../text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { candidates } from "../plan/candidates.ts";
 import type { Blocker, PlanStep } from "../plan/cluster-plan.ts";
 import type { View } from "../plan/view.ts";
 import { isKnown } from "../state/known.ts";
+import { isCurrent } from "../state/observed-stream.ts";
 
 /** A change of one stream's group that an operator asks for. Servers are given by name or peer id. */
 export type StreamChange =
@@ -77,8 +77,6 @@ export function keepingUp(view: View, { peers, alive, leader, group }: StreamHea
   const asked = isKnown(view.request.clusterState.later.sight.system);
   const answers = (name: string): boolean => !asked || alive.includes(name);
   if (peers.length === 0) return (group ?? []).filter(answers);
-  return peers.flatMap(({ name, standing }) => {
-    if (name === null || !answers(name)) return [];
-    return name === leader || (isKnown(standing) && keepsUp(standing)) ? [name] : [];
-  });
+  const ready = peers.filter((peer) => peer.name === leader || isCurrent(peer));
+  return ready.flatMap(({ name }) => name ?? []).filter(answers);
 }

@@ -1,9 +1,8 @@
-import { keepsUp } from "../../jetstream/keeps-up.ts";
 import { nameList } from "../../text.ts";
 import type { ClusterState, Probe } from "../state/cluster-state.ts";
 import { isKnown, isUnknown, knownOr, type UnknownReason } from "../state/known.ts";
 import type { ObservedPeer } from "../state/observed-server.ts";
-import type { ObservedConsumer, ObservedStream } from "../state/observed-stream.ts";
+import { isBehind, type ObservedConsumer, type ObservedStream } from "../state/observed-stream.ts";
 import { inContact, quorumOf, slackOf } from "../state/quorum.ts";
 import { streamCondition, votersOf } from "./stream-condition.ts";
 
@@ -208,7 +207,7 @@ export function livingPeers(stream: ObservedStream, probe: Probe): LivingPeers {
   const alive = stream.peers.filter(lives);
   // Only a leader knows which followers are behind.
   const led = knownOr(stream.leader, null) !== null;
-  const behind = led ? alive.filter(({ standing }) => isKnown(standing) && !keepsUp(standing)) : [];
+  const behind = led ? alive.filter(isBehind) : [];
   return {
     alive: alive.map(label),
     down: stream.peers.filter((peer) => !lives(peer)).map(label),

@@ -1,4 +1,3 @@
-import { keepsUp } from "../../jetstream/keeps-up.ts";
 import type {
   ClusterState,
   ObservedPeer,
@@ -10,6 +9,7 @@ import type {
 } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { type Ledger, type LedgerStream, streamKey } from "../state/ledger.ts";
+import { isBehind } from "../state/observed-stream.ts";
 import { quorumOf } from "../state/quorum.ts";
 import type { ClusterRules } from "../state/version-hazards.ts";
 import { differenceText, replicaDifferences } from "./replica-differences.ts";
@@ -127,7 +127,7 @@ function judge(stream: KnownStream, { servers, listing, overdue }: Surroundings)
     alive: alive.length,
     voters: leads !== null || overdue === null ? alive.length : isOverdue ? 0 : votersOf(alive, replicas),
     led: leader !== null,
-    behind: peers.some(({ standing }) => isKnown(standing) && !keepsUp(standing)),
+    behind: peers.some(isBehind),
     wanted,
   });
   const differences = later === null ? [] : replicaDifferences(earlier, later);

@@ -1,13 +1,11 @@
 import type { ClusterState } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
 import { checkBackups, checkRegressions } from "./check-backups.ts";
-import { checkContent, checkDivergence } from "./check-divergence.ts";
 import { checkMembers, checkReturned } from "./check-members.ts";
 import { checkMirrors } from "./check-mirrors.ts";
-import { checkLeaders, checkReplicas, checkSpread } from "./check-replicas.ts";
+import { checkContent, checkDivergence, checkLeaders, checkReplicas, checkSpread } from "./check-replicas.ts";
 import { checkAnswers, checkBacklog, checkClocks, checkLoad, checkMonitoring, checkVersions } from "./check-servers.ts";
-import { checkSingleCopies } from "./check-single-copies.ts";
-import { checkSlack } from "./check-slack.ts";
+import { checkSingleCopies, checkSlack } from "./check-slack.ts";
 import { checkDurability, checkLeftovers, checkStorage } from "./check-storage.ts";
 import type { Background, Check, Finding, Need, Severity } from "./finding.ts";
 

@@ -1,10 +1,10 @@
-import { keepsUp } from "../../jetstream/keeps-up.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { nameList, shortNameList } from "../../text.ts";
 import { removedHint } from "../diagnose/diagnose-server.ts";
 import type { ServerHealth } from "../diagnose/server-health.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown, knownOr } from "../state/known.ts";
+import { isBehind } from "../state/observed-stream.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { isGivenUp } from "./find-losses.ts";
 import { makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";
@@ -158,10 +158,7 @@ function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
   }
   if (stream.kind === "leaderless" && stream.wanted !== 1) return planLeaderless(view, stream);
   if (stream.kind === "leaderless") return [waitForLeader(`has one replica, on ${stream.alive.join()}`)];
-  const behind = stream.peers.filter(({ name, standing }) => {
-    const alive = stream.alive.includes(name ?? "");
-    return alive && isKnown(standing) && !keepsUp(standing);
-  });
+  const behind = stream.peers.filter((peer) => stream.alive.includes(peer.name ?? "") && isBehind(peer));
   if (behind.length === 0) return [];
   const names = behind.map(({ name }) => name ?? "");
   const full = behind.flatMap(({ name }) => (hasNoStorageLeft(view, name ?? "") ? [name] : [])).join(", ");

@@ -1,7 +1,6 @@
-import { keepsUp } from "../../jetstream/keeps-up.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
-import { isKnown } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
+import { isCurrent } from "../state/observed-stream.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { lossBlocker } from "./coverage.ts";
 import { isGivenUp } from "./find-losses.ts";
@@ -130,9 +129,7 @@ class RemovalPreparation {
 }
 
 function currentPeers(stream: StreamHealth): number {
-  return stream.peers.filter(({ name, standing }) => {
-    return stream.alive.includes(name ?? "") && isKnown(standing) && keepsUp(standing);
-  }).length;
+  return stream.peers.filter((peer) => stream.alive.includes(peer.name ?? "") && isCurrent(peer)).length;
 }
 
 /** Streams without a dead peer that lack a replica: the cluster adds it when a suitable server joins. */

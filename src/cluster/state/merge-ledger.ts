@@ -1,4 +1,3 @@
-import { keepsUp } from "../../jetstream/keeps-up.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 import type {
   ClusterState,
@@ -18,7 +17,7 @@ import {
   type LedgerStream,
   streamKey,
 } from "./ledger.ts";
-import { laggards, localOrigins } from "./observed-stream.ts";
+import { isBehind, isCurrent, laggards, localOrigins } from "./observed-stream.ts";
 import { isRestored } from "./pending-restores.ts";
 import { creationTimes, isSameStream, knownTimes, wentBack } from "./stream-identity.ts";
 
@@ -130,7 +129,7 @@ function mergeStream(before: LedgerStream | undefined, seen: ObservedStream, pro
     seen.replicas.length === 0 &&
     probe.servers.some(({ name, answers }) => knownOr(answers, false) && known?.servers.includes(name));
   const leaderless = (isKnown(seen.leader) && leader === null && servers.length > 0) || unheld;
-  const behind = leader !== null && peers.some(({ standing }) => isKnown(standing) && !keepsUp(standing));
+  const behind = leader !== null && peers.some(isBehind);
   const moving = seen.desired !== null || (config !== undefined && peers.length > config.replicas);
   const since = (trouble: boolean, before: string | null | undefined): string | null =>
     trouble ? (before ?? at) : null;
@@ -170,7 +169,7 @@ function mergeStream(before: LedgerStream | undefined, seen: ObservedStream, pro
 /** Whether the stream has all the replicas that it had before it was scaled down. */
 function hasReplicas({ leader, config, peers }: ObservedStream, wanted: number | null | undefined): boolean {
   if (!wanted || knownOr(leader, null) === null || !isKnown(config) || !isKnown(peers)) return false;
-  const current = peers.filter(({ standing }) => isKnown(standing) && keepsUp(standing));
+  const current = peers.filter(isCurrent);
   return config.replicas >= wanted && current.length >= wanted;
 }
 

@@ -132,3 +132,7 @@ export const laggards = ({ peers }: Pick<ObservedConsumer, "peers">): readonly O
 export function localOrigins({ mirror, sources }: StreamSettings): readonly string[] {
   return [...(mirror ? [mirror] : []), ...sources].filter(({ external }) => external === null).map(({ name }) => name);
 }
+
+/** Whether the leader reports that a peer keeps up, or that it does not. Both are false if nothing is reported. */
+export const isCurrent = ({ standing }: ObservedPeer): boolean => isKnown(standing) && keepsUp(standing);
+export const isBehind = ({ standing }: ObservedPeer): boolean => isKnown(standing) && !keepsUp(standing);

@@ -1,4 +1,3 @@
-import { keepsUp } from "../../jetstream/keeps-up.ts";
 import type { ServerHealth } from "../diagnose/server-health.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
@@ -6,6 +5,7 @@ import { consumersOn } from "../plan/plan-consumers.ts";
 import type { View } from "../plan/view.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
+import { isBehind } from "../state/observed-stream.ts";
 import type { Contacts } from "./server-contacts.ts";
 
 /** Everything needed to decide whether a plan may be carried out without asking a person. */
@@ -174,8 +174,8 @@ function troubles({ view, begun }: UnattendedQuestion, dead: ServerHealth | null
     }
     if (kind === "lost" && stream.group.length === 1) continue;
     if (kind !== "degraded" || stream.dead.length !== 1) say(`${key} is ${words[kind]}`);
-    for (const { name, standing } of stream.peers) {
-      if (name !== dead.name && isKnown(standing) && !keepsUp(standing)) say(`${name} of ${key} is behind`);
+    for (const { name } of stream.peers.filter(isBehind)) {
+      if (name !== dead.name) say(`${name} of ${key} is behind`);
     }
     for (const consumer of consumersAtRisk(view, stream, dead.name)) {
       say(`the removal may reset the position of consumer ${key} > ${consumer}`);

@@ -1,9 +1,8 @@
 import { Kernels } from "../kernels/kernels.ts";
 import type { SequenceRanges } from "../sequence-ranges.ts";
-import type { ArchiveProblem, ArchiveReport, InspectOptions } from "./archive-report.ts";
+import { type ArchiveProblem, type ArchiveReport, checkConsumers, type InspectOptions } from "./archive-report.ts";
 import type { EntryBatch } from "./archive-sink.ts";
 import { ArchiveWalk } from "./archive-walk.ts";
-import { checkConsumers } from "./check-consumers.ts";
 import { fewOfEach } from "./few-of-each.ts";
 import { judgeV1, type Verdict } from "./judge-v1.ts";
 import { LiveRecords } from "./live-records.ts";

@@ -5,6 +5,17 @@ import type { EntryRows, Kernels, RecordRows } from "../kernels/kernels.ts";
 import type { StreamStateJson } from "../natsarc/natsarc-json.ts";
 import type { ArchivedConsumer, ArchiveProblem } from "./archive-report.ts";
 
+/**
+ * Reads the whole archive from its beginning and passes on its bytes in pieces. If `take` returns false, reading ends
+ * early.
+ */
+export type ReadArchive = (
+  // biome-ignore lint/suspicious/noConfusingVoidType: most takers return nothing
+  take: (bytes: Uint8Array) => boolean | void,
+  /** True for the last pass, which writes the result. */
+  last?: boolean,
+) => void;
+
 const nothing = (): void => {};
 
 /** Sinks that ignore everything, as a base for sinks that need only a part. */

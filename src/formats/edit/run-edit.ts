@@ -1,13 +1,11 @@
 import { ArchiveInspector, type ArchiveReport } from "../archive/archive-inspector.ts";
 import type { ArchiveOutline } from "../archive/archive-outline.ts";
-import { refuseIncomplete } from "../archive/archive-report.ts";
-import { idleV1, idleV2 } from "../archive/archive-sink.ts";
+import { checkConsumers, refuseIncomplete } from "../archive/archive-report.ts";
+import { idleV1, idleV2, type ReadArchive } from "../archive/archive-sink.ts";
 import { ArchiveWalk } from "../archive/archive-walk.ts";
-import { checkConsumers } from "../archive/check-consumers.ts";
 import { fewOfEach } from "../archive/few-of-each.ts";
 import { judgeV1 } from "../archive/judge-v1.ts";
 import { problemsSinceStart, type StateAtStart, stateAtStart } from "../archive/losses-at-start.ts";
-import type { ReadArchive } from "../archive/read-archive.ts";
 import { V1Evidence } from "../archive/v1-evidence.ts";
 import type { StreamMeta } from "../filestore/meta-inf.ts";
 import type { Kernels } from "../kernels/kernels.ts";

@@ -1,7 +1,6 @@
 import type { ArchiveReport } from "../archive/archive-report.ts";
-import type { EntryBatch } from "../archive/archive-sink.ts";
+import type { EntryBatch, ReadArchive } from "../archive/archive-sink.ts";
 import { LiveReader } from "../archive/live-reader.ts";
-import type { ReadArchive } from "../archive/read-archive.ts";
 import { Kernels } from "../kernels/kernels.ts";
 import { SequenceRanges } from "../sequence-ranges.ts";
 import type { ContentNumbers, EditSource } from "./archive-edit.ts";

@@ -12,8 +12,8 @@ import { readStream, type StreamContents } from "../../../test/support/read-stre
 import { createConsumer, createStream, deleteMessage } from "../../../test/support/stream-setup.ts";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
 import { testedVersions } from "../../../test/support/tested-versions.ts";
-import { packTgz } from "../../archive/pack-tgz.ts";
 import { readBackup } from "../../archive/read-backup.ts";
+import { packTgz } from "../../archive/tgz.ts";
 import { backupStream } from "../../backup/stream/backup-stream.ts";
 import { LocalServer, type LocalServerOptions } from "../../drill/servers/local-server.ts";
 import { partialName } from "../../system/files/dead-leftovers.ts";
