@@ -91,7 +91,7 @@ describe("what the doctor does not report, and does not check", () => {
     assert.deepEqual(findings, []);
     assert.deepEqual(
       passed.map(({ id }) => id),
-      ["D1", "D7", "D8", "D19"],
+      ["D1", "D7", "D8", "D19", "D21"],
     );
     assert.equal(skipped.length, checks.length - 4);
     const why = (id: string): string => skipped.find((check) => check.id === id)?.why ?? "";
