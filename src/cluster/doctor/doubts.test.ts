@@ -93,7 +93,7 @@ describe("what the doctor does not report, and does not check", () => {
       passed.map(({ id }) => id),
       ["D1", "D7", "D8", "D19", "D21"],
     );
-    assert.equal(skipped.length, checks.length - 4);
+    assert.equal(skipped.length, checks.length - 5);
     const why = (id: string): string => skipped.find((check) => check.id === id)?.why ?? "";
     assert.match(why("D3"), /system account/);
     assert.match(why("D2"), /--backups/);
