@@ -27,6 +27,7 @@ const views: Readonly<Record<string, View>> = {
   "sign-in": { answers: locked, act: (page) => signIn(page) },
   stream: { answers: shop, hash: stream, act: (page) => page.locator("summary").first().click() },
   plan: { answers: shop, hash: stream, act: (page) => page.getByRole("button", { name: "Show the plan" }).click() },
+  undo: { answers: shop, hash: `${stream}?undo=last`, act: (page) => page.getByText("What will happen").waitFor() },
   restoring: { answers: shop, hash: `${stream}?job=7` },
   cluster: { answers: shop, hash: "#/cluster" },
   recovery: { answers: shop, hash: "#/cluster?gone=n3" },
@@ -67,7 +68,7 @@ if (directory === undefined) {
 } else {
   mkdirSync(resolve(directory), { recursive: true });
   for (const [name, view] of Object.entries(views)) {
-    for (const width of [360, 800, 1400]) {
+    for (const width of [390, 800, 1280]) {
       for (const colorScheme of ["light", "dark"] as const) {
         const file = `${name}-${width}-${colorScheme}.png`;
         if (!wanted.test(file)) continue;

@@ -204,7 +204,7 @@ export const catalogue = {
   HISTORY_DIVERGED: {
     exit: ExitCode.diverged,
     meaning: "A stream has other messages under the same sequences than at the last backup.",
-    hint: "Its earlier backups are kept. Compare them with the stream: relight diff.",
+    hint: "Its earlier backups are kept. See the losses, and how to undo them: relight snapshots",
   },
   PACKS_PRUNED: {
     exit: ExitCode.failed,

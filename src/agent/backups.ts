@@ -1,7 +1,8 @@
 import type { RepositoryBackup } from "../backup/repository/backup-to-repository.ts";
 import { reportOf } from "../maintenance/overview/facts.ts";
 import { nextNewStreams, streamsWithoutBackup } from "../maintenance/overview/new-streams.ts";
-import { countText, groupDigits, shortTextList } from "../text.ts";
+import { keyOf } from "../repository/latest-entries.ts";
+import { countText, groupDigits, shortNameList, shortTextList } from "../text.ts";
 import type { AccountLine } from "./account-line.ts";
 import { backUpRound } from "./backup-round.ts";
 import type { JobContext, JobName } from "./job-context.ts";
@@ -67,7 +68,7 @@ export class Backups {
     }
   }
 
-  async #say({ snapshot, results, failedAccounts, clockWarning }: RepositoryBackup): Promise<boolean> {
+  async #say({ snapshot, results, failedAccounts, clockWarning, postponed }: RepositoryBackup): Promise<boolean> {
     const { report, settings, view } = this.#context;
     view.learn(snapshot);
     if (clockWarning !== undefined && !this.#isClockWrong) report("trouble", clockWarning);
@@ -82,6 +83,8 @@ export class Backups {
     const kib = groupDigits(Math.round(snapshot.addedBytes / 1024));
     const streams = countText(results.length, "stream");
     if (changed > 0) report("backup", `backed up ${streams}, ${changed} of them changed: ${kib} KiB`);
+    if (postponed.length > 0)
+      report("paused", `left for later, as a restore runs: ${shortNameList(postponed.map(keyOf))}`);
     for (const failure of failures.slice(0, failuresSaid)) report("backup-failed", `not backed up: ${failure}`);
     const more = failures.length - failuresSaid;
     if (more > 0) report("backup-failed", `and ${more} more were not backed up`);

@@ -3,6 +3,7 @@ import { hourMs } from "../duration.ts";
 import { copyReport, type RepositoryFacts, type StreamDrills } from "../maintenance/overview/facts.ts";
 import type { RepositoryOverview, StreamOverview } from "../maintenance/overview/overview.ts";
 import { keyOf } from "../repository/latest-entries.ts";
+import { restoresSince } from "../repository/restore-records.ts";
 import { isInFuture } from "../repository/times.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 import { isDue, type Schedule } from "./schedule.ts";
@@ -51,7 +52,11 @@ export function dueWork(
     .sort((a, b) => ((a.last ?? "") < (b.last ?? "") ? -1 : 1));
   return {
     backups: accounts
-      .filter((account) => isDue(backup, { last: since(lastAttempt(facts, overview, account)), name: "backup" }, now))
+      .filter(
+        (account) =>
+          isDue(backup, { last: since(lastAttempt(facts, overview, account)), name: "backup" }, now) ||
+          wasRestored(facts, overview, account),
+      )
       .map(({ label }) => label),
     verification: hasBackups && isDue(verify.when, { last: since(verified?.at), name: "verification" }, now),
     retention: hasBackups && isDue(retention.when, { last: since(retained?.at), name: "retention" }, now),
@@ -63,6 +68,19 @@ export function dueWork(
       })
       .map(({ name }) => name),
   };
+}
+
+/** A restored stream is backed up at once: until then, no backup has it as it is, and none has confirmed the restore. */
+function wasRestored(
+  facts: RepositoryFacts,
+  { at: now }: RepositoryOverview,
+  { name, triedAt = "" }: DueAccount,
+): boolean {
+  const fresh = facts.restores.filter(
+    ({ account, at, isElsewhere }) => account === name && !isElsewhere && triedAt < at && at <= now,
+  );
+  const since = restoresSince(fresh);
+  return fresh.length > 0 && facts.streams.some((entry) => since(entry).length > 0);
 }
 
 /** Streams share this many moments in each period. Otherwise each would need its own server start and report. */

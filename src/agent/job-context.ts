@@ -18,6 +18,8 @@ export interface AgentEvent {
     | "retention"
     | "copy"
     | "drill"
+    /** Somebody has restored a stream, or undone a loss. */
+    | "restore"
     | "alarm"
     | "alarm-ended"
     | "reloaded"

@@ -6,10 +6,13 @@ import { overviewOf, type RepositoryOverview } from "../maintenance/overview/ove
 import { keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { Snapshot } from "../repository/snapshot.ts";
+import { nowhere, type Whereabouts } from "../suggested-commands.ts";
 import { endsWithin } from "./ends-within.ts";
 
 /** The repository is read again after this time, because other processes may write to it. */
 const oldMs = 60_000;
+/** An alarm about a loss should end soon after somebody has undone that. */
+const oldWithLossMs = 5_000;
 const promptMs = 2_000;
 
 /** What the repository says, as this process read it last, with the time by the store's clock. */
@@ -24,7 +27,14 @@ export class RepositoryView {
   #overdue: Promise<void> | undefined;
   facts: RepositoryFacts = noFacts;
 
-  constructor(repository: Repository) {
+  /** The flags for suggested commands about an account. */
+  readonly whereabouts: (account: string | null) => Whereabouts;
+
+  constructor(
+    repository: Repository,
+    whereabouts: (facts: RepositoryFacts, account: string | null) => Whereabouts = () => nowhere,
+  ) {
+    this.whereabouts = (account) => whereabouts(this.facts, account);
     this.#repository = repository;
     this.#reader = new FactReader(repository);
   }
@@ -59,7 +69,8 @@ export class RepositoryView {
   /** Throws what the repository throws; then the facts stay as they were. */
   async refresh({ atOnce = false } = {}): Promise<void> {
     const began = performance.now();
-    const isFresh = this.#readAt > this.#changedAt && began - this.#readAt < oldMs;
+    const hasLoss = this.facts.newest.alarms?.content.lasting.some(({ kind }) => kind === "history");
+    const isFresh = this.#readAt > this.#changedAt && began - this.#readAt < (hasLoss ? oldWithLossMs : oldMs);
     if (!atOnce && isFresh && !this.#trouble) return;
     try {
       await this.#repository.checkPlace();
@@ -68,7 +79,7 @@ export class RepositoryView {
       const storeTime = (await this.#repository.store.now()).getTime();
       // A slow answer would move the clock far ahead, and raise false alarms.
       if (!this.isRead || Date.now() - asked < promptMs) this.#aheadMs = storeTime - asked;
-      const facts = await this.#reader.read();
+      const facts = await this.#reader.read(this.now);
       // A read that began later may have finished first.
       if (began < this.#readAt) return;
       this.facts = facts;
@@ -99,6 +110,6 @@ export class RepositoryView {
   }
 
   get alarms(): readonly Alarm[] {
-    return alarmsOf(this.facts, this.overview);
+    return alarmsOf(this.facts, this.overview, this.whereabouts);
   }
 }

@@ -2,11 +2,12 @@ import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { jsonIn } from "../formats/json/server-json.ts";
 import { Lease, leasePrefix } from "../repository/lease.ts";
-import { changeKind } from "../repository/reports.ts";
 import { guardedStore } from "../repository/store/guarded-store.ts";
+import type { Store } from "../repository/store/store.ts";
 import { systemClock } from "../system/clock.ts";
 import { AccountLine } from "./account-line.ts";
 import { type AgentHost, openConfigured } from "./agent-host.ts";
+import { agentWhereabouts } from "./agent-whereabouts.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 import { Metrics } from "./http/metrics.ts";
 import { serveStatus } from "./http/status-server.ts";
@@ -38,22 +39,24 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
   const confirm = async (): Promise<void> => await lease?.confirm();
   let lease: Lease | undefined;
   const prepared = await host.preparePage(settings);
-  const repository = await openConfigured(host, settings.repository, (store) =>
-    guardedStore(store, async (name) => {
-      // Whatever somebody does on the page is noted, also by an agent that stands by.
-      if (!name.startsWith(leasePrefix) && !isNoteOfPage(name)) await confirm();
-    }),
-  );
+  let unguarded: Store | undefined;
+  const repository = await openConfigured(host, settings.repository, (store) => {
+    unguarded = store;
+    return guardedStore(store, async (name) => {
+      if (!name.startsWith(leasePrefix)) await confirm();
+    });
+  });
   const self = { host: hostname(), process: process.pid, id: randomBytes(8).toString("hex") };
   lease = new Lease(repository.store, Buffer.from(JSON.stringify(self)));
-  const view = new RepositoryView(repository);
+  const view = new RepositoryView(repository, (facts, account) => agentWhereabouts(settings, facts, account));
   let scheduler: Scheduler | undefined;
   const metrics = new Metrics({
     view,
     isWorking: () => scheduler !== undefined,
     isPaused: () => scheduler?.isPaused === true,
   });
-  await using page = prepared.open(repository, view);
+  // What a person does on the page needs no lease, like a command. So it also works on an agent that stands by.
+  await using page = prepared.open(repository.through(unguarded ?? repository.store), view);
   await using server = await serveStatus(settings.listen, {
     ...{ tls: prepared.tls, others: page.handle },
     metrics: async () => ({ type: metrics.registry.contentType, text: await metrics.registry.metrics() }),
@@ -94,8 +97,6 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
   );
   await standingBy;
 }
-
-const isNoteOfPage = (name: string): boolean => name.startsWith("reports/") && name.endsWith(`-${changeKind}`);
 
 function nameOf(holder: Uint8Array | undefined): string {
   const other = jsonIn<{ host: string; process: number }>(Buffer.from(holder ?? []).toString());

@@ -10,6 +10,7 @@ import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createConsumer, createStream, purgeStream } from "../../test/support/stream-setup.ts";
 import { testedVersions } from "../../test/support/tested-versions.ts";
 import { freePorts } from "../drill/servers/local-cluster.ts";
+import { commandsIn } from "../suggested-commands.ts";
 
 const escapes = "\x1b[31mred\x1b]0;title\x07\x7f\u009b\u202e";
 const shown = String.raw`\x1b[31mred\x1b]0;title\x07\x7f\x9b\u202e`;
@@ -130,7 +131,8 @@ for (const version of testedVersions(["2.10"], "2.9", "2.11", "2.12", "2.14", "2
         });
       }
       for (const { stream, cure } of told()) {
-        const [release = assert.fail(cure)] = /relight release .*/.exec(cure) ?? [];
+        const [undo = "", release = assert.fail(cure)] = commandsIn(cure);
+        assert.match(await paste(`${undo} --dry-run`), /3 messages come back/);
         const [restore = assert.fail(release)] = /relight restore .*/.exec(await paste(`${release} --dry-run`)) ?? [];
         await paste(restore);
         assert.equal((await server.session.api.streamInfo(`${stream}_BEFORE`)).state.messages, 3);

@@ -11,6 +11,7 @@ import {
 import { resolveAccountSettings, resolveSystemSettings } from "../jetstream/connection/resolve-system-settings.ts";
 import { orAnnouncedServers } from "../jetstream/connection/with-announced-servers.ts";
 import type { Session } from "../jetstream/session.ts";
+import { optionWords } from "../suggested-commands.ts";
 import { accountFlags, connectionFlags, systemFlags } from "./options/connection-options.ts";
 import { printMessage } from "./output/print-text.ts";
 import { reportPending } from "./report-pending.ts";
@@ -26,8 +27,10 @@ export async function openSession(flags: ConnectionFlags, signal: AbortSignal): 
 }
 
 /** Connections to the ordinary account and to further ones. */
-interface AccountSessions extends AsyncDisposable {
+export interface AccountSessions extends AsyncDisposable {
   readonly sessions: readonly Session[];
+  /** For each session of a further account, the flags that connect a command to it alone. */
+  readonly further: ReadonlyMap<Session, readonly string[]>;
   /** Those that could not be connected to, by the name of their context or credentials. */
   readonly unreachable: readonly { readonly account: string; readonly error: RelightError }[];
 }
@@ -42,12 +45,15 @@ export async function openAccountSessions(command: Command, signal: AbortSignal)
   await using opening = new AsyncDisposableStack();
   const sessions: Session[] = [];
   const unreachable: AccountSessions["unreachable"][number][] = [];
-  for (const settings of all) {
+  const further = new Map<Session, readonly string[]>();
+  const furtherWords = wordsOfFurther(command);
+  for (const [index, settings] of all.entries()) {
     for (const warning of settings.warnings) printMessage(`relight: ${warning}\n`);
     try {
       const session = opening.use(await openSettingsSession(settings, { signal }));
       await reportPending(session.api);
       sessions.push(session);
+      if (index > 0) further.set(session, furtherWords[index - 1] ?? []);
     } catch (error) {
       if (!isRelightError(error) || signal.aborted || /INVALID|USAGE/.test(error.code)) throw error;
       const account = settings === ordinary && !settings.contextName ? "the ordinary account" : nameOfAccount(settings);
@@ -57,7 +63,7 @@ export async function openAccountSessions(command: Command, signal: AbortSignal)
   const [first] = unreachable;
   if (first && sessions.length === 0) throw first.error;
   const resources = opening.move();
-  return { sessions, unreachable, [Symbol.asyncDispose]: () => resources.disposeAsync() };
+  return { sessions, further, unreachable, [Symbol.asyncDispose]: () => resources.disposeAsync() };
 }
 
 /**
@@ -121,4 +127,15 @@ function namingUser(error: unknown, user: string, hint: string): unknown {
 function nameOfAccount({ credentials, contextName }: ConnectionSettings): string {
   if (contextName !== undefined) return `context "${contextName}"`;
   return credentials.kind === "creds" ? credentials.file.value : "a further account";
+}
+
+/** In the order of `resolveAccountSettings`. */
+function wordsOfFurther(command: Command): readonly (readonly string[])[] {
+  const { accountContext = [], accountCreds = [] } = accountFlags(command);
+  const { server, context, tlscert, tlskey, tlsca, tlsfirst, jsDomain, jsApiPrefix } = connectionFlags(command);
+  const shared = { server, context, tlscert, tlskey, tlsca, tlsfirst, jsDomain, jsApiPrefix };
+  return [
+    ...accountContext.map((name) => ({ context: name })),
+    ...accountCreds.map((creds) => ({ ...shared, creds })),
+  ].map(optionWords);
 }

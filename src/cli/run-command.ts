@@ -7,8 +7,10 @@ import type { PendingRestores, PendingRestoresOptions } from "../restore/pending
 import { failureJson } from "../results/summary-json.ts";
 import { commandPath } from "./command-path.ts";
 import { connectionFlags } from "./options/connection-options.ts";
+import { whereaboutsOf } from "./options/whereabouts.ts";
 import { printJson, reportError, terminalText } from "./output/print-text.ts";
 import { ProgressLine } from "./output/progress-line.ts";
+import { noteWhereabouts } from "./output/suggest.ts";
 
 export interface CommandSettings {
   /** Whether a failure also ends stdout with a JSON summary. Default: the flag `--json`. */
@@ -45,6 +47,7 @@ export async function runCommand(
     settings;
   const name = commandPath(command);
   lastCommand.endsWithReader = settings.endsWithReader ?? false;
+  noteWhereabouts(whereaboutsOf(command));
   const controller = new AbortController();
   const interrupt = (): void => {
     const error = new RelightError("CANCELLED", "cancelled");

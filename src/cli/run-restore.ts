@@ -4,12 +4,13 @@ import { streamMatcher } from "../repository/targets.ts";
 import { defaultNotesDirectory } from "../restore/pending/note-files.ts";
 import { RestoreJournal } from "../restore/pending/restore-journal.ts";
 import { type RestoreStreamsOptions, restoreStreams, type StreamRestoreResult } from "../restore/restore-streams.ts";
+import { mergePlanText } from "../restore/undo/merge-report.ts";
 import { restoreResultJson } from "../results/restore-result-json.ts";
 import { countText, formatBytes } from "../text.ts";
 import { confirmMerge } from "./confirm.ts";
+import { configuredRepository } from "./options/configured-repository.ts";
 import { typedOptions } from "./options/restore-command.ts";
 import { type RestoreFlags, restoreOptionsOf } from "./options/restore-options.ts";
-import { mergePlanText } from "./output/merge-report.ts";
 import { printJson, printMessage, printText } from "./output/print-text.ts";
 import { printRestoreResult, restoreReporter } from "./output/restore-report.ts";
 import { type SessionContext, showProgress } from "./run-command.ts";
@@ -63,6 +64,11 @@ export async function runRestore(
   return await restoreStreams(session, {
     ...{ safetyDirectory: flags.safetyDir, ...restoreOptionsOf(flags), ...options },
     ...{ pending, tool, signal, dryRun, parallel },
+    recordIn: options.repository || dryRun ? undefined : await configuredRepository(),
+    onUnrecorded: (warning) => {
+      progress.clear();
+      printMessage(`warning: ${warning}\n`);
+    },
     priority: (source) => {
       const place = matchers.findIndex((fits) => fits({ account, stream: source.stream }));
       return place < 0 ? priority(source) : Number.MAX_SAFE_INTEGER - place;

@@ -3,6 +3,7 @@ import { ExitCode, RelightError } from "../errors.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { Accident, FoundAccident } from "../restore/undo/find-accidents.ts";
 import { Accidents } from "../restore/undo/find-accidents.ts";
+import { accidentText } from "../restore/undo/merge-report.ts";
 import { exitCodeOf } from "../results/exit-code-of.ts";
 import { restoreResultJson } from "../results/restore-result-json.ts";
 import { shellCommand } from "../shell-command.ts";
@@ -11,8 +12,8 @@ import { repositorySources } from "../source/repository-source.ts";
 import { selectStreams } from "../source/select-streams.ts";
 import { nameList } from "../text.ts";
 import type { RestoreFlags } from "./options/restore-options.ts";
-import { accidentText } from "./output/merge-report.ts";
 import { printSummary, printText } from "./output/print-text.ts";
+import { suggest } from "./output/suggest.ts";
 import type { SessionContext } from "./run-command.ts";
 import { runRestore } from "./run-restore.ts";
 
@@ -30,7 +31,7 @@ export async function listAccidents(
   if (json) return printSummary("undo", ExitCode.ok, { accidents: accidents.map(accidentJson), streams: [] });
   if (accidents.length === 0) printText("No stream has lost anything that a backup has.\n");
   for (const [stream, [last, ...earlier]] of Map.groupBy(accidents, (one) => one.stream)) {
-    if (last) printText(`${accidentText(last)}.\n  ${shellCommand`relight undo ${stream}`}\n`);
+    if (last) printText(suggest(`${accidentText(last)}.\n  ${shellCommand`relight undo ${stream}`}\n`));
     printEarlier(earlier);
   }
   return ExitCode.ok;
@@ -60,7 +61,7 @@ export async function undoStream(
   const results = await runRestore(
     context,
     { ...flags, ifExists: "merge" },
-    { sources, repository, details: false, evenIfConsumed: to !== undefined },
+    { sources, repository, details: false, evenIfConsumed: to !== undefined, endsLoss: last !== undefined },
   );
   const errors = results.flatMap((result) => ("error" in result ? [result.error] : []));
   const [result] = results;
@@ -81,7 +82,9 @@ const accidentJson = ({ states: _states, ...accident }: FoundAccident): Accident
 
 function printEarlier(accidents: readonly Accident[]): void {
   for (const one of accidents) {
-    printText(`Earlier, ${accidentText(one)}.\n  ${shellCommand`relight undo ${one.stream} --to ${one.backup}`}\n`);
+    printText(
+      suggest(`Earlier, ${accidentText(one)}.\n  ${shellCommand`relight undo ${one.stream} --to ${one.backup}`}\n`),
+    );
   }
 }
 
@@ -90,7 +93,7 @@ function noRoom(stream: string, removed: readonly RemovedAgain[], snapshot: stri
   return new RelightError("RESTORE_REFUSED", `the limits of "${stream}" leave no room for what it has lost`, {
     context: { stream },
     hint: isAge
-      ? `Remove its max_age: ${shellCommand`relight undo ${stream} ${snapshot === "latest" ? [] : ["--to", snapshot]} --lift-max-age`}`
+      ? `Remove its max_age: ${shellCommand`relight undo ${stream} --to ${snapshot === "latest" ? undefined : snapshot} --lift-max-age`}`
       : `Raise ${nameList(removed.map(({ limit }) => limit))} with "nats stream edit", and run this again.`,
   });
 }

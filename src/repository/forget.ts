@@ -4,9 +4,10 @@ import { retryIfForgotten } from "./find-snapshot.ts";
 import { heldSnapshots } from "./holds.ts";
 import { keyOf, readableSnapshots, readUndamaged } from "./latest-entries.ts";
 import { isReleased, readReleases } from "./releases.ts";
-import { type StreamEntry, unreleasedLosses } from "./snapshot.ts";
+import type { StreamEntry } from "./snapshot.ts";
 import { isInFuture } from "./times.ts";
 import { removeTruncatedObjects } from "./truncated-objects.ts";
+import { unreleasedLosses } from "./unreleased-losses.ts";
 
 /** A retention policy. A snapshot is forgotten unless at least one rule keeps it. */
 export interface ForgetPolicy {

@@ -1,7 +1,7 @@
 import type { StreamConfig } from "../jetstream/api-types.ts";
 import type { Catalogue } from "./catalogue.ts";
 import { isDamage, keyOf } from "./latest-entries.ts";
-import { listReports, readReport, writeReport } from "./reports.ts";
+import { listReports, type ReportName, readReport, writeReport } from "./reports.ts";
 import type { RestoreRecord } from "./restore-records.ts";
 import type { StreamEntry } from "./snapshot.ts";
 
@@ -43,9 +43,12 @@ export async function writeMergeNotes(repository: Reports, merges: readonly Merg
 }
 
 /** Oldest first. A run deletes its reports when it ends, if it may. Throws the repository's read errors. */
-export async function readMergeReports(repository: Reports): Promise<readonly MergeReport[]> {
+export async function readMergeReports(
+  repository: Reports,
+  listed?: readonly ReportName[],
+): Promise<readonly MergeReport[]> {
   const reports: MergeReport[] = [];
-  for (const { name } of await listReports(repository, kind)) {
+  for (const { name } of (listed ?? (await listReports(repository))).filter((report) => report.kind === kind)) {
     try {
       reports.push({ ...((await readReport(repository, { name })) as MergeReport), name });
     } catch (error) {

@@ -12,7 +12,7 @@ export interface ReportName {
   readonly time: Date;
 }
 
-/** The report kind for changes made on the web page. The agent writes these without a lease. */
+/** The report kind for changes made on the web page. */
 export const changeKind = "page-change";
 
 type Reports = Pick<Catalogue, "store" | "readNote" | "writeNote">;

@@ -97,6 +97,11 @@ export class Repository implements Catalogue {
     });
   }
 
+  /** The same repository, reached through another wrapper of its store. */
+  through(store: Store): Repository {
+    return new Repository(store, this.config, this.keyRing);
+  }
+
   /** False for a key that can only write and list backups. */
   get readsMessages(): boolean {
     return this.keyRing.keys.messages.some(({ identity }) => identity !== undefined);
@@ -114,7 +119,7 @@ export class Repository implements Catalogue {
       if (!isRelightError(error, "REPOSITORY_DAMAGED")) throw error;
       throw new RelightError("REPOSITORY_DAMAGED", error.message, {
         ...{ context: error.context, cause: error },
-        hint: `List the other snapshots with: relight snapshots. Delete this one with: ${shellCommand`relight forget ${id}`}`,
+        hint: `The other snapshots still restore. Delete this one with: ${shellCommand`relight forget ${id}`}`,
       });
     }
   }

@@ -14,7 +14,7 @@ export interface StreamEntry {
   readonly takenAt: string;
   /** When the stream was found missing, or null if it exists. Its last backup is kept until it is released. */
   readonly vanishedAt: string | null;
-  /** The `takenAt` of the last backup before each loss that nobody has released. `forget` keeps their snapshots. */
+  /** The `takenAt` of the last backup before each loss that is neither undone nor released. `forget` keeps their snapshots. */
   readonly beforeLosses?: readonly string[] | undefined;
   /** Undefined for imported backups, and for those of versions that did not compare. */
   readonly compared?: Compared | undefined;
@@ -51,6 +51,10 @@ export interface Snapshot {
   readonly finished: string;
   readonly tool: string;
   readonly server: string;
+  /** The servers that were backed up: see `siteOf`. Undefined if the run asked none, or is of an older version. */
+  readonly site?: readonly string[] | undefined;
+  /** Streams whose subjects a merge had set aside. Undefined if the run listed no account. */
+  readonly blocked?: readonly Pick<StreamEntry, "account" | "stream">[] | undefined;
   /** Every stream that the run found, also those that have not changed since the snapshot before. */
   readonly streams: readonly StreamEntry[];
   readonly unexpected: readonly Unexpected[];
@@ -143,22 +147,4 @@ export function timeOf(id: string): Date | undefined {
   const [, year, month, day, hour, minute, second] = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d+)Z/.exec(id) ?? [];
   if (year === undefined) return undefined;
   return new Date(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`);
-}
-
-/** A stream vanished, began again or lost messages, and nobody has released its backup from before that. */
-export interface UnreleasedLoss {
-  readonly account: string;
-  readonly stream: string;
-  /** Whether the account no longer has the stream. */
-  readonly isGone: boolean;
-  /** The time of the last backup before each loss, newest first; RFC 3339. */
-  readonly backups: readonly [string, ...string[]];
-}
-
-/** Every snapshot repeats these, so they do not depend on the run that found the loss. Pure. */
-export function unreleasedLosses(entries: readonly StreamEntry[]): readonly UnreleasedLoss[] {
-  return entries.flatMap(({ account, stream, takenAt, vanishedAt, beforeLosses = [] }) => {
-    const [newest, ...older] = vanishedAt === null ? beforeLosses : [takenAt, ...beforeLosses];
-    return newest === undefined ? [] : [{ account, stream, isGone: vanishedAt !== null, backups: [newest, ...older] }];
-  });
 }

@@ -2,6 +2,7 @@ import { SequenceRanges } from "../formats/sequence-ranges.ts";
 import type { ConsumerInfo, StreamConfig, StreamState } from "../jetstream/api-types.ts";
 import type { PiecePlace } from "./pack-writer.ts";
 import { type SegmentOutline, withNeededOutlines } from "./segment-outline.ts";
+import type { StreamEntry } from "./snapshot.ts";
 
 /** A run of messages of one stream: entries of the v2 archive format, in ascending order. */
 export interface Segment extends PiecePlace, SegmentOutline {
@@ -53,7 +54,7 @@ export interface StreamRecord {
   readonly exactThrough?: number | undefined;
   /** The next run recognises the stream by these last messages, because servers can reuse sequences after a crash. */
   readonly marks: readonly MessageMark[];
-  /** The last records before each loss, newest first. They are kept until a person releases them. */
+  /** The last records before each loss or restore, newest first. They are kept until a person releases them. */
   readonly before: readonly EarlierStream[];
 }
 
@@ -66,7 +67,19 @@ export interface EarlierStream {
   readonly isContinued: boolean;
   /** What happened to the stream. */
   readonly reason: string;
+  /** Set if a restore has changed the stream, and not an accident: the time of its record; RFC 3339. */
+  readonly restoredAt?: string | undefined;
 }
+
+/** The backups before the losses that a stream's last backup still lists, newest first, with the times of that list. */
+export const backupsBeforeLosses = (
+  { beforeLosses = [] }: Pick<StreamEntry, "beforeLosses">,
+  { before }: Pick<StreamRecord, "before">,
+): readonly EarlierStream[] =>
+  beforeLosses.flatMap((takenAt) => {
+    const earlier = before.find((one) => one.takenAt <= takenAt);
+    return earlier ? [{ ...earlier, takenAt }] : [];
+  });
 
 /** Whether the same sequence can mean different messages in two records of one name. */
 export const isOtherBranch = (one: StreamRecord, other: StreamRecord): boolean =>

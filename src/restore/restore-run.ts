@@ -15,12 +15,14 @@ import { isNameTaken } from "./plan-job.ts";
 import type { ReplacedStream } from "./replace/replace-stream.ts";
 import { SafetyPlace, type SafetyPlaceOptions } from "./replace/safety-place.ts";
 import { replaceCopies } from "./replace-copies.ts";
+import type { LogOptions, RestoreLog } from "./restore-log.ts";
+import { restoredStream } from "./restored-stream.ts";
 import type { Connections } from "./send/connections.ts";
 import { RestoredOrigins } from "./send/restored-origins.ts";
 import type { SendOptions } from "./send/send-archive.ts";
 import { PlanChanged, verifiesWhileSending } from "./send/send-backup.ts";
 
-export interface RunOptions extends RestoreOptions, SafetyPlaceOptions, Omit<SendOptions, "connections"> {
+export interface RunOptions extends RestoreOptions, LogOptions, SafetyPlaceOptions, Omit<SendOptions, "connections"> {
   /** Only make the plans. An archive on disk is verified too. */
   readonly dryRun?: boolean | undefined;
   /** How many streams are restored at once. Default: eight small ones, or two large ones. A replacement runs alone. */
@@ -40,10 +42,14 @@ export interface RunOptions extends RestoreOptions, SafetyPlaceOptions, Omit<Sen
   readonly target?: RestoreTarget | undefined;
   /** Streams that restores have deleted and not restored yet. Default: only the notes next to the safety backups. */
   readonly pending?: PendingRestores | undefined;
-  /** The repository that the backups are from. A merge keeps its safety snapshots and its notes there. */
+  /** The repository that the backups are from. It gets the record, and the safety snapshots and notes of a merge. */
   readonly repository?: Repository | undefined;
   /** A merge: messages of a work queue or an interest stream come back although its consumers may have had them all. */
   readonly evenIfConsumed?: boolean | undefined;
+  /** One log for several calls that belong to one restore. The caller disposes it. */
+  readonly sharedLog?: RestoreLog | undefined;
+  /** A merge that finds nothing to bring back is recorded too, so that the loss ends. */
+  readonly endsLoss?: boolean | undefined;
   /** A merge asks this once, with the plans of all streams that it would change. Default: it goes on. */
   readonly agree?: ((plans: readonly RestorePlan[]) => Promise<boolean>) | undefined;
   readonly tool: string;
@@ -73,7 +79,11 @@ export function known(error: unknown, signal: AbortSignal | undefined): RelightE
   return asRelightError(error);
 }
 
-type Shared = RunOptions & { readonly pending: PendingRestores; readonly connections: Connections };
+type Shared = RunOptions & {
+  readonly pending: PendingRestores;
+  readonly connections: Connections;
+  readonly log: RestoreLog;
+};
 
 /** What the streams of one run share. */
 export class RestoreRun {
@@ -114,6 +124,11 @@ export class RestoreRun {
       const isOurs = plan.action === "create" || plan.action === "replace" || journal?.finished.has(source.stream);
       if (isOurs) origins.willRestore({ plan });
     }
+    // A notice for each of a thousand calls would cost more than the moment between a creation and its record.
+    const changed = this.#ordered.filter(
+      ({ plan: { action } }) => action === "replace" || (action === "create" && !this.#options.sharedLog),
+    );
+    await this.#options.log.announce(changed.map(({ plan }) => plan.stream));
     if (this.#ordered.length > 1) await journal?.begin();
     this.#replaced = await replaceCopies(this.#session, this.#ordered, target, {
       ...this.#options,
@@ -167,6 +182,7 @@ export class RestoreRun {
       const done = await executeRestore(this.#session, prepared, { ...this.#options, replaced });
       origins.willRestore(done);
       journal?.finishes(prepared, done.info);
+      this.#options.log.add(restoredStream(prepared, done));
       return { stream, status: "restored", plan: done.plan, done };
     } catch (error) {
       if (error instanceof PlanChanged) return await this.#carryOut(error.verified, replaced);

@@ -7,6 +7,7 @@ import { observeTarget } from "./plan/observe-target.ts";
 import type { PreparedRestore } from "./plan/prepare-restore.ts";
 import { inStages, runStage } from "./plan/schedule.ts";
 import { planJob } from "./plan-job.ts";
+import { RestoreLog } from "./restore-log.ts";
 import { known, RestoreRun, type RunOptions, type StreamRestoreResult } from "./restore-run.ts";
 import { Connections } from "./send/connections.ts";
 
@@ -33,7 +34,8 @@ export async function restoreStreams(session: Session, options: RestoreStreamsOp
   if (!dryRun) await journal?.cleanUp(session, pending);
   const seen = options.target ?? (await observeTarget(session));
   const target = dryRun ? seen : await attachLeftSources(session.api, seen);
-  if (options.ifExists === "merge") return await mergeStreams(session, { ...options, pending, target });
+  const log = options.sharedLog ?? opened.use(new RestoreLog(session, options));
+  if (options.ifExists === "merge") return await mergeStreams(session, { ...options, pending, target, log });
   const unplanned: StreamRestoreResult[] = [];
   const onFailure = (stream: string, thrown: unknown): void => {
     const error = known(thrown, signal);
@@ -51,7 +53,12 @@ export async function restoreStreams(session: Session, options: RestoreStreamsOp
     })),
   );
   const ordered = stages.flat().map(({ prepared }) => prepared);
-  const run = new RestoreRun(session, ordered, { ...options, pending, connections: opened.use(new Connections()) });
+  const run = new RestoreRun(session, ordered, {
+    ...options,
+    pending,
+    log,
+    connections: opened.use(new Connections()),
+  });
   if (!dryRun) await run.begin(target);
   for (const stage of stages) {
     await runStage(stage, dryRun ? 1 : (options.parallel ?? weights.all), ({ prepared }) => run.restore(prepared));

@@ -5,7 +5,9 @@ import type { CopiedSnapshot } from "../maintenance/copy/copy-snapshots.ts";
 import type { RepositoryStats } from "../maintenance/inspect/repository-stats.ts";
 import type { ReleasePlan } from "../maintenance/release/release-stream.ts";
 import type { LiveStream } from "../maintenance/verify/compare-live.ts";
-import type { StreamEntry, UnreleasedLoss } from "../repository/snapshot.ts";
+import type { RestoreRecord } from "../repository/restore-records.ts";
+import type { StreamEntry } from "../repository/snapshot.ts";
+import type { UnreleasedLoss } from "../repository/unreleased-losses.ts";
 import { type ErrorJson, errorJson, type FailedJson } from "./error-json.ts";
 
 export type RunResultJson = Pick<PlannedStream, "account" | "stream"> &
@@ -36,7 +38,7 @@ export function copiedSnapshotJson(result: CopiedSnapshot): CopiedSnapshotJson {
   return { snapshot: id, status, streams: result.streams, bytes: result.bytes };
 }
 
-/** A stream that vanished or lost data, until `relight release`. */
+/** A stream that vanished or lost data, until that is undone or released. */
 export interface UnreleasedLossJson extends Pick<UnreleasedLoss, "account" | "stream"> {
   readonly vanished: boolean;
   /** The time of the last backup before each loss, newest first. */
@@ -46,6 +48,21 @@ export interface UnreleasedLossJson extends Pick<UnreleasedLoss, "account" | "st
 /** A stream whose loss nobody has released. */
 export function unreleasedLossJson({ account, stream, isGone, backups }: UnreleasedLoss): UnreleasedLossJson {
   return { account, stream, vanished: isGone, backups_before: backups };
+}
+
+/** A restore or an undo of one stream. */
+export interface RestoreRecordJson extends Pick<RestoreRecord, "account" | "stream" | "at" | "action" | "returned"> {
+  /** Where the messages came from. */
+  readonly source: string | null;
+  /** The held snapshot with the stream as it was before. */
+  readonly safety: string | null;
+  /** It went to other servers than those that are backed up. */
+  readonly elsewhere: boolean;
+}
+
+export function restoreRecordJson(record: RestoreRecord): RestoreRecordJson {
+  const { account, stream, at, action, returned, source = null, safety = null, isElsewhere: elsewhere } = record;
+  return { account, stream, at, action, returned, source, safety, elsewhere };
 }
 
 export interface ReleaseJson extends Pick<UnreleasedLoss, "account" | "stream"> {

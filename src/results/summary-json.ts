@@ -20,6 +20,7 @@ import type {
   ImportedSetJson,
   LiveStreamJson,
   ReleaseJson,
+  RestoreRecordJson,
   RunResultJson,
   StatsJson,
   StreamEntryJson,
@@ -61,21 +62,29 @@ interface Summaries {
   /** `id` is null in a dry run. */
   init: DryRun & { readonly repository: string; readonly id: string | null };
   backup: { readonly streams: readonly RunResultJson[]; readonly unexpected: readonly Unexpected[] } & (
-    | ({ readonly snapshot: string; readonly added_bytes: number } & Losses)
+    | ({
+        readonly snapshot: string;
+        readonly added_bytes: number;
+        /** Streams that a restore was changing, as "ACCOUNT/STREAM". They keep their last backups. */
+        readonly postponed?: readonly string[];
+        /** Streams that take no messages, because a merge has not ended. */
+        readonly blocked?: readonly string[];
+      } & Losses)
     | { readonly dry_run: true }
   );
-  snapshots: Losses & {
-    /** Oldest first. `differing` names the streams whose backup differs from what the server had. */
-    readonly snapshots: readonly (Pick<Snapshot, "id" | "finished" | "unexpected"> & {
-      readonly streams: number;
-      readonly added_bytes: number;
-      readonly differing: readonly string[];
-    })[];
-    /** Ids of the snapshots that cannot be read. */
-    readonly damaged: readonly string[];
-  };
-  show: Losses & { readonly streams: readonly StreamEntryJson[] };
-  ls: Losses & { readonly streams: readonly StreamEntryJson[] };
+  snapshots: Losses &
+    Restores & {
+      /** Oldest first. `differing` names the streams whose backup differs from what the server had. */
+      readonly snapshots: readonly (Pick<Snapshot, "id" | "finished" | "unexpected"> & {
+        readonly streams: number;
+        readonly added_bytes: number;
+        readonly differing: readonly string[];
+      })[];
+      /** Ids of the snapshots that cannot be read. */
+      readonly damaged: readonly string[];
+    };
+  show: Losses & Restores & { readonly streams: readonly StreamEntryJson[] };
+  ls: Losses & Restores & { readonly streams: readonly StreamEntryJson[] };
   verify: Omit<VerifiedRepository, "read"> & {
     readonly packs_read: number;
     /** With --against-live. */
@@ -152,6 +161,10 @@ interface Summaries {
 
 type DryRun = { readonly dry_run: boolean };
 type Losses = { readonly unreleased_losses: readonly UnreleasedLossJson[] };
+type Restores = {
+  /** Oldest first. `snapshots` lists all of them, and `show latest` those since the last backups. */
+  readonly restores?: readonly RestoreRecordJson[];
+};
 type Drill = { readonly exit_code?: 0 | 15; readonly server_version: string };
 type Restored = { readonly taken_at: string; readonly restore_seconds: number };
 export type PastDrillJson = Restored & {

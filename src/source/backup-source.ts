@@ -6,6 +6,7 @@ import type { ArchiveFacts } from "../formats/directory/archive-facts.ts";
 import type { StreamEnd } from "../formats/edit/stream-editor.ts";
 import type { SequenceRanges } from "../formats/sequence-ranges.ts";
 import type { StreamConfig } from "../jetstream/api-types.ts";
+import type { StreamEntry } from "../repository/snapshot.ts";
 
 /**
  * The backup of one stream, wherever it is kept. Every method may be called again, and gives the same stream. No
@@ -16,6 +17,8 @@ export interface BackupSource {
   readonly stream: string;
   /** For people: a path, or a repository's address with the stream and the time. */
   readonly location: string;
+  /** The backup in a repository of which it has every message, as far as it was read. */
+  readonly whole?: Pick<StreamEntry, "account" | "stream" | "takenAt"> | undefined;
 
   /** Describes the stream. It reads only the messages that it cannot do without, and may not notice damage. */
   describe(signal?: AbortSignal): Promise<BackupDescription>;

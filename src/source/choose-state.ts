@@ -50,6 +50,7 @@ export async function statesAt(repository: Repository, at: Date): Promise<Readon
   const moment = at.toISOString();
   const earlier = await exactEntries(repository, at);
   const later = new Map<string, StreamEntry>();
+  const withEarlier = new Set<string>();
   // A run takes a while: it may have looked at some streams before the moment, and at others after it.
   const place = (entry: StreamEntry): void => {
     const key = keyOf(entry);
@@ -60,8 +61,9 @@ export async function statesAt(repository: Repository, at: Date): Promise<Readon
     if (name.time <= at) continue;
     for (const entry of (await repository.readSnapshot(name)).streams) {
       if (later.has(keyOf(entry))) continue;
-      if (entry.takenAt > moment) for (const one of await earlierStreams(repository, entry)) place(one);
-      place(entry);
+      const kept = entry.takenAt > moment ? await earlierStreams(repository, entry) : [];
+      if (kept.length > 0) withEarlier.add(keyOf(entry));
+      for (const one of [...kept, entry]) place(one);
     }
     if ([...earlier].every(([key, { vanishedAt }]) => vanishedAt !== null || later.has(key))) break;
   }
@@ -70,6 +72,11 @@ export async function statesAt(repository: Repository, at: Date): Promise<Readon
     entry.vanishedAt !== null && entry.vanishedAt > moment ? { ...entry, vanishedAt: null } : entry;
   for (const [key, entry] of later) {
     if (!earlier.has(key) && !(await existedAt(repository, entry, at))) later.delete(key);
+  }
+  // After a restore the stream had what the next backup shows, and no longer what the one before it shows.
+  for (const [key, next] of later) {
+    const last = withEarlier.has(key) && earlier.get(key);
+    if (last && (await wasRestoredBetween(repository, { last, next }, moment))) earlier.delete(key);
   }
   const keys = new Set([...earlier.keys(), ...later.keys()]);
   return new Map(
@@ -88,6 +95,16 @@ async function existedAt(repository: Repository, entry: StreamEntry, at: Date): 
   const { created, state } = await repository.readRecord(entry.record);
   const times = [created, ...(state.messages > 0 ? [state.first_ts] : [])];
   return times.some((time) => Date.parse(time) <= at.getTime());
+}
+
+/** Whether a restore after the backup `last`, and up to a moment, made the stream that `next` shows. */
+async function wasRestoredBetween(
+  repository: Repository,
+  { last, next }: { readonly last: StreamEntry; readonly next: StreamEntry },
+  moment: string,
+): Promise<boolean> {
+  const [{ restoredAt = "" } = {}] = (await repository.readRecord(next.record)).before;
+  return last.takenAt < restoredAt && restoredAt <= moment;
 }
 
 /** The streams that had this name before, oldest first. The snapshots that had them may be forgotten. */

@@ -16,10 +16,12 @@ export function momentWarnings(state: StreamState, reader: StreamReader): readon
 export const differenceWarnings = ({ differences = [] }: StreamState): readonly string[] =>
   differences.map(({ text }) => `this backup differs from what the server had, as a later backup found; ${text}`);
 
-function timeWarnings({ entry, next, until }: StreamState, { between }: StreamReader): readonly string[] {
+function timeWarnings({ entry, next, until }: StreamState, { between, record }: StreamReader): readonly string[] {
   if (until === undefined) return [];
   if (until.toISOString() < entry.takenAt) {
-    return [`the oldest backup is from ${entry.takenAt}: messages that were deleted before it are missing`];
+    const restoredAt = record.before[0]?.restoredAt;
+    const which = restoredAt && restoredAt <= until.toISOString() ? "first backup since its restore" : "oldest backup";
+    return [`the ${which} is from ${entry.takenAt}: messages that were deleted before it are missing`];
   }
   if (between === undefined) {
     return [

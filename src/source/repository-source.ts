@@ -67,6 +67,11 @@ export class RepositorySource implements BackupSource {
     this.#latest = latest;
   }
 
+  get whole(): BackupSource["whole"] {
+    const { entry, until } = this.state;
+    return this.#lost.length === 0 && !(until && until.toISOString() < entry.takenAt) ? entry : undefined;
+  }
+
   async describe(): Promise<BackupDescription> {
     const reader = await this.#open();
     const { record } = reader;

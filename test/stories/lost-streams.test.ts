@@ -3,11 +3,12 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import type { Unexpected } from "../../src/repository/snapshot.ts";
+import { commandsIn } from "../../src/suggested-commands.ts";
 import { assertSameStream } from "../support/compare-streams.ts";
 import { eventually } from "../support/eventually.ts";
 import { publishAll } from "../support/publish.ts";
 import { readStream } from "../support/read-stream.ts";
-import { runRelight } from "../support/relight-process.ts";
+import { pasteIntoShell, runRelight } from "../support/relight-process.ts";
 import type { RepositoryStory } from "../support/repository-story.ts";
 import { openShop, orders, user } from "../support/shop.ts";
 import { createStream } from "../support/stream-setup.ts";
@@ -29,26 +30,32 @@ async function relight(story: RepositoryStory, code: number, ...args: readonly s
   return ended.stdout;
 }
 
-/** Backs up, then forgets and prunes all that may go. Returns the command that the backup offers. */
-async function backUpAndForget(story: RepositoryStory): Promise<{ readonly text: string; readonly offer: string[] }> {
+/** Backs up, then forgets and prunes all that may go. Returns the commands that the backup offers. */
+async function backUpAndForget(
+  story: RepositoryStory,
+): Promise<{ readonly text: string; readonly offers: readonly string[] }> {
   const text = await relight(story, 16, "backup", "-s", story.server.server.url);
-  const [, command = assert.fail(text)] = /^To restore what was there: relight (.*) -r /m.exec(text) ?? [];
   await story.forgetAll();
-  return { text, offer: command.split(" ") };
+  return { text, offers: commandsIn(text).filter((command) => command.startsWith("relight undo")) };
+}
+
+async function undo({ server }: RepositoryStory, command: string): Promise<void> {
+  const ended = await pasteIntoShell(server.directory, `${command} --yes`, {});
+  assert.equal(ended.code, 0, ended.stdout + ended.stderr);
 }
 
 describe("a server that has lost streams", () => {
   it("a stream that is gone after a restart is reported, and its last backup stays and restores", async () => {
     await using story = await openShop("2.15");
-    const { nc, server } = story.server;
+    const { nc } = story.server;
     await publishAll(nc, [...orders(1, 20), user("alice", "green")]);
     const before = await readStream(nc, "ORDERS");
     await story.backUp();
     await loseAtRestart(story, "$G", "streams", "ORDERS");
-    const { text, offer } = await backUpAndForget(story);
+    const { text, offers } = await backUpAndForget(story);
     assert.match(text, /^NOTE {4}ORDERS: the stream is no longer in the account/m);
     assert.doesNotMatch(text, /KV_users:|OBJ_files:/);
-    await relight(story, 0, ...offer, "-s", server.url);
+    await undo(story, offers[0] ?? assert.fail(text));
     assertSameStream(before, await readStream(nc, "ORDERS"));
   });
 
@@ -68,21 +75,12 @@ describe("a server that has lost streams", () => {
     await createStream(nc, { name: "ORDERS", subjects: ["orders.>"] });
     await createStream(nc, { name: "KV_users", subjects: ["$KV.users.>"] });
     await publishAll(nc, [...orders(1, 30), user("bob", "red"), user("eve", "blue")]);
-    const { text, offer } = await backUpAndForget(story);
+    const { text, offers } = await backUpAndForget(story);
     assert.match(text, /^NOTE {4}ORDERS: .*\nNOTE {4}KV_users: |^NOTE {4}KV_users: .*\nNOTE {4}ORDERS: /m);
-    await relight(
-      story,
-      0,
-      ...offer,
-      "--if-exists",
-      "replace",
-      "--safety-dir",
-      story.server.directory,
-      "-s",
-      server.url,
-    );
-    assert.equal((await readStream(nc, "ORDERS")).messages.length, 20);
-    assert.equal((await readStream(nc, "KV_users")).messages.length, 1);
+    await undo(story, offers.find((command) => command.includes("ORDERS")) ?? assert.fail(text));
+    assert.equal((await readStream(nc, "ORDERS")).messages.length, 50);
+    await undo(story, offers.find((command) => command.includes("KV_users")) ?? assert.fail(text));
+    assert.equal((await readStream(nc, "KV_users")).messages.length, 3);
     await story.restore({ streams: ["OBJ_files"] });
   });
 });

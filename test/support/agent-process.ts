@@ -7,6 +7,7 @@ interface AgentLine {
   readonly type: string;
   readonly time: string;
   readonly text: string;
+  readonly hint?: string;
 }
 
 /** A process of `relight agent --json`. */

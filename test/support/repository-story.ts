@@ -12,8 +12,7 @@ import { pruneRepository } from "../../src/repository/prune.ts";
 import { Repository } from "../../src/repository/repository.ts";
 import { DiskStore } from "../../src/repository/store/disk-store.ts";
 import type { Store } from "../../src/repository/store/store.ts";
-import type { RestoreOptions } from "../../src/restore/plan/restore-plan.ts";
-import { restoreStreams } from "../../src/restore/restore-streams.ts";
+import { type RestoreStreamsOptions, restoreStreams } from "../../src/restore/restore-streams.ts";
 import { RepositorySource } from "../../src/source/repository-source.ts";
 import { type StreamSelection, selectStreams } from "../../src/source/select-streams.ts";
 import { readStream, type StreamContents } from "./read-stream.ts";
@@ -106,7 +105,7 @@ export class RepositoryStory implements AsyncDisposable {
 
   async restore(
     selection: Partial<StreamSelection>,
-    chosen: Partial<RestoreOptions> = {},
+    chosen: Partial<RestoreStreamsOptions> = {},
     repository = this.repository,
   ): Promise<void> {
     const [state = assert.fail("nothing to restore")] = await selectStreams(repository, {

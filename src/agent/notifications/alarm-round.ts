@@ -8,6 +8,7 @@ import type { AccountLine } from "../account-line.ts";
 import type { ClusterWatch } from "../cluster-watch.ts";
 import { endsWithin } from "../ends-within.ts";
 import type { JobContext } from "../job-context.ts";
+import { RestoreNews } from "../restore-news.ts";
 import { AlarmService } from "./alarm-service.ts";
 import { publishAlarms } from "./request.ts";
 
@@ -20,6 +21,8 @@ export class AlarmRound {
   readonly #watch: ClusterWatch | undefined;
   readonly #signal: AbortSignal;
   readonly #service: AlarmService;
+  /** Told here, so that a restore is in the log before the end of its alarm. */
+  readonly #restores: RestoreNews;
   /** The open alarms; undefined: the repository has not been read yet. */
   #lasting: readonly RaisedAlarm[] | undefined;
   /** Alarms that have ended since the last report. */
@@ -33,6 +36,7 @@ export class AlarmRound {
     this.#context = context;
     this.#watch = watch;
     this.#signal = signal;
+    this.#restores = new RestoreNews(context.report);
     const publish = async (subject: string, message: string): Promise<void> => {
       await publishAlarms(await (context.lines[0] as AccountLine).session(signal), subject, message);
     };
@@ -62,6 +66,7 @@ export class AlarmRound {
       this.#lasting = [...new Map([...lasting, ...(this.#lasting ?? [])].map((one) => [one.id, one])).values()];
       this.#service.takeOver(unsent);
     }
+    this.#restores.tell(view.facts);
     const seen = this.#changes();
     if (seen.began.length + seen.ended.length === 0) return this.#service.repeat(seen);
     try {
@@ -71,6 +76,7 @@ export class AlarmRound {
     } catch (error) {
       if (this.#signal.aborted || isRelightError(error, "LEASE_LOST")) return;
     }
+    this.#restores.tell(view.facts);
     const changes = this.#changes();
     const { lasting, began, ended } = changes;
     if (began.length + ended.length === 0) return;

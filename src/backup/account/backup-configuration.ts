@@ -141,7 +141,7 @@ async function backupOne(
     notes.push(...(await backupData(session, info, options, claim(configFileName.data(stream)))));
     if (info.config.storage === "memory") {
       notes.push(
-        "a stream in memory: relight account restore puts it back into memory, but a server for which you extract the .tgz keeps it in files",
+        "a stream in memory; relight account restore puts it back into memory, but a server for which you extract the .tgz keeps it in files",
       );
     }
   }

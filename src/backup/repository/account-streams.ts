@@ -1,8 +1,11 @@
 import type { RelightError } from "../../errors.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { asideStage } from "../../jetstream/aside.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { type StreamEntry, type UnreleasedLoss, unreleasedLosses } from "../../repository/snapshot.ts";
+import type { RestoreRecord } from "../../repository/restore-records.ts";
+import type { StreamEntry } from "../../repository/snapshot.ts";
+import { type UnreleasedLoss, unreleasedLosses } from "../../repository/unreleased-losses.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { noStreams } from "../account/no-streams.ts";
 
@@ -34,6 +37,8 @@ export interface AccountStreams {
   readonly found: ReadonlySet<string>;
   /** Last backups of streams that the account no longer has. */
   readonly vanished: readonly StreamEntry[];
+  /** Streams of the account whose subjects a merge has set aside, selected or not. */
+  readonly blocked: readonly Pick<StreamEntry, "account" | "stream">[];
 }
 
 const isSelected = (one: Pick<StreamEntry, "account" | "stream">, { streams, exclude }: BackupSelection): boolean =>
@@ -41,14 +46,14 @@ const isSelected = (one: Pick<StreamEntry, "account" | "stream">, { streams, exc
 
 const largestFirst = (a: StreamInfo, b: StreamInfo): number => b.state.bytes - a.state.bytes;
 
-/** The losses of the selected streams that nobody has released, whichever run found them. Pure. */
+/** The losses of the selected streams that are neither undone nor released, whichever run found them. Pure. */
 export function selectedLosses(
   entries: readonly StreamEntry[],
   accounts: readonly { readonly account: string }[],
-  selection: BackupSelection,
+  { restores, ...selection }: BackupSelection & { readonly restores: readonly RestoreRecord[] },
 ): readonly UnreleasedLoss[] {
   const names = new Set(accounts.map(({ account }) => account));
-  return unreleasedLosses(entries).filter((one) => names.has(one.account) && isSelected(one, selection));
+  return unreleasedLosses(entries, restores).filter((one) => names.has(one.account) && isSelected(one, selection));
 }
 
 /** Lists the streams. `known`: the last backups. Throws NO_STREAMS, and what listing the streams throws. */
@@ -57,7 +62,8 @@ export async function accountStreams(
   known: ReadonlyMap<string, StreamEntry>,
   { streams: wanted, exclude = [], allowEmpty = false, listed }: BackupSelection,
 ): Promise<AccountStreams> {
-  if (listed) return { streams: listed.toSorted(largestFirst), silent: [], found: new Set(), vanished: [] };
+  if (listed)
+    return { streams: listed.toSorted(largestFirst), silent: [], found: new Set(), vanished: [], blocked: [] };
   const { streams, missing, offline } = await session.api.streams();
   const before = [...known.values()].filter((entry) => entry.account === account);
   // If the last backup had streams, the run reports them as lost.
@@ -74,5 +80,6 @@ export async function accountStreams(
     }),
     found: new Set((wanted ?? []).filter((name) => [...present].some((stream) => isOneOf([name], stream)))),
     vanished: before.filter(({ stream }) => !present.has(stream)),
+    blocked: streams.flatMap(({ config }) => (asideStage(config) ? [{ account, stream: config.name }] : [])),
   };
 }

@@ -4,12 +4,15 @@ import { inParallel } from "../../in-parallel.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { serverTime } from "../../jetstream/server-times.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { siteOf } from "../../jetstream/site-of.ts";
 import { readSuspects } from "../../repository/differences.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { Run } from "../../repository/run.ts";
-import type { Snapshot, StreamEntry, Unexpected, UnreleasedLoss } from "../../repository/snapshot.ts";
+import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshot.ts";
+import type { UnreleasedLoss } from "../../repository/unreleased-losses.ts";
 import { damagedPacks } from "../../repository/verify-repository.ts";
+import { isNamed } from "../../source/select-streams.ts";
 import {
   type AccountStreams,
   accountStreams,
@@ -21,6 +24,7 @@ import { defaultCompareWithinMs } from "./due-slice.ts";
 import { type FailedAccount, inEachAccount, missingStreams, nameAccounts, vanishedSince } from "./named-accounts.ts";
 import { PackUsage } from "./pack-usage.ts";
 import { ProgressNotes, type ProgressOptions } from "./progress-notes.ts";
+import { RestoreWatch } from "./restore-watch.ts";
 import type { StoreContext } from "./store-context.ts";
 import { type StoredInRun, storeStream } from "./store-stream.ts";
 
@@ -43,8 +47,12 @@ export interface RepositoryBackup {
   readonly results: readonly StreamInRun[];
   /** Accounts in which no stream could be backed up. */
   readonly failedAccounts: readonly FailedAccount[];
-  /** The losses of the selected streams that nobody has released, whichever run found them. */
+  /** The losses of the selected streams that are neither undone nor released, whichever run found them. */
   readonly losses: readonly UnreleasedLoss[];
+  /** Selected streams that take no messages, because a merge has blocked them and does not run any more. */
+  readonly blocked: readonly Pick<StreamEntry, "account" | "stream">[];
+  /** Streams that a restore was changing. They keep their last backups, and have no result. */
+  readonly postponed: readonly Pick<StreamEntry, "account" | "stream">[];
   /** What is wrong with the clocks, for people. */
   readonly clockWarning?: string | undefined;
 }
@@ -65,13 +73,20 @@ export async function backupToRepository(
   const accounts = await nameAccounts([sessions].flat());
   await using run = await Run.begin(repository, async () => accounts[0] && (await serverTime(accounts[0].session.api)));
   const began = Date.now();
-  const [damaged, isSuspect] = await Promise.all([damagedPacks(repository), readSuspects(repository)]);
+  const now = (): string => new Date(run.started.getTime() + Date.now() - began).toISOString();
+  const site = accounts[0] && siteOf(accounts[0].session.api);
+  const restores = new RestoreWatch(repository, {
+    known: run.known,
+    site,
+    now,
+    isSafety: options.listed !== undefined,
+  });
+  const [damaged, isSuspect] = await Promise.all([damagedPacks(repository), readSuspects(repository), restores.look()]);
   const progress = new ProgressNotes(run, options);
   const packUsage = new PackUsage(repository, run);
   const { done, failedAccounts } = await inEachAccount(accounts, options, (one) => {
     const context = {
-      ...{ ...one, repository, signal, started: run.started.toISOString() },
-      now: () => new Date(run.started.getTime() + Date.now() - began).toISOString(),
+      ...{ ...one, repository, signal, started: run.started.toISOString(), now, restores },
       ...{ run, progress, damaged, packUsage, expectPurges: options.expectPurges ?? [] },
       ...{ isSuspect, compareWithinMs: options.compareWithinMs ?? defaultCompareWithinMs },
       scratch: options.scratch ?? tmpdir(),
@@ -79,14 +94,16 @@ export async function backupToRepository(
     return storeAccount(context, run.known, options);
   });
   await progress.settled();
+  const vanished = await restores.reallyGone(done.flatMap((one) => one.vanished));
+  if (done.some(({ blocked }) => blocked.length > 0)) await restores.look();
+  const postponed = [...restores.postponed.values()];
   const nowhere = missingStreams(
-    options.streams ?? [],
+    (options.streams ?? []).filter((name) => !postponed.some((one) => isNamed(one, name))),
     accounts,
     done.map(({ found }) => found),
   );
   for (const result of nowhere) onResult?.(result);
   const results = [...done.flatMap((one) => one.results), ...nowhere];
-  const vanished = done.flatMap((one) => one.vanished);
   const content = contentOf({
     results,
     known: run.known,
@@ -94,13 +111,17 @@ export async function backupToRepository(
     failedAccounts,
     started: run.started.toISOString(),
   });
+  const blocked = options.listed ? undefined : done.flatMap((one) => one.blocked);
+  const stored = new Set(results.map(keyOf));
   const server = accounts[0]?.session.api.serverVersion.text ?? "";
   return {
-    snapshot: await run.commit({ tool, server, ...content }),
+    snapshot: await run.commit({ tool, server, site, blocked, ...content }),
     results,
     failedAccounts,
+    postponed,
+    blocked: (blocked ?? []).filter((one) => stored.has(keyOf(one)) && !restores.isBusy(one)),
     clockWarning: run.clockWarning,
-    losses: selectedLosses(content.streams, accounts, options),
+    losses: selectedLosses(content.streams, accounts, { ...options, restores: restores.records }),
   };
 }
 
@@ -138,7 +159,7 @@ export type StreamInRun =
   | FailedStream;
 
 /** What a run did for one account. */
-interface AccountInRun extends Pick<AccountStreams, "found" | "vanished"> {
+interface AccountInRun extends Pick<AccountStreams, "found" | "vanished" | "blocked"> {
   readonly results: readonly StreamInRun[];
 }
 
@@ -159,7 +180,7 @@ async function storeAccount(
   options: AccountOptions,
 ): Promise<AccountInRun> {
   const { account, signal } = context;
-  const { streams, silent, found, vanished } = await accountStreams(context, known, options);
+  const { streams, silent, found, vanished, blocked } = await accountStreams(context, known, options);
   const results: StreamInRun[] = [];
   const settle = (result: StreamInRun): void => {
     results.push(result);
@@ -177,15 +198,18 @@ async function storeAccount(
     const stream = info.config.name;
     try {
       const stored = await storeStream(context, info, known.get(keyOf({ account, stream })));
-      settle({ account, stream, status: "stored", ...stored });
+      if (stored) settle({ account, stream, status: "stored", ...stored });
     } catch (error) {
       signal?.throwIfAborted();
+      // A restore may have deleted the stream while it was read. If the store fails too, the first error says more.
+      await context.restores.look().catch(() => {});
+      if (context.restores.postpones({ account, stream })) return;
       settle({ account, stream, status: "failed", error: asRelightError(error) });
     }
   };
   const large = streams.filter(({ state }) => state.bytes > smallBytes);
   await Promise.all([inParallel(large, atOnce, store), inParallel(streams.slice(large.length), smallAtOnce, store)]);
-  return { results, found, vanished };
+  return { results, found, vanished, blocked };
 }
 
 /** Estimates a stream's bytes after a sequence. A stream that ends before it has diverged, and counts in full. */

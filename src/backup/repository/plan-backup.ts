@@ -1,16 +1,20 @@
 import { asRelightError } from "../../errors.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { inParallel } from "../../in-parallel.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { siteOf } from "../../jetstream/site-of.ts";
 import { keyOf, latestEntries } from "../../repository/latest-entries.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { StreamEntry, Unexpected, UnreleasedLoss } from "../../repository/snapshot.ts";
+import type { StreamEntry, Unexpected } from "../../repository/snapshot.ts";
+import type { UnreleasedLoss } from "../../repository/unreleased-losses.ts";
 import { damagedPacks } from "../../repository/verify-repository.ts";
 import { accountStreams, type BackupSelection, type FailedStream, selectedLosses } from "./account-streams.ts";
 import { compareWithBackup } from "./compare-with-backup.ts";
 import { otherStream } from "./continue-stream.ts";
-import { findLoss, type Loss, newBranch } from "./find-loss.ts";
+import type { Loss } from "./find-loss.ts";
 import { readIntact } from "./intact-record.ts";
+import { judgeHistory } from "./judge-history.ts";
 import { exactState } from "./live-messages.ts";
 import {
   type FailedAccount,
@@ -20,6 +24,7 @@ import {
   nameAccounts,
   vanishedSince,
 } from "./named-accounts.ts";
+import { RestoreWatch } from "./restore-watch.ts";
 import type { StoreContext } from "./store-context.ts";
 
 export interface PlanOptions extends BackupSelection {
@@ -41,7 +46,7 @@ export interface BackupPlan {
   readonly results: readonly (PlannedStream | FailedStream)[];
   readonly unexpected: readonly Unexpected[];
   readonly failedAccounts: readonly FailedAccount[];
-  /** Earlier losses that nobody has released. */
+  /** Earlier losses that are neither undone nor released. */
   readonly losses: readonly UnreleasedLoss[];
 }
 
@@ -59,19 +64,22 @@ export async function planBackup(
 ): Promise<BackupPlan> {
   const accounts = await nameAccounts(sessions);
   const known = await latestEntries(repository);
-  const context = { repository, damaged: await damagedPacks(repository), expectPurges: options.expectPurges ?? [] };
+  const now = (): string => new Date().toISOString();
+  const restores = new RestoreWatch(repository, { known, now, site: accounts[0] && siteOf(accounts[0].session.api) });
+  const [damaged] = await Promise.all([damagedPacks(repository), restores.look()]);
+  const context = { repository, damaged, restores, now, expectPurges: options.expectPurges ?? [] };
   const unexpected: Unexpected[] = [];
   const { done, failedAccounts } = await inEachAccount(accounts, options, async (one) => {
     const { streams, silent, found, vanished } = await accountStreams(one, known, options);
-    unexpected.push(...vanishedSince(vanished));
+    unexpected.push(...vanishedSince(await restores.reallyGone(vanished)));
     const planned: (PlannedStream | FailedStream)[] = [...silent];
     await inParallel(streams, atOnce, async (info) => {
       options.signal?.throwIfAborted();
       const stream = { account: one.account, stream: info.config.name };
       try {
-        const { note, ...plan } = await planStream(context, one, info, known.get(keyOf(stream)));
+        const { notes = [], ...plan } = await planStream(context, one, info, known.get(keyOf(stream)));
         planned.push({ ...stream, status: "planned", ...plan });
-        if (note) unexpected.push({ ...stream, ...note });
+        for (const note of notes) unexpected.push({ ...stream, ...note });
       } catch (error) {
         planned.push({ ...stream, status: "failed", error: asRelightError(error) });
       }
@@ -83,31 +91,45 @@ export async function planBackup(
     accounts,
     done.map(({ found }) => found),
   );
-  const losses = selectedLosses([...known.values()], accounts, options);
+  const losses = selectedLosses([...known.values()], accounts, { ...options, restores: restores.records });
   return { results: [...done.flatMap(({ planned }) => planned), ...nowhere], unexpected, failedAccounts, losses };
 }
 
 interface StreamPlan extends Pick<PlannedStream, "how" | "newMessages"> {
-  readonly note?: Loss | undefined;
+  readonly notes?: readonly Loss[] | undefined;
 }
 
 async function planStream(
-  { repository, damaged, expectPurges }: Pick<StoreContext, "repository" | "damaged" | "expectPurges">,
+  context: Pick<StoreContext, "repository" | "damaged" | "expectPurges" | "restores" | "now">,
   { session }: NamedSession,
   listed: StreamInfo,
   before: StreamEntry | undefined,
 ): Promise<StreamPlan> {
+  const { repository, damaged, now } = context;
   const intact = before && (await readIntact(repository, before.record, damaged));
   const known = intact?.record;
-  const now = (): string => new Date().toISOString();
-  const { seen, isUnchanged } = await compareWithBackup({ session, started: now(), now }, listed, known);
+  const { seen, isUnchanged, disagrees } = await compareWithBackup({ session, started: now(), now }, listed, known);
   const { info } = seen;
   const { state } = info;
   if (intact?.isWhole && isUnchanged) return { how: "unchanged", newMessages: 0 };
-  if (known === undefined) return { how: "whole", newMessages: state.messages };
-  const text = otherStream(known, info);
-  if (text !== undefined) return { how: "whole", newMessages: state.messages, note: newBranch(known, info, text) };
+  if (!before || !known) return { how: "whole", newMessages: state.messages };
+  const reason = otherStream(known, info);
   const exact = await exactState(session, seen, { known, now });
-  const note = exact && findLoss(known, exact, { expectPurges, now });
-  return { how: "continued", newMessages: Math.max(0, Math.min(state.messages, state.last_seq - known.through)), note };
+  const plan: StreamPlan =
+    reason === undefined
+      ? { how: "continued", newMessages: Math.max(0, Math.min(state.messages, state.last_seq - known.through)) }
+      : { how: "whole", newMessages: state.messages };
+  if (!exact && reason === undefined) return plan;
+  // A stream with too many gaps to list counts as one without any.
+  const span = (): SequenceRanges => SequenceRanges.from(state.messages > 0 ? [[state.first_seq, state.last_seq]] : []);
+  const history = await judgeHistory(
+    { ...context, session },
+    { entry: before, record: known },
+    {
+      ...(exact ?? { info, live: span() }),
+      checked: reason === undefined ? undefined : { kind: "diverged", reason },
+      isContinued: reason === undefined && !disagrees,
+    },
+  );
+  return { ...plan, notes: history?.notes };
 }

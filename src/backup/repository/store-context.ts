@@ -4,6 +4,7 @@ import type { Run } from "../../repository/run.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { PackUsage } from "./pack-usage.ts";
 import type { ProgressNotes } from "./progress-notes.ts";
+import type { RestoreWatch } from "./restore-watch.ts";
 
 /** Shared by all streams of a run. */
 export interface StoreContext {
@@ -16,6 +17,7 @@ export interface StoreContext {
   readonly damaged: ReadonlySet<string>;
   /** Whether `verify` found a difference between a stream and this backup of it. */
   readonly isSuspect: (entry: StreamEntry) => boolean;
+  readonly restores: RestoreWatch;
   /** Every stored message is compared with the server once in this time. */
   readonly compareWithinMs: number;
   readonly packUsage: PackUsage;

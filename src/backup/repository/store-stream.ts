@@ -12,8 +12,8 @@ import { readConsumerStates } from "./consumer-states.ts";
 import { compareEnd } from "./continue-stream.ts";
 import { sizeDisagrees } from "./disagreement.ts";
 import { comparedInFull } from "./due-slice.ts";
-import { findLoss, newBranch } from "./find-loss.ts";
 import { readIntact } from "./intact-record.ts";
+import { judgeHistory } from "./judge-history.ts";
 import { type SeenStream, seeStream } from "./live-messages.ts";
 import type { StoreContext } from "./store-context.ts";
 import { type StoredMessages, storeAllMessages, storeNewMessages } from "./store-messages.ts";
@@ -27,7 +27,7 @@ export interface StoredInRun {
 
 /**
  * Stores the current state of one stream. `listed`: the stream from the account's list. `before`: its entry from the
- * last run.
+ * last run. Returns undefined if a restore is changing the stream.
  *
  * Throws what reading the stream and writing to the repository throw.
  */
@@ -35,7 +35,7 @@ export async function storeStream(
   context: StoreContext,
   listed: StreamInfo,
   before: StreamEntry | undefined,
-): Promise<StoredInRun> {
+): Promise<StoredInRun | undefined> {
   const { session, repository, account } = context;
   const { name } = listed.config;
   const intact = before && (await readIntact(repository, before.record, context.damaged));
@@ -51,10 +51,11 @@ export async function storeStream(
       `these consumers do not answer and are stored as they were at the last backup, if at all: ${missing.join(", ")}`,
     );
   }
+  if (disagrees && context.restores.postpones({ account, stream: name })) return undefined;
   const isInDoubt = disagrees || (before !== undefined && context.isSuspect(before));
   const early = last && (await checkBackup(context, last, { info: seen.info, isInDoubt }));
   const isRight = early?.kind === "unread" || (early?.kind === "confirmed" && early.record === known);
-  if (before && intact?.isWhole && isUnchanged && isRight) {
+  if (before && intact?.isWhole && isUnchanged && isRight && context.restores.since(before).length === 0) {
     const entry = { ...before, takenAt: context.started, vanishedAt: null, compared: early.compared };
     return { entry, how: "unchanged", unexpected };
   }
@@ -67,19 +68,12 @@ export async function storeStream(
       ? await storeChanges(context, first, { last, checked: early, isInDoubt })
       : await storeFirst(context, first);
   const { info, takenAt, live, through, exactThrough, marks } = stored;
-  const loss =
-    known && (checked?.kind === "diverged" ? newBranch(known, info, checked.reason) : findLoss(known, stored, context));
-  if (loss) note(loss.code, loss.text);
+  const history = last && (await judgeHistory(context, last, { ...stored, checked, isContinued: how === "continued" }));
+  if (last && history === undefined) return undefined;
+  const { notes = [], difference, pinned, beforeLosses = before?.beforeLosses } = history ?? {};
+  if (difference) await markDifference(repository, difference);
+  for (const { code, text } of notes) note(code, text);
   if (stored.incomplete) note("incomplete", stored.incomplete);
-  let pinned = loss && { isContinued: loss.code === "messages-lost", reason: loss.text };
-  if (checked?.kind === "differed") {
-    const { difference, hasOtherMessages } = checked;
-    await markDifference(repository, difference);
-    const text = `its earlier backups differ from the server, so it was stored again; ${difference.text}`;
-    note("differed", text);
-    // The server may be the one that is wrong.
-    if (hasOtherMessages) pinned = { isContinued: false, reason: text };
-  }
   const earlier = [...(known?.before ?? [])];
   if (pinned && before && known) {
     // The older losses name their own packs.
@@ -96,7 +90,7 @@ export async function storeStream(
   const entry: StreamEntry = {
     ...{ account, stream: name, takenAt, vanishedAt: null, packs: packsOfRecord(record) },
     record: await context.run.records.add(encodeRecord(record)),
-    beforeLosses: pinned && before ? [before.takenAt, ...(before.beforeLosses ?? [])] : before?.beforeLosses,
+    beforeLosses: beforeLosses?.length ? beforeLosses : undefined,
     messages: exactThrough !== undefined && overwritesMessages(info.config) ? info.state.messages : live.count,
     lastSequence: through,
     compared:

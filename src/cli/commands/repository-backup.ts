@@ -4,17 +4,17 @@ import type { BackupPlan } from "../../backup/repository/plan-backup.ts";
 import { formatSeconds } from "../../duration.ts";
 import type { ExitCode } from "../../errors.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
-import { isLoss, type Snapshot } from "../../repository/snapshot.ts";
+import { isLoss } from "../../repository/snapshot.ts";
 import { exitCodeOfRun } from "../../results/exit-code-of.ts";
 import { runResultJson, unreleasedLossJson } from "../../results/repository-json.ts";
-import { shellCommand } from "../../shell-command.ts";
 import { countText, formatBytes, groupDigits } from "../../text.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
+import type { AccountSessions } from "../open-session.ts";
 import { addAccountOptions, addConnectionOptions } from "../options/connection-options.ts";
 import { addRepositoryOptions, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { durationOption, streamNames, streamToBackUp } from "../options/values.ts";
+import { type ConnectionOf, printUndoCommands, printUnreleasedLosses } from "../output/losses.ts";
 import { printJson, printMessage, printSummary, printText } from "../output/print-text.ts";
-import { printUnreleasedLosses } from "../output/stream-entries.ts";
 import { type DryRunFlags, type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
 import { tool } from "../version.ts";
 
@@ -46,7 +46,7 @@ export function registerRepositoryBackup(parent: Command): void {
         "7d",
       ),
     )
-    .option("--fail-until-released", "exit with 16 after earlier losses too, until `relight release`")
+    .option("--fail-until-released", "exit with 16 after earlier losses too, until they are undone or released")
     .option("--allow-empty", "succeed when the account has no streams, which is an error otherwise")
     .option("--dry-run", "list the changed streams and estimate the new data; store nothing")
     .option("--no-progress", "log lines instead of a progress bar")
@@ -80,10 +80,11 @@ export function registerRepositoryBackup(parent: Command): void {
       };
       if (flags.dryRun) {
         const { planBackup } = await import("../../backup/repository/plan-backup.ts");
-        return printBackupPlan(await planBackup(repository, sessions, selection), nameOf, flags);
+        const plan = await planBackup(repository, sessions, selection);
+        return printBackupPlan(plan, nameOf, { ...flags, connectionOf: await connectionsOf(accounts) });
       }
       using progress = showProgress(flags);
-      const { snapshot, results, failedAccounts, clockWarning, losses } = await backupToRepository(
+      const { snapshot, results, failedAccounts, clockWarning, losses, postponed, blocked } = await backupToRepository(
         repository,
         sessions,
         {
@@ -104,7 +105,7 @@ export function registerRepositoryBackup(parent: Command): void {
       for (const { account, error } of json ? [] : failedAccounts) printText(`FAILED  ${account}: ${error.message}\n`);
       if (clockWarning !== undefined) printMessage(`warning: ${clockWarning}\n`);
       const { id, addedBytes, unexpected } = snapshot;
-      const hasLoss = Boolean(flags.failUntilReleased) && losses.length > 0;
+      const hasLoss = blocked.length > 0 || (Boolean(flags.failUntilReleased) && losses.length > 0);
       const exitCode = exitCodeOfRun({ results, failedAccounts, unexpected, hasLoss });
       if (json) {
         const documents = results.map(runResultJson);
@@ -113,17 +114,24 @@ export function registerRepositoryBackup(parent: Command): void {
           added_bytes: addedBytes,
           streams: documents,
           unexpected,
+          blocked: blocked.map(keyOf),
+          postponed: postponed.map(keyOf),
           unreleased_losses: losses.map(unreleasedLossJson),
         });
         return exitCode;
       }
       for (const one of unexpected) if (one.code !== "failed") printText(`NOTE    ${nameOf(one)}: ${one.text}\n`);
-      const lost = unexpected.filter(isLoss).map(nameOf);
-      if (lost.length > 0) printText(`To restore what was there: ${restoreOf(lost, snapshot, flags)}\n`);
-      const found = new Set(unexpected.filter(isLoss).map(keyOf));
+      for (const one of postponed)
+        printText(`NOTE    ${nameOf(one)}: a restore is changing it, so it keeps its last backup\n`);
+      for (const one of blocked)
+        printText(`NOTE    ${nameOf(one)}: it takes no messages, because a merge has not ended\n`);
+      const lost = [...unexpected.filter(isLoss), ...blocked];
+      const found = new Set(lost.map(keyOf));
+      const connectionOf = lost.length + losses.length > 0 ? await connectionsOf(accounts) : undefined;
+      printUndoCommands(lost, connectionOf);
       printUnreleasedLosses(
         losses.filter((one) => !found.has(keyOf(one))),
-        flags.repository,
+        connectionOf,
       );
       const stored = results.filter((one) => one.status === "stored");
       const unchanged = stored.filter(({ how }) => how === "unchanged").length;
@@ -135,17 +143,19 @@ export function registerRepositoryBackup(parent: Command): void {
   });
 }
 
-/** Builds the command that restores streams to their state before a loss. */
-function restoreOf(streams: readonly string[], { started }: Snapshot, { repository }: Flags): string {
-  const before = new Date(Date.parse(started) - 1).toISOString();
-  return shellCommand`relight restore ${before} ${streams} -r ${repository || undefined}`;
+/** The flags of each further account, by its name. */
+async function connectionsOf({ further }: AccountSessions): Promise<ConnectionOf> {
+  const { accountName } = await import("../../backup/repository/account-name.ts");
+  const words = new Map<string, readonly string[]>();
+  for (const [{ api }, flags] of further) words.set(await accountName(api).catch(() => "*"), flags);
+  return (account) => words.get(account);
 }
 
 /** Prints what a backup would do; returns the exit code that it would have. */
 function printBackupPlan(
   plan: BackupPlan,
   nameOf: (stream: Pick<StreamInRun, "account" | "stream">) => string,
-  { json, failUntilReleased, repository }: Flags,
+  { json, failUntilReleased, connectionOf }: Flags & { readonly connectionOf: ConnectionOf },
 ): ExitCode {
   const { results, unexpected, failedAccounts, losses } = plan;
   const exitCode = exitCodeOfRun({ ...plan, hasLoss: Boolean(failUntilReleased) && losses.length > 0 });
@@ -164,7 +174,7 @@ function printBackupPlan(
   }
   for (const { account, error } of failedAccounts) printText(`FAILED  ${account}: ${error.message}\n`);
   for (const one of unexpected) printText(`NOTE    ${nameOf(one)}: ${one.text}\n`);
-  printUnreleasedLosses(losses, repository);
+  printUnreleasedLosses(losses, connectionOf);
   const planned = results.filter(({ status }) => status === "planned");
   const unchanged = planned.filter((one) => one.status === "planned" && one.how === "unchanged").length;
   printText(

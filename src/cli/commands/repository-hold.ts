@@ -8,6 +8,7 @@ import { shownName } from "../../visible-text.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { snapshotName } from "../options/values.ts";
 import { printSummary, printText } from "../output/print-text.ts";
+import { suggest } from "../output/suggest.ts";
 import { type DryRunFlags, runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
 
@@ -26,7 +27,11 @@ export function registerHold(parent: Command): void {
       const id = await holdSnapshot(await openRepository(flags), wanted, { dryRun });
       if (json) printSummary("hold", ExitCode.ok, { dry_run: dryRun, snapshot: id });
       else
-        printText(`${dryRun ? "Would hold" : "Held"} ${id}. To end the hold: ${shellCommand`relight release ${id}`}\n`);
+        printText(
+          dryRun
+            ? `Would hold ${id}.\n`
+            : suggest(`Held ${id}. To end the hold: ${shellCommand`relight release ${id}`}\n`),
+        );
       return ExitCode.ok;
     });
   });
@@ -70,7 +75,9 @@ export function registerRelease(parent: Command): void {
       }
       printText(
         dryRun
-          ? `To restore it first: ${shellCommand`relight restore latest ${entry.account}/${entry.stream} --at ${kept[0]?.takenAt} --as ${plan.isGone ? undefined : `${entry.stream}_BEFORE`}`}\n`
+          ? suggest(
+              `To restore it first: ${shellCommand`relight restore latest ${entry.account}/${entry.stream} --at ${kept[0]?.takenAt} --as ${plan.isGone ? undefined : `${entry.stream}_BEFORE`}`}\n`,
+            )
           : "`relight forget` may delete the snapshots that have them, and `relight prune` then frees the space.\n",
       );
       return ExitCode.ok;

@@ -3,14 +3,18 @@ import { ExitCode, RelightError } from "../../errors.ts";
 import { readDifferences } from "../../repository/differences.ts";
 import { findSnapshot } from "../../repository/find-snapshot.ts";
 import { keyOf, readableSnapshots } from "../../repository/latest-entries.ts";
-import { type StreamEntry, unreleasedLosses } from "../../repository/snapshot.ts";
-import { unreleasedLossJson } from "../../results/repository-json.ts";
+import { readRestores, restoresSince } from "../../repository/restore-records.ts";
+import type { StreamEntry } from "../../repository/snapshot.ts";
+import { unreleasedLosses } from "../../repository/unreleased-losses.ts";
+import { restoreRecordJson, unreleasedLossJson } from "../../results/repository-json.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { countText, formatBytes, groupDigits } from "../../text.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { durationOption, parseMoment, parsePositive, snapshotName } from "../options/values.ts";
+import { printRestores, printUnreleasedLosses } from "../output/losses.ts";
 import { printSummary, printText } from "../output/print-text.ts";
-import { printEntries, printUnreleasedLosses } from "../output/stream-entries.ts";
+import { printEntries } from "../output/stream-entries.ts";
+import { suggest } from "../output/suggest.ts";
 import { renderTable } from "../output/table.ts";
 import { type DryRunFlags, type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
 
@@ -36,10 +40,16 @@ export function registerSnapshots(parent: Command): void {
         snapshots.push({ id, finished, streams: streams.length, added_bytes: addedBytes, unexpected, differing });
         newest = streams;
       }
-      const losses = unreleasedLosses(newest);
+      const restores = await readRestores(repository);
+      const losses = unreleasedLosses(newest, restores);
       const exitCode = damaged.length > 0 ? ExitCode.damaged : ExitCode.ok;
       if (flags.json)
-        printSummary("snapshots", exitCode, { snapshots, damaged, unreleased_losses: losses.map(unreleasedLossJson) });
+        printSummary("snapshots", exitCode, {
+          snapshots,
+          damaged,
+          unreleased_losses: losses.map(unreleasedLossJson),
+          restores: restores.map(restoreRecordJson),
+        });
       else {
         const rows = snapshots.map(({ id, streams, added_bytes, unexpected, differing }) => {
           const notes = [
@@ -49,9 +59,10 @@ export function registerSnapshots(parent: Command): void {
           return [id, groupDigits(streams), formatBytes(added_bytes), notes.join(", ")];
         });
         printText(renderTable(["Snapshot", "Streams", "Added", "Unexpected"], rows));
-        printUnreleasedLosses(losses, flags.repository);
+        printRestores(restores);
+        printUnreleasedLosses(losses);
         for (const id of damaged)
-          printText(`${id} is damaged. Delete it with: ${shellCommand`relight forget ${id}`}\n`);
+          printText(suggest(`${id} is damaged. Delete it with: ${shellCommand`relight forget ${id}`}\n`));
       }
       return exitCode;
     });
@@ -70,11 +81,18 @@ export function registerShow(parent: Command): void {
   command.action(async (snapshot: string, flags: JsonFlags & { readonly at?: Date }) => {
     await runCommand(command, { endsWithReader: true }, async () => {
       const { statesOf } = await import("../../source/choose-state.ts");
-      const states = await statesOf(await openRepository(flags), { snapshot, at: flags.at });
-      const exitCode = printEntries("show", [...states.values()], flags.json ?? false);
+      const repository = await openRepository(flags);
+      const states = [...(await statesOf(repository, { snapshot, at: flags.at })).values()];
+      const entries = states.map(({ entry }) => entry);
       // An older snapshot does not know what was released since.
-      if (!flags.json && snapshot === "latest" && !flags.at) {
-        printUnreleasedLosses(unreleasedLosses([...states.values()].map(({ entry }) => entry)), flags.repository);
+      const isLatest = snapshot === "latest" && !flags.at;
+      const restores = isLatest
+        ? entries.flatMap(restoresSince(await readRestores(repository, { after: entries })))
+        : [];
+      const exitCode = printEntries("show", states, flags.json ?? false, restores);
+      if (!flags.json && isLatest) {
+        printRestores(restores);
+        printUnreleasedLosses(unreleasedLosses(entries, restores));
       }
       return exitCode;
     });

@@ -4,12 +4,12 @@ import type { LiveStream } from "../../maintenance/verify/compare-live.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { VerifiedRepository } from "../../repository/verify-repository.ts";
 import { liveStreamJson } from "../../results/repository-json.ts";
-import { shellCommand } from "../../shell-command.ts";
 import { countText, groupDigits, shortNameList } from "../../text.ts";
 import { addAccountOptions, addConnectionOptions } from "../options/connection-options.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { streamNames } from "../options/values.ts";
 import { printSummary, printText } from "../output/print-text.ts";
+import { suggest } from "../output/suggest.ts";
 import { type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
 
 interface Flags extends RepositoryFlags, ProgressFlags {
@@ -108,8 +108,9 @@ async function compare(
   let repair = "The next backup stores the damaged streams again.";
   const streams = await compareLive(repository, accounts.sessions, {
     onUnreported: () => {
-      const command = shellCommand`relight backup --compare-within 0 -r ${flags.repository}`;
-      repair = `The next backup does not learn of this, because the repository is read-only here.\nRepair it with: ${command}`;
+      repair = suggest(
+        "The next backup does not learn of this, because the repository is read-only here.\nRepair it with: relight backup --compare-within 0",
+      );
     },
     ...{ exclude: flags.exclude, share, signal },
     onMessages: (label, done, total) => progress.update({ label, phase: "comparing", done, total, counted: true }),

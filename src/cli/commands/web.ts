@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { readOnlyStore } from "../../repository/store/guarded-store.ts";
+import { connectionWords, optionWords } from "../../suggested-commands.ts";
 import type { AccessFiles } from "../../web/server/access/access-settings.ts";
 import type { Servers } from "../../web/server/changes/servers.ts";
 import { askSecret } from "../ask-secret.ts";
@@ -41,12 +42,12 @@ export function registerWeb(parent: Command): void {
       const { WebPage } = await import("../../web/server/web-page.ts");
       const { listenAddress, servePage } = await import("../../web/server/web-page.ts");
       const { readAccess, refuseOpenDoor } = await import("../../web/server/access/access-settings.ts");
-      const { connectionWords, optionWords } = await import("../../web/server/agent-servers.ts");
       const [listen, access] = [listenAddress(flags.listen), await readAccess(flags)];
       refuseOpenDoor(listen.host, access);
       const repository = await openRepository(flags, { wrap: readOnlyStore });
       const { s3Endpoint, passwordFile, passwordCommand, identity } = flags;
       const place = { repository: repository.store.address, s3Endpoint, passwordFile, passwordCommand, identity };
+      const connection = connectionWords({ ...connectionFlags(command) });
       const servers: Servers = {
         tool,
         repositoryOptions: optionWords(place),
@@ -54,10 +55,11 @@ export function registerWeb(parent: Command): void {
         openCluster: () => connectCluster(command, signal),
         connectionOptions: (to) => {
           const further = to === "cluster" ? optionWords({ ...accountFlags(command), ...systemFlags(command) }) : [];
-          return [...connectionWords(connectionFlags(command)), ...further];
+          return [...connection, ...further];
         },
       };
-      await using page = new WebPage({ repository, view: new RepositoryView(repository), access, servers });
+      const view = new RepositoryView(repository, () => ({ repository: servers.repositoryOptions, connection }));
+      await using page = new WebPage({ repository, view, access, servers });
       await using served = await servePage(page, listen, access);
       if (flags.json) printJson({ type: "page", address: served.address });
       else printText(`${served.address}\n`);

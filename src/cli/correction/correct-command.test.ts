@@ -53,6 +53,7 @@ describe("a command line with a habit from another tool", () => {
     // Names of streams where a snapshot comes first.
     "restore ORDERS INVOICES --replicas 1": "relight restore latest ORDERS INVOICES --replicas 1",
     "cat ORDERS 5": "relight cat latest ORDERS 5",
+    "cat ORDERS": "relight cat latest ORDERS <message>",
     // Missing arguments are named, and secrets are hidden.
     "backup stream ORDERS": "relight stream backup ORDERS <dir>",
     "restore ./x --password hidden": "relight stream restore ./x --password ...",
@@ -93,6 +94,10 @@ describe("a command line with a habit from another tool", () => {
       "backup --limit-upload 1024",
       "stream restore ./x ./y",
       "restore latest ORDERS --until-seq 0",
+      "restore last\tnight ORDERS",
+      "cat latest ORDERS 5 6 7",
+      "cat latest",
+      "restore latest orders.new -r ./repository",
       // The 3 is a value, not a directory.
       "s restore ./x --replica 3",
     ]) {

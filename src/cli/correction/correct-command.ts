@@ -3,6 +3,7 @@ import { RelightError } from "../../errors.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { buildProgram, everyCommand } from "../build-program.ts";
 import { commandPath, subcommand } from "../command-path.ts";
+import { isSnapshotName, timeAgo } from "../options/values.ts";
 import { commandHabits, flagHabits, natsCommands } from "./habits.ts";
 
 /** The parts of a command line. */
@@ -20,6 +21,11 @@ interface ParsedLine {
  * meant. Returns undefined when no habit fits.
  */
 export function correctCommand(args: readonly string[], error: CommanderError): RelightError | undefined {
+  const dated = args.map((word) => timeAgo(word) ?? word);
+  if (dated.some((word, index) => word !== args[index]) && refusal(dated) === undefined) {
+    const hint = `Type: relight ${shellCommand`${{ typed: dated }}`}`;
+    return new RelightError("USAGE", "a time must be a date with a time of day", { cause: error, hint });
+  }
   // The value of a flag is wrong whatever the command is.
   if (error.message.startsWith("error: option ") && error.code === "commander.invalidArgument") return undefined;
   const program = buildProgram();
@@ -27,6 +33,9 @@ export function correctCommand(args: readonly string[], error: CommanderError): 
   const { words, why } = correctWords(program, typed.words);
   const { command, rest } = findCommand(program, words);
   const ofNats = words[0] === "nats";
+  // Whoever names a repository does not mean a command for directories.
+  const namesRepository = typed.flags.some(([flag = ""]) => /^(?:-r|--repository)(?:=|$)/.test(flag));
+  if (namesRepository && !command.options.some(({ short }) => short === "-r")) return undefined;
   const flags = [
     ...(ofNats ? typed.flags : typed.flags.flatMap((flag) => correctFlag(command, flag, typed))),
     typed.rest,
@@ -96,7 +105,9 @@ function correctWords(
     words = replace(row, words);
     why = row[2] ?? why;
   }
-  return { words, why };
+  // A correction that is wrong itself hides what the error says.
+  const isWrong = ["commander.invalidArgument", "commander.excessArguments"].includes(refusal(words) ?? "");
+  return isWrong ? { words: canonical(program, typed) } : { words, why };
 }
 
 /** Whether a command takes these words, or they are its name alone. Then they are no habit. */
@@ -130,6 +141,8 @@ function match(pattern: string, words: readonly string[]): readonly number[] | u
     const word = words[index];
     // A replacement may contain a flag.
     if (word === undefined || word.startsWith("-")) return -1;
+    if ((part === "NAME" || part === "STREAM") && /\s/.test(word)) return -1;
+    if (part === "STREAM") return /[./~]/.test(word) || isSnapshotName(word) ? -1 : 0;
     if (part === "PATH" || part === "NAME") return /[./~]/.test(word) === (part === "PATH") ? 0 : -1;
     return /^[A-Z]+$/.test(part) ? 0 : part.split("|").indexOf(word);
   });

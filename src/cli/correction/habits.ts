@@ -2,7 +2,7 @@
  * Commands of the `nats` CLI, of its older versions and of restic, with Relight's equivalent.
  *
  * - `a|b` are alternatives; the one at the same place on the right replaces it.
- * - PATH is an argument that must be a path, NAME one that cannot be a path, DIR any argument.
+ * - PATH is an argument that must be a path, NAME one that cannot be a path, STREAM one that is no snapshot either, DIR any.
  * - The first row that fits is applied, then the table is searched again. Further words are kept.
  */
 export const commandHabits: readonly (readonly [typed: string, meant: string, why?: string])[] = [
@@ -14,7 +14,7 @@ export const commandHabits: readonly (readonly [typed: string, meant: string, wh
   ["backup", "stream backup"],
   ["restore stream|account", "stream|account restore"],
   ["restore NAME PATH", "stream restore PATH"],
-  ["restore|ls|cat|export NAME", "restore|ls|cat|export latest NAME", "no snapshot is named"],
+  ["restore|ls|cat|export STREAM", "restore|ls|cat|export latest STREAM", "no snapshot is named"],
   ["restore", "stream restore"],
   ["stream backup PATH NAME", "stream backup NAME PATH"],
   // The syntax of older versions of the CLI.

@@ -8,6 +8,7 @@ import { type StreamWarning, type SummaryCommand, summaryJson } from "../../resu
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { visibleJson, visibleLines, visibleText } from "../../visible-text.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
+import { suggest } from "./suggest.ts";
 import { wrapText } from "./wrap-text.ts";
 
 /** Writes text to stdout, wrapped at words on a terminal. */
@@ -22,7 +23,7 @@ export function printMessage(text: string): void {
 
 export function printNotice({ text, hint }: Notice): void {
   printMessage(`relight: ${text}\n`);
-  if (hint !== undefined) printMessage(`   hint: ${hint}\n`);
+  if (hint !== undefined) printMessage(`   hint: ${suggest(hint)}\n`);
 }
 
 export const warningsOf = (stream: string, texts: readonly string[]): readonly StreamWarning[] =>

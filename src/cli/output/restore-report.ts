@@ -1,15 +1,17 @@
 import { formatSeconds } from "../../duration.ts";
 import type { RestorePlan, StreamRestoreEvent } from "../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
+import { mergePlanText, mergeResultText } from "../../restore/undo/merge-report.ts";
 import type { ConfigurationRestoreResult } from "../../restore/update/restore-configuration.ts";
 import type { UpdateResult } from "../../restore/update/update-streams.ts";
 import { configurationResultJson } from "../../results/restore-result-json.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { countText, groupDigits } from "../../text.ts";
 import { jsonEvents } from "./json-events.ts";
-import { mergePlanText, mergeResultText } from "./merge-report.ts";
 import { printJson, printMessage, printText, reportError } from "./print-text.ts";
 import type { ProgressLine } from "./progress-line.ts";
 import { renderStreamInfo } from "./stream-details.ts";
+import { suggest } from "./suggest.ts";
 
 /** Reports the events of a restore, as text or as JSON lines. With `isJob`, the caller shows the progress itself. */
 export function restoreReporter(
@@ -62,6 +64,7 @@ export function printRestoreResult(
         : mergePlanText(result.plan, merge),
     );
     if (result.status === "planned") printText("Nothing was changed.\n");
+    if (result.status === "restored") printRelease(result.done.safetySnapshot);
     return;
   }
   switch (result.status) {
@@ -99,11 +102,16 @@ export function printRestoreResult(
       printMessage(`relight: ${only ? result.error.message : `"${result.stream}" is not restored:`}\n`);
       for (const { text, cure } of refusals) {
         if (!only) printMessage(`  ${text}\n`);
-        printMessage(`   hint: ${cure}\n`);
+        printMessage(`   hint: ${suggest(cure)}\n`);
       }
       for (const warning of warnings) printMessage(`   note: ${warning}\n`);
     }
   }
+}
+
+function printRelease(snapshot: string | undefined): void {
+  if (snapshot)
+    printText(suggest(`  When you no longer need that snapshot: ${shellCommand`relight release ${snapshot}`}\n`));
 }
 
 function renderPlan({ stream, action, expected, changes, warnings }: RestorePlan, isVerified: boolean): string {

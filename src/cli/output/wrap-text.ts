@@ -14,7 +14,7 @@ const words = String.raw`${argument}(?:(?<![^. ]\.) ${argument})*`;
  */
 const command = new RegExp(
   [
-    String.raw`(?<=: |\()(?:relight|nats) ${words}`,
+    String.raw`(?<=: |\(|^ +)(?:relight|nats) ${words}`,
     String.raw`\b(?:relight|nats)(?: [a-z][a-z-]*){1,4}(?![^ ,;.)\x60])(?: (?=[-<./~'"A-Z\d]|[a-z]+[\d_])${words})?`,
     `--[a-z-]+[ =](?=["'])${argument}`,
   ].join("|"),

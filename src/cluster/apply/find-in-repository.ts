@@ -35,10 +35,10 @@ export async function findInRepository(
       const last = await repository.readRecord(entry.record);
       add(entry, last, "single", entry.vanishedAt === null);
       // A recovery does not undo a purge.
-      for (const { record: place, packs } of last.before.filter(({ isContinued }) => !isContinued)) {
+      for (const { record: place, packs, restoredAt } of last.before.filter(({ isContinued }) => !isContinued)) {
         const record = await repository.readRecord(place);
-        // Only a server makes a stream begin again under the same creation time.
-        const role = isAmong(record.created, [last.created]) ? "single" : "superseded";
+        // Only a server or a restore makes a stream begin again under the same creation time.
+        const role = restoredAt === undefined && isAmong(record.created, [last.created]) ? "single" : "superseded";
         add({ ...entry, record: place, packs, takenAt: record.takenAt }, record, role);
       }
     } catch (error) {

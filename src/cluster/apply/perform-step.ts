@@ -23,6 +23,7 @@ export interface StepExecution {
   readonly request: Pick<RecoveryRequest, "system" | "account" | "ledger" | "tool" | "liftInactiveThreshold">;
   readonly options: RecoveryOptions;
   readonly sourcesAt?: StepContext["sourcesAt"];
+  readonly restoreLog?: StepContext["restoreLog"];
   readonly planned: PlanRequest;
   readonly observer: ClusterObserver;
   readonly log: AuditLog;
@@ -90,6 +91,7 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
       restored,
       target,
       sourcesAt,
+      restoreLog: execution.restoreLog,
       note: (change) => changeLedgerFile(request.ledger, change).then(share),
       signal: options.signal,
       say,

@@ -1,5 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { RelightError } from "../../errors.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { RestoreLog } from "../../restore/restore-log.ts";
 import type { SharedRecovery } from "../ledger/shared-recovery.ts";
 import { defaultGapMs } from "../observe/observe-cluster.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
@@ -51,6 +53,8 @@ export class Recovery {
   readonly #shared: SharedRecovery | undefined;
   /** By account: the names of restored streams, with the last sequence in their backup. */
   readonly #restored = new Map<string, Map<string, number>>();
+  /** For each account: records its restores in the repository. */
+  readonly #restoreLogs = new Map<Session, RestoreLog>();
   #gapMs = defaultGapMs;
   #plan: ClusterPlan | null = null;
   #planned: PlanRequest | null = null;
@@ -74,10 +78,14 @@ export class Recovery {
     const { words, occasion } = this.#request;
     const evidence = [JSON.stringify(words), ...(occasion === undefined ? [] : [occasion])];
     await this.#log.write({ event: "begun", evidence });
-    const outcome = await this.#go().catch((error: unknown) => {
-      if (!this.#options.signal?.aborted) throw error;
-      return this.#outcome("cancelled", []);
-    });
+    const outcome = await this.#go()
+      .catch((error: unknown) => {
+        if (!this.#options.signal?.aborted) throw error;
+        return this.#outcome("cancelled", []);
+      })
+      .finally(async () => {
+        for (const log of this.#restoreLogs.values()) await log[Symbol.asyncDispose]();
+      });
     await this.#log.write({ event: "ended", outcome: `${outcome.status}: ${outcome.summary}` });
     return outcome;
   }
@@ -231,6 +239,14 @@ export class Recovery {
     return { plan, planned };
   }
 
+  #restoreLogOf(account: Session): RestoreLog {
+    const onUnrecorded = (text: string): void => this.#options.onEvent?.({ kind: "warning", text });
+    const log =
+      this.#restoreLogs.get(account) ?? new RestoreLog(account, { repository: this.#request.repository, onUnrecorded });
+    this.#restoreLogs.set(account, log);
+    return log;
+  }
+
   async #perform(
     step: PlanStep,
     plan: ClusterPlan,
@@ -251,6 +267,7 @@ export class Recovery {
       newBackups: this.#places.newBackups,
       shared: this.#shared,
       restored,
+      restoreLog: account && this.#restoreLogOf(account),
     });
     this.#steps.push(record);
     this.#backups.add(backups);

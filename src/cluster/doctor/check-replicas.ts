@@ -69,7 +69,7 @@ export const checkContent: Check = {
       ...finding("D11", "info", {
         title: "The content of these streams could not be verified.",
         evidence: told("unproven"),
-        cure: "A backup reads and checks the leader's replica: relight stream backup.",
+        cure: "A backup reads and checks the leader's replica: relight stream backup <stream> <dir>.",
       }),
     ];
   },

@@ -3,18 +3,24 @@ import { newestTime } from "../../newest-time.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import { type Targets, targetFinder } from "../../repository/targets.ts";
 import { ageOf, isInFuture } from "../../repository/times.ts";
+import { nowhere, type Whereabouts, withWhereabouts } from "../../suggested-commands.ts";
 import { timeText } from "../../text.ts";
 import type { Alarm, AlarmChanges, RaisedAlarm } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
-import { contentAlarms, historyAlarms } from "./history-alarms.ts";
+import { contentAlarms, historyAlarms, mergeAlarms } from "./history-alarms.ts";
 import { streamsWithoutBackup } from "./new-streams.ts";
 import type { RepositoryOverview, StreamOverview } from "./overview.ts";
 import { upkeepAlarms } from "./upkeep-alarms.ts";
 
 /**
- * All that is wrong now, from what the repository says. Work that did not happen counts like work that failed. Pure.
+ * All that is wrong now, from what the repository says. Work that did not happen counts like work that failed.
+ * `whereabouts` gives the flags for the commands in a cure. Pure.
  */
-export function alarmsOf(facts: RepositoryFacts, overview: RepositoryOverview): readonly Alarm[] {
+export function alarmsOf(
+  facts: RepositoryFacts,
+  overview: RepositoryOverview,
+  whereabouts: (account: string | null) => Whereabouts = () => nowhere,
+): readonly Alarm[] {
   const { targets } = facts.newest;
   if (targets === undefined) return [];
   const now = Date.parse(overview.at);
@@ -35,11 +41,12 @@ export function alarmsOf(facts: RepositoryFacts, overview: RepositoryOverview): 
     ...ofAccounts,
     ...neverBackedUp(facts, targets.content, now).filter(({ id, account }) => told.has(id) || !late.has(account)),
     ...upkeepAlarms(facts, overview),
+    ...mergeAlarms(facts),
     ...historyAlarms(facts, overview),
     ...contentAlarms(facts, overview),
     // Only the agent sees the cluster.
     ...(facts.newest.alarms?.content.lasting ?? []).filter(({ kind }) => kind === "cluster"),
-  ];
+  ].map((alarm) => ({ ...alarm, cure: withWhereabouts(alarm.cure, whereabouts(alarm.account)) }));
 }
 
 interface AccountState {
@@ -68,7 +75,7 @@ function accountAlarms({ label, name, streams, reason, facts, now }: AccountStat
       {
         ...{ id: `no-backup ${label}`, kind: "no-backup", account: name, stream: null, until: null },
         text: `the last backup of ${who} is dated in the future, at ${timeText(last)}, so its age is unknown`,
-        cure: "Compare the clocks with: relight check. When they are right, the next backup corrects the date.",
+        cure: "When the clocks are right, the next backup corrects the date. Compare them with: relight check",
       },
     ];
   }

@@ -1,7 +1,10 @@
 import { ignoring } from "../../errors.ts";
 import { keyOf, mergeEntries, newestRuns, readUndamaged } from "../../repository/latest-entries.ts";
+import { type MergeNote, readMergeReports, unfinishedMerges } from "../../repository/merge-notes.ts";
 import { listReports, type ReportName, readReport, writeReport } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { type RestoreRecord, readRestores } from "../../repository/restore-records.ts";
+import { readUnderWay } from "../../repository/restores-under-way.ts";
 import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshot.ts";
 import { type CopyTarget, coverage, type Targets } from "../../repository/targets.ts";
 import type { VerifiedRepository } from "../../repository/verify-repository.ts";
@@ -84,13 +87,27 @@ export interface RepositoryFacts {
   readonly streams: readonly StreamEntry[];
   /** What the last runs did not expect. */
   readonly unexpected: readonly (Unexpected & { readonly at: string })[];
+  /** The restores that no backup has followed yet, and maybe some earlier ones. Oldest first. */
+  readonly restores: readonly RestoreRecord[];
+  /** Merges that have begun and not ended, and that no process works on. */
+  readonly abandoned: readonly Pick<MergeNote, "account" | "stream" | "since">[];
+  /** The streams that the last run found blocked by a merge. */
+  readonly blocked: NonNullable<Snapshot["blocked"]>;
   /** By "ACCOUNT/STREAM". */
   readonly drills: ReadonlyMap<string, StreamDrills>;
   /** The newest report of each kind. */
   readonly newest: { readonly [Kind in keyof AgentReports]?: Reported<AgentReports[Kind]> };
 }
 
-export const noFacts: RepositoryFacts = { streams: [], unexpected: [], drills: new Map(), newest: {} };
+export const noFacts: RepositoryFacts = {
+  streams: [],
+  unexpected: [],
+  restores: [],
+  abandoned: [],
+  blocked: [],
+  drills: new Map(),
+  newest: {},
+};
 
 /** The search for proofs reads this many reports, or more if the targets accept older proofs. */
 const drillsRead = 500;
@@ -107,8 +124,8 @@ export class FactReader {
     this.#repository = repository;
   }
 
-  /** Throws what the repository throws. */
-  async read(): Promise<RepositoryFacts> {
+  /** `now`: by the store's clock. Throws what the repository throws. */
+  async read(now = new Date()): Promise<RepositoryFacts> {
     const repository = this.#repository;
     const needed = new Map<string, unknown>();
     const once = async <Content>(name: string, load: () => Promise<unknown>): Promise<Content> => {
@@ -145,9 +162,29 @@ export class FactReader {
     this.#known = needed;
     return {
       ...{ streams, drills, newest },
+      restores: await readRestores(repository, { after: streams, reports }),
+      abandoned: await abandonedMerges(repository, reports, now),
+      blocked: snapshots.findLast(({ blocked }) => blocked)?.blocked ?? [],
       unexpected: snapshots.flatMap(({ finished, unexpected }) => unexpected.map((one) => ({ ...one, at: finished }))),
     };
   }
+}
+
+async function abandonedMerges(
+  repository: Repository,
+  reports: readonly ReportName[],
+  now: Date,
+): Promise<RepositoryFacts["abandoned"]> {
+  const underWay = await readUnderWay(repository, reports, now);
+  // A notice has just gone, so its restore was running a moment ago.
+  if (underWay === undefined) return [];
+  const begun = await readMergeReports(repository, reports);
+  if (begun.length === 0) return [];
+  const busy = new Set(underWay.flatMap(({ account, streams }) => streams.map((stream) => keyOf({ account, stream }))));
+  const notes = unfinishedMerges(begun, await readRestores(repository, { reports }));
+  return [...notes.values()]
+    .filter((note) => !busy.has(keyOf(note)))
+    .map(({ account, stream, since }) => ({ account, stream, since }));
 }
 
 /** Returns undefined for a damaged or deleted report, which must not stop backups. Verification reports the damage. */

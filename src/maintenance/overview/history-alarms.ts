@@ -1,6 +1,8 @@
 import { dayMs } from "../../duration.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
-import { isLoss, type UnreleasedLoss, unreleasedLosses } from "../../repository/snapshot.ts";
+import { noticeValidMs } from "../../repository/restores-under-way.ts";
+import { isLoss } from "../../repository/snapshot.ts";
+import { type UnreleasedLoss, unreleasedLosses } from "../../repository/unreleased-losses.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { timeText } from "../../text.ts";
 import type { Alarm } from "./alarm.ts";
@@ -10,26 +12,31 @@ import type { RepositoryOverview } from "./overview.ts";
 /** The losses of the streams that the agent backs up. Pure. */
 export function coveredLosses(facts: RepositoryFacts, { streams }: RepositoryOverview): readonly UnreleasedLoss[] {
   const covered = new Set(streams.map(keyOf));
-  return unreleasedLosses(facts.streams).filter((one) => covered.has(keyOf(one)));
+  return unreleasedLosses(facts.streams, facts.restores).filter((one) => covered.has(keyOf(one)));
 }
 
-/** An alarm for each loss, until it is released. Its words come from the run that found it, if that is known. Pure. */
+/** An alarm for each loss, until it is undone or released. Its words come from the run that found it. Pure. */
 export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOverview): readonly Alarm[] {
-  const raised = (facts.newest.alarms?.content.lasting ?? []).filter(({ kind }) => kind === "history");
+  const raised = (facts.newest.alarms?.content.lasting ?? []).filter(
+    ({ kind, id }) => kind === "history" && !id.startsWith("unfinished "),
+  );
   const found = facts.unexpected.filter(isLoss).map(({ code, at, text, ...one }) => alarmOf(one, { code, at, text }));
   const all = new Map([...raised, ...found].map((alarm) => [alarm.id, alarm]));
   const byStream = Map.groupBy(all.values(), ({ account, stream }) => `${account}/${stream}`);
   return coveredLosses(facts, overview).flatMap((loss) => {
     const { isGone, backups } = loss;
-    const told = (byStream.get(keyOf(loss)) ?? []).filter(({ id }) => {
-      const isReleased = id.slice(id.lastIndexOf(" ") + 1) < (backups.at(-1) ?? "");
-      return !isReleased && (isGone || !id.startsWith("vanished "));
-    });
-    if (told.length > 0) return told;
+    const known = (byStream.get(keyOf(loss)) ?? [])
+      .filter(({ id }) => isGone || !id.startsWith("vanished "))
+      .sort((a, b) => (foundAt(a) < foundAt(b) ? -1 : 1));
+    // The run that found a loss is the first one after the backup before it.
+    const told = new Set(backups.toReversed().flatMap((time) => known.find((one) => foundAt(one) >= time) ?? []));
+    if (told.size > 0) return [...told];
     const text = `it ${isGone ? "vanished" : "lost data"} after its backup of ${timeText(backups[0])}`;
     return [alarmOf(loss, { code: isGone ? "vanished" : "loss", at: backups[0], text })];
   });
 }
+
+const foundAt = ({ id }: Alarm): string => id.slice(id.lastIndexOf(" ") + 1);
 
 function alarmOf(
   { account, stream }: Pick<UnreleasedLoss, "account" | "stream">,
@@ -38,8 +45,25 @@ function alarmOf(
   const key = keyOf({ account, stream });
   return {
     ...{ id: `${code} ${key} ${at}`, kind: "history", account, stream, text: `${key}: ${text}`, until: null },
-    cure: `Its earlier backups are kept. Restore one on the page or with relight restore. Afterwards, or if the change was intended, end this alarm with: ${shellCommand`relight release ${key}`}`,
+    cure: `Bring the messages back with \`${shellCommand`relight undo ${key}`}\`. If the change was intended, end this alarm with \`${shellCommand`relight release ${key}`}\`.`,
   };
+}
+
+/** An alarm for each merge that was killed, unless a backup has since seen its stream take messages. Pure. */
+export function mergeAlarms({ abandoned, blocked, streams }: RepositoryFacts): readonly Alarm[] {
+  return abandoned.flatMap(({ account, stream, since }): readonly Alarm[] => {
+    const key = keyOf({ account, stream });
+    const last = streams.find((one) => keyOf(one) === key);
+    const isSeenSince = last?.vanishedAt === null && Date.parse(last.takenAt) > Date.parse(since) + noticeValidMs;
+    if (isSeenSince && !blocked.some((one) => keyOf(one) === key)) return [];
+    return [
+      {
+        ...{ id: `unfinished ${key} ${since}`, kind: "history", account, stream, until: null },
+        text: `${key}: a merge that began at ${timeText(since)} has not ended, so the stream may be blocked or missing`,
+        cure: `Continue it with \`${shellCommand`relight undo ${key}`}\`.`,
+      },
+    ];
+  });
 }
 
 /** A difference is repaired at once, so its alarm has no reason that could go away. */

@@ -34,7 +34,7 @@ export function storeRefusals(store: StoreState, self: Self): Refusal[] {
     refuse(
       "clustered",
       `${directory} belongs to a server in a cluster (${raft}), which deletes streams unknown to the cluster`,
-      "Restore through the cluster: relight stream restore.",
+      "Restore through the cluster: relight stream restore <backup>.",
     );
   }
   refusals.push(...inUseRefusals(directory, users));
@@ -53,6 +53,6 @@ export function inUseRefusals(directory: string, { inUse }: StoreUsers): Refusal
   return inUse.map(({ program, pid, evidence }) => ({
     code: "in-use",
     text: `${program} (process ${pid}) uses ${directory}: it ${evidence}`,
-    cure: "Stop the server first, or restore through it: relight stream restore.",
+    cure: "Stop the server first, or restore through it: relight stream restore <backup>.",
   }));
 }

@@ -27,12 +27,6 @@ export interface UnfinishedMerge extends BegunMerge {
   readonly saved: readonly BackupSource[];
 }
 
-/** What a merge did. */
-export interface EndedMerge {
-  readonly info: StreamInfo;
-  readonly returned: number;
-}
-
 /**
  * Keeps all that a merge deletes, and a note of it, so that another process can finish the merge. Each method has made
  * its effect durable when it returns, and throws the errors of the place where it keeps things.
@@ -46,7 +40,7 @@ export interface MergeSafety {
   /** Saves a stream that takes no messages, and adds it to its note. */
   save(info: StreamInfo, merge: BegunMerge): Promise<SavedStream>;
   /** The stream is complete, or as it was before the merge: its note is not needed any more. */
-  end(stream: string, done?: EndedMerge): Promise<void>;
+  end(stream: string): Promise<void>;
   /** Removes the notes that are not needed any more. Never throws. */
   close(): Promise<void>;
 }

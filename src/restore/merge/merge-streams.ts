@@ -11,13 +11,15 @@ import type { RestorePlan, RestoreTarget, StreamRestoreEvent } from "../plan/res
 import { inStages, runStage } from "../plan/schedule.ts";
 import { requireRestorable } from "../replace/may-restore.ts";
 import { SafetyPlace } from "../replace/safety-place.ts";
+import type { RestoreLog } from "../restore-log.ts";
 import type { RunOptions, StreamRestoreResult } from "../restore-run.ts";
 import { known } from "../restore-run.ts";
 import { Connections } from "../send/connections.ts";
 import { openStream } from "./block-publishers.ts";
 import { claimStreams } from "./claim-streams.ts";
 import { DirectorySafety } from "./directory-safety.ts";
-import type { EndedMerge, MergeSafety } from "./merge-safety.ts";
+import type { MergeSafety } from "./merge-safety.ts";
+import { mergedStream } from "./merged-stream.ts";
 import type { PlannedMerge } from "./plan-merge.ts";
 import { planMerge } from "./plan-merge.ts";
 import { SnapshotSafety } from "./snapshot-safety.ts";
@@ -29,6 +31,7 @@ export interface MergeStreamsOptions extends RunOptions {
   readonly sources: readonly BackupSource[];
   readonly pending: PendingRestores;
   readonly target: RestoreTarget;
+  readonly log: RestoreLog;
 }
 
 /** Streams that are planned at once, and streams that are merged at once. */
@@ -41,7 +44,7 @@ const largeBytes = 8 * 1024 * 1024;
  * LOCKED, CANCELLED, and the errors of the repository, before any stream is touched.
  */
 export async function mergeStreams(session: Session, options: MergeStreamsOptions): Promise<StreamRestoreResult[]> {
-  const { repository, signal, dryRun, tool, pending } = options;
+  const { repository, signal, dryRun, tool, pending, log } = options;
   if (options.as !== undefined || options.cut?.subjectRules?.length) {
     throw new RelightError("USAGE", "a merge keeps the name and the subjects of a stream", {
       hint: "Leave out --as and --subject-map, or --if-exists merge.",
@@ -80,8 +83,14 @@ export async function mergeStreams(session: Session, options: MergeStreamsOption
     throw new RelightError("CANCELLED", "nothing was changed");
   }
   try {
-    // A killed merge may have opened its stream, and not have said so.
-    for (const one of planned) if (one.work === "none" && one.unfinished) await safety.end(one.config.name, endOf(one));
+    for (const one of planned.filter(({ work }) => work === "none")) {
+      const { action, merge } = one.prepared.plan;
+      const isWhole = options.endsLoss && action === "skip" && merge?.removedAgain.length === 0;
+      if (one.live && (one.unfinished || isWhole)) log.add(mergedStream(one, one.live));
+      // A killed merge may have opened its stream, and not have said so.
+      if (one.unfinished) await safety.end(one.config.name);
+    }
+    await log.announce(work.map(({ config }) => config.name));
     const ready = await prepareAll(session, work, { ...options, safety, fail });
     await using connections = new Connections();
     const meter = new JobMeter(
@@ -99,6 +108,7 @@ export async function mergeStreams(session: Session, options: MergeStreamsOption
         const { stream } = one.prepared.plan;
         try {
           const done = await carryOut(session, one, { tool, signal, onEvent, safety, connections, restored });
+          log.add(mergedStream(one, done));
           restored.set(stream, done.plan.expected.streamLastSequence);
           settle({ stream, status: "restored", plan: done.plan, done });
         } catch (error) {
@@ -108,6 +118,8 @@ export async function mergeStreams(session: Session, options: MergeStreamsOption
       });
     }
   } finally {
+    // The notes must outlast the merges until those are recorded.
+    await log.settled();
     await safety.close();
   }
   return [...results.values()];
@@ -195,15 +207,13 @@ async function carryOut(session: Session, one: PlannedMerge, options: SwapOption
       ? await new Swap(session, one, options).run()
       : { plan, outcome, doubts: [], seconds: 0, info: await openStream(session, one.config) };
   try {
-    await options.safety.end(plan.stream, { info: done.info, returned: one.merge.returning.count });
+    await options.safety.end(plan.stream);
     return done;
   } catch (error) {
-    const note = `the merge is complete, but could not be recorded: ${asRelightError(error).message}`;
+    const note = `the merge is complete, but its note could not be removed: ${asRelightError(error).message}`;
     return { ...done, outcome: { ...done.outcome, notes: [...done.outcome.notes, note] } };
   }
 }
-
-const endOf = ({ live }: PlannedMerge): EndedMerge | undefined => live && { info: live.info, returned: 0 };
 
 function weightOf({ prepared: { facts, plan } }: PlannedMerge): number {
   const isAlone = facts.decodedBytes > largeBytes || plan.route === "by-message" || plan.route === "through-mirror";

@@ -8,7 +8,7 @@ import type { MergeNote, MergeReport, NotedState } from "../../repository/merge-
 import { readMergeReports, unfinishedMerges, writeMergeNotes } from "../../repository/merge-notes.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { RestoreRecord } from "../../repository/restore-records.ts";
-import { readRestores, recordRestore } from "../../repository/restore-records.ts";
+import { readRestores } from "../../repository/restore-records.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { StreamState } from "../../source/choose-state.ts";
@@ -16,7 +16,7 @@ import type { History } from "../../source/merge/history.ts";
 import { openHistory, readOnly } from "../../source/merge/history.ts";
 import { drain } from "../../source/read-edited.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
-import type { BegunMerge, EndedMerge, MergeSafety, SavedStream, UnfinishedMerge } from "./merge-safety.ts";
+import type { BegunMerge, MergeSafety, SavedStream, UnfinishedMerge } from "./merge-safety.ts";
 
 export interface SnapshotOptions {
   readonly tool: string;
@@ -64,7 +64,6 @@ export class SnapshotSafety implements MergeSafety {
   readonly #unfinished: ReadonlyMap<string, MergeNote>;
   readonly #notes = new Map<string, MergeNote>();
   readonly #earlier = new Map<string, Earlier>();
-  readonly #held = new Map<string, string>();
   readonly #ended = new Set<string>();
 
   private constructor(
@@ -128,21 +127,11 @@ export class SnapshotSafety implements MergeSafety {
       holdSnapshot(this.#repository, snapshot.id),
       this.#note([merge], [snapshot.entries.get(name) as StreamEntry]),
     ]);
-    if (!this.#held.has(name)) this.#held.set(name, snapshot.id);
     return { history, place: { snapshot: snapshot.id } };
   }
 
-  async end(stream: string, done?: EndedMerge): Promise<void> {
+  async end(stream: string): Promise<void> {
     this.#ended.add(this.#keyOf(stream));
-    if (!done) return;
-    const { created, state } = done.info;
-    const note = this.#notes.get(stream) ?? this.#unfinished.get(this.#keyOf(stream));
-    await recordRestore(this.#repository, {
-      ...{ account: this.#options.account, stream, action: "merge", returned: done.returned },
-      backups: note?.backups.map(({ entry }) => entry.takenAt) ?? [],
-      safety: this.#held.get(stream),
-      after: { created, messages: state.messages, lastSequence: state.last_seq, lastTime: state.last_ts },
-    });
   }
 
   async close(): Promise<void> {

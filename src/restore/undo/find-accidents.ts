@@ -4,13 +4,15 @@ import { exactState } from "../../backup/repository/live-messages.ts";
 import { readAhead } from "../../in-parallel.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { isOtherSite, siteOf } from "../../jetstream/site-of.ts";
 import { exactEntries, keyOf, readUndamaged } from "../../repository/latest-entries.ts";
 import type { MergeNote, MergeReport } from "../../repository/merge-notes.ts";
 import { readMergeReports, unfinishedMerges } from "../../repository/merge-notes.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { RestoreRecord } from "../../repository/restore-records.ts";
-import { isUndone, readRestores } from "../../repository/restore-records.ts";
+import { isUndone, readRestores, restoresSince } from "../../repository/restore-records.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
+import { backupsBeforeLosses } from "../../repository/stream-record.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { earlierStreams, statesAt } from "../../source/choose-state.ts";
 import { findLed, reportedConsumers } from "../merge/live-history.ts";
@@ -43,6 +45,7 @@ export class Accidents {
   readonly #repository: Repository;
   readonly #session: Session;
   readonly #restores: readonly RestoreRecord[];
+  readonly #since: ReturnType<typeof restoresSince>;
   readonly #unfinished: ReadonlyMap<string, MergeNote>;
 
   private constructor(
@@ -53,7 +56,10 @@ export class Accidents {
   ) {
     this.#repository = repository;
     this.#session = session;
-    this.#restores = restores;
+    // What counts is where this command runs, whichever servers are backed up.
+    const here = restores.filter(({ site }) => !isOtherSite(site, siteOf(session.api)));
+    this.#restores = here.map((one) => ({ ...one, isElsewhere: false }));
+    this.#since = restoresSince(this.#restores);
     this.#unfinished = unfinishedMerges(reports, restores);
   }
 
@@ -137,12 +143,14 @@ export class Accidents {
     if (!last.beforeLosses?.length) return [];
     const { before, created } = await this.#repository.readRecord(last.record);
     const entries = (await earlierStreams(this.#repository, last)).toReversed();
+    const open = backupsBeforeLosses(last, { before }).map(({ record }) => record);
     const found: FoundAccident[] = [];
     let laterCreated = created;
     for (const [at, entry] of entries.entries()) {
       const known = await this.#repository.readRecord(entry.record);
       const kind = before[at]?.isContinued ? "purged" : known.created === laterCreated ? "went-back" : "created-anew";
-      if (!isUndone(this.#restores, entry)) found.push(accident(kind, entry, [{ entry }]));
+      const isOpen = open.some((place) => isDeepStrictEqual(place, entry.record));
+      if (isOpen && !isUndone(this.#since(last), entry)) found.push(accident(kind, entry, [{ entry }]));
       laterCreated = known.created;
     }
     return found;

@@ -9,7 +9,8 @@
  * GET  /api/drills                                   DrillsDocument
  * GET  /api/drills/:id                               DrillDocument
  * POST /api/restore/plan    RestoreRequest              RestorePlanDocument
- * POST /api/restore         RestoreOrder             JobDocument
+ * POST /api/undo/plan       UndoRequest              RestorePlanDocument
+ * POST /api/restore         RestoreOrder             JobDocument       carries out either plan
  * POST /api/recover         RecoverOrder             JobDocument
  * GET  /api/jobs/:id                                 JobDocument
  * GET  /api/events                                   server-sent events: "overview", "job" (JobDocument)
@@ -89,8 +90,11 @@ export interface StreamEvent {
     | "failed"
     | "alarm"
     | "drill"
-    | "failed-drill";
+    | "failed-drill"
+    | "restored";
   readonly text: string;
+  /** Of a loss: the last moment at which a backup saw the stream without it. */
+  readonly before?: string | undefined;
 }
 
 export interface MessagesQuery {
@@ -135,9 +139,16 @@ export interface RestoreRequest {
   readonly as: string | null;
   /** Replace the stream that is there. */
   readonly replace: boolean;
+  /** Add what the stream that is there lacks. It keeps its own messages. */
+  readonly merge?: boolean | undefined;
 }
 
+/** Asks for the plan to undo a stream's last loss. */
+export type UndoRequest = Pick<RestoreRequest, "account" | "stream">;
+
 export interface RestorePlanDocument {
+  /** Of an undo: the losses that it has found, the last one first. */
+  readonly found?: readonly string[] | undefined;
   /** What will happen, a line each. */
   readonly steps: readonly string[];
   readonly warnings: readonly string[];

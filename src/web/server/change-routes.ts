@@ -9,6 +9,7 @@ import type { Ask } from "./read-routes.ts";
 /** What plans changes, begins them, and tells how they go on. */
 export const changeRoutes: readonly Route<(ask: Ask) => Promise<unknown>>[] = [
   { method: "POST", path: "/api/restore/plan", answer: planRestore },
+  { method: "POST", path: "/api/undo/plan", answer: planUndo },
   { method: "POST", path: "/api/restore", answer: restore },
   { method: "GET", path: "/api/cluster", answer: cluster },
   { method: "POST", path: "/api/recover", answer: recover },
@@ -18,6 +19,11 @@ export const changeRoutes: readonly Route<(ask: Ask) => Promise<unknown>>[] = [
 /** Changes nothing, so everybody who sees the page may ask. */
 function planRestore({ body, services, signal }: Ask): Promise<RestorePlanDocument> {
   return services.restore.plan(restoreRequest(body), signal);
+}
+
+function planUndo({ body, services, signal }: Ask): Promise<RestorePlanDocument> {
+  const request = restoreRequest({ account: body.account, stream: body.stream, at: null, merge: true });
+  return services.restore.plan({ ...request, isUndo: true }, signal);
 }
 
 async function restore({ body, services, session }: Ask): Promise<JobDocument> {
@@ -45,7 +51,10 @@ function permittedUser({ user, allow }: Ask["session"], change: Change): string 
 
 function restoreRequest(body: Ask["body"]): RestoreRequest {
   const at = body.at === null ? null : text(body, "at");
-  const { as = null, replace = false } = body;
+  const { as = null, replace = false, merge = false } = body;
+  if (merge === true && (replace === true || as !== null)) {
+    throw new RelightError("USAGE", '"merge" goes with neither "replace" nor "as"');
+  }
   if (at !== null && !timeIn(at)) throw new RelightError("USAGE", `"${at}" is not a time such as 2026-12-18T03:10:00Z`);
   if (as !== null && !(typeof as === "string" && isStreamName(as))) {
     throw new RelightError("USAGE", `"${as}" cannot be the name of a stream`, {
@@ -54,7 +63,7 @@ function restoreRequest(body: Ask["body"]): RestoreRequest {
   }
   // nats-server 2.9 does not tell the name of an account, so it may be empty.
   const account = body.account === "" ? "" : text(body, "account");
-  return { account, stream: text(body, "stream"), at, as, replace: replace === true };
+  return { account, stream: text(body, "stream"), at, as, replace: replace === true, merge: merge === true };
 }
 
 function text(body: Ask["body"], name: string): string {

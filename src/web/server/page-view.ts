@@ -51,11 +51,16 @@ export class PageView {
     if (this.#trouble && !this.#view.isRead) throw this.#trouble;
   }
 
+  /** Makes the next refresh read the repository. */
+  outdate(): void {
+    this.#readAt = Number.NEGATIVE_INFINITY;
+  }
+
   /** As of the last refresh. */
   overview(): Omit<OverviewDocument, keyof SessionDocument> {
-    const { facts, now } = this.#view;
+    const { facts, now, whereabouts } = this.#view;
     return overviewDocument({
-      ...{ facts, now, address: this.repository.store.address, trouble: this.#trouble },
+      ...{ facts, now, whereabouts, address: this.repository.store.address, trouble: this.#trouble },
       histories: this.histories,
     });
   }
@@ -87,10 +92,12 @@ export class PageView {
 
   /** Differs when the page would show something else, apart from the time. */
   get #state(): string {
-    const { streams, drills, newest } = this.#view.facts;
+    const { streams, drills, newest, restores, abandoned } = this.#view.facts;
     const last = newestTime(streams.map(({ takenAt }) => takenAt));
     const reports = Object.values(newest).map((one) => one?.at);
     const drilled = newestTime([...drills.values()].map(({ lastAt }) => lastAt));
-    return [this.#trouble?.code, streams.length, last, drilled, ...reports].join(" ");
+    return [this.#trouble?.code, streams.length, last, drilled, restores.at(-1)?.at, abandoned.length, ...reports].join(
+      " ",
+    );
   }
 }

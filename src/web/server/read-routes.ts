@@ -1,6 +1,7 @@
 import { signatureOf } from "../../drill/restore/sign-report.ts";
 import { RelightError } from "../../errors.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
+import { readRestores } from "../../repository/restore-records.ts";
 import { timeIn } from "../../repository/times.ts";
 import type {
   DrillDocument,
@@ -53,6 +54,7 @@ async function stream({ words: [account = "", name = ""], view }: Ask): Promise<
   const { histories, drills, facts, repository } = view;
   return streamDocument({
     ...{ row, points: histories.pointsOf(key), unexpected: histories.unexpected, drills: await drills.list() },
+    restores: await readRestores(repository),
     record: await repository.readRecord(entry.record),
     alarms: [...(await view.alarms.list()), ...(facts.newest.alarms?.content.lasting ?? [])],
   });

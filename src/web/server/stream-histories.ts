@@ -3,7 +3,7 @@ import type { SnapshotName } from "../../repository/catalogue.ts";
 import { keyOf, readableSnapshots } from "../../repository/latest-entries.ts";
 import { byPlace, type PiecePlace } from "../../repository/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { Snapshot, Unexpected } from "../../repository/snapshot.ts";
+import { isLoss, type Snapshot, type Unexpected } from "../../repository/snapshot.ts";
 import { decodeRecord } from "../../repository/stream-record.ts";
 import type { BackupPoint } from "./api.ts";
 
@@ -15,6 +15,14 @@ interface StreamHistory {
   record: PiecePlace | undefined;
   /** What its messages take in the repository; null: not known. */
   bytes: number | null;
+}
+
+/** Something that a run did not expect. */
+export interface PastSurprise extends Unexpected {
+  /** When the run ended. */
+  readonly at: string;
+  /** Of a loss: the time of the last backup before it. */
+  readonly before?: string | undefined;
 }
 
 const mostUnexpected = 10_000;
@@ -37,7 +45,7 @@ export class StreamHistories {
   /** When the oldest one that was read ended; "": none was read. */
   since = "";
   #streams = new Map<string, StreamHistory>();
-  #unexpected: (Unexpected & { readonly at: string })[] = [];
+  #unexpected: PastSurprise[] = [];
 
   constructor(repository: Repository) {
     this.#repository = repository;
@@ -53,7 +61,7 @@ export class StreamHistories {
   }
 
   /** What runs did not expect, oldest first. */
-  get unexpected(): readonly (Unexpected & { readonly at: string })[] {
+  get unexpected(): readonly PastSurprise[] {
     return this.#unexpected;
   }
 
@@ -94,7 +102,12 @@ export class StreamHistories {
       known.bytes = null;
       known.points.push({ at: takenAt, snapshot: id, messages, lastSequence });
     }
-    this.#unexpected.push(...unexpected.map((one) => ({ ...one, at: finished })));
+    const entries = new Map(unexpected.some(isLoss) ? streams.map((entry) => [keyOf(entry), entry]) : []);
+    for (const one of unexpected) {
+      const entry = isLoss(one) ? entries.get(keyOf(one)) : undefined;
+      const before = one.code === "vanished" ? entry?.takenAt : entry?.beforeLosses?.[0];
+      this.#unexpected.push({ ...one, at: finished, before });
+    }
     this.since ||= finished;
     this.#read.set(id, Date.parse(finished));
     this.#newest = Date.parse(finished);

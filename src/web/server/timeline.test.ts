@@ -19,6 +19,7 @@ describe("the page of a stream", () => {
     await story.backUp();
     await server.session.api.request("STREAM.MSG.DELETE.ORDERS", { seq: 3 });
     await story.backUp();
+    const { snapshot } = await story.backUp();
     await server.session.api.request("STREAM.PURGE.ORDERS", {});
     await story.publish("ORDERS", 30);
     await story.backUp();
@@ -38,6 +39,8 @@ describe("the page of a stream", () => {
       return document;
     });
     assert.deepEqual(events.map(({ kind }) => kind).sort(), ["alarm", "deleted", "failed-drill", "purge"]);
+    const { before } = events.find(({ kind }) => kind === "purge") ?? {};
+    assert.equal(before, snapshot.streams[0]?.takenAt, "the last backup before the purge, which found no change");
     const request = { account: "", stream: "ORDERS", at: since, as: "COPY" };
     const { steps } = await page.post<RestorePlanDocument>("/api/restore/plan", request);
     assert.match(steps[0] ?? "", /^Create COPY, and restore 30 messages/);

@@ -40,7 +40,13 @@ export class WebPage implements AsyncDisposable {
 
   constructor({ repository, view, access = localAccess, servers }: PageOptions) {
     const { signal } = this.#end;
-    const onChange = (job: JobDocument): void => this.#events.send("job", job);
+    const onChange = (job: JobDocument): void => {
+      this.#events.send("job", job);
+      if (job.state === "running") return;
+      // The job may have ended an alarm.
+      this.#view.outdate();
+      this.#events.send("overview", {});
+    };
     this.#services = new Services({ repository, servers, signal, onChange });
     this.#door = new Door(access);
     this.#view = new PageView(repository, view, this.#end.signal);

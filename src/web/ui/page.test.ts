@@ -125,6 +125,24 @@ describe("the page in a browser", () => {
     await page.getByText("48,211 messages are back").waitFor();
   });
 
+  it("undoes a loss from the overview, and offers a merge", async () => {
+    await open();
+    await role("button", "Undo the loss of ORDERS").click();
+    await page.getByText("48,211 messages come back").waitFor();
+    await page.getByLabel("Type ORDERS to confirm").fill("ORDERS");
+    await role("button", /^Undo$/).click();
+    await page.locator(".job").waitFor();
+    await page.getByLabel("into the stream that is there").check();
+    await role("button", "Show the plan").click();
+    await page.getByText("Restore 48,211 messages into it").waitFor();
+    const stream = { account: "APP", stream: "ORDERS" };
+    assert.deepEqual(server.orders, [
+      { to: "POST undo/plan", body: stream },
+      { to: "POST restore", body: { plan: "77aa", confirm: "ORDERS" } },
+      { to: "POST restore/plan", body: { ...stream, at: null, as: null, replace: false, merge: true } },
+    ]);
+  });
+
   /** Presses Tab until the focus is on something with this text. */
   async function tabTo(text: string): Promise<void> {
     for (let pressed = 0; pressed < 60; pressed++) {

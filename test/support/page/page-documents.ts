@@ -94,7 +94,9 @@ export const alarms: readonly AlarmRow[] = [
     ...{ id: "created-anew APP/ORDERS", kind: "history", account: "APP", stream: "ORDERS", since: ago(25 * minute) },
     ...{ until: ago(-day), state: "wrong" },
     text: "APP/ORDERS: it was deleted and created anew, with 48,211 messages fewer",
-    cure: "Its earlier backups are kept. Look at them with: relight diff, or give them up with: relight release ORDERS",
+    cure:
+      "Bring the messages back with `relight undo APP/ORDERS --repository s3://backups/nats --context app`. " +
+      "If the change was intended, end this alarm with `relight release APP/ORDERS --repository s3://backups/nats --context app`.",
   },
   {
     ...{ id: "no-backup PAYMENTS", kind: "stream-not-backed-up", account: "APP", stream: "PAYMENTS", since: ago(hour) },
@@ -134,8 +136,7 @@ export function troubledOverview(): OverviewDocument {
     ...{ state: "wrong", alarms },
     headline: [
       "APP/ORDERS: it was deleted and created anew, with 48,211 messages fewer.",
-      "Its earlier backups are kept. Look at them with: relight diff, or give them up with: relight release ORDERS. " +
-        "2 more things are wrong. 18 streams are safe.",
+      "Undo brings the messages back, and keeps what has come since. 2 more things are wrong. 18 streams are safe.",
     ],
   });
 }
@@ -152,7 +153,13 @@ export function streamDocument(row: StreamRow): StreamDocument {
     events: [
       { at: ago(5.2 * day), kind: "drill", text: "everything came back" },
       { at: ago(3 * day), kind: "failed", text: "it had no leader" },
-      { at: backups[260]?.at ?? "", kind: "purge", text: "30,871 messages fewer than at the backup before" },
+      {
+        at: backups[260]?.at ?? "",
+        before: backups[259]?.at,
+        kind: "purge",
+        text: "30,871 messages fewer than at the backup before",
+      },
+      { at: ago(1.5 * day), kind: "restored", text: "30,871 messages came back, which made 46,002 messages" },
       { at: ago(day), kind: "drill", text: "everything came back" },
     ],
   };
@@ -188,6 +195,13 @@ export const restorePlan: RestorePlanDocument = {
   refusals: [],
   command: "relight restore latest APP/ORDERS --at 2026-12-18T14:32:10Z --as ORDERS_RESTORED -r s3://backups/nats",
   ...{ plan: "4c1f", confirm: "ORDERS_RESTORED" },
+};
+
+export const undoPlan: RestorePlanDocument = {
+  found: ["ORDERS was deleted and created again after its backup of 2026-12-18 03:10:00 UTC."],
+  steps: ["48,211 messages come back (sequences 1 to 48,211).", "Publishers get errors for about 2 s."],
+  ...{ warnings: [], refusals: [], plan: "77aa", confirm: "ORDERS" },
+  command: "relight undo APP/ORDERS --repository s3://backups/nats --context app",
 };
 
 export const restoreJob: JobDocument = {

@@ -10,6 +10,7 @@ export const shop: Answers = {
   "GET streams/APP/ORDERS": made.streamDocument(orders),
   "GET streams/APP/ORDERS/messages": made.messagesDocument(),
   "POST restore/plan": made.restorePlan,
+  "POST undo/plan": made.undoPlan,
   "POST restore": made.restoreJob,
   "GET jobs/7": made.restoreJob,
   "GET cluster": made.clusterDocument,

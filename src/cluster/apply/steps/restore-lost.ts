@@ -48,6 +48,7 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
         liftInactiveThreshold: context.liftInactiveThreshold ?? false,
         tool: context.tool,
         restored: context.restored,
+        sharedLog: context.restoreLog,
         signal: context.signal,
         onEvent: (event) => {
           if (event.kind === "sending") context.say(`${event.bytes} of ${event.totalBytes} bytes sent`);

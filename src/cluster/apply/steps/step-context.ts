@@ -4,6 +4,7 @@ import { RelightError } from "../../../errors.ts";
 import { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import type { Session } from "../../../jetstream/session.ts";
 import type { RestoreTarget } from "../../../restore/plan/restore-plan.ts";
+import type { RestoreLog } from "../../../restore/restore-log.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
 import type { PlanStep } from "../../plan/cluster-plan.ts";
 import type { UsableBackup } from "../../plan/plan-request.ts";
@@ -26,6 +27,8 @@ export interface StepContext {
   readonly liftInactiveThreshold?: boolean | undefined;
   /** The last sequence in the backup of each stream restored so far. Streams that copy from them need it. */
   readonly restored?: Map<string, number> | undefined;
+  /** Records the account's restores in the repository. */
+  readonly restoreLog?: RestoreLog | undefined;
   /** The account's state before this group of steps began. */
   readonly target?: (() => Promise<RestoreTarget>) | undefined;
   /** Records facts in the ledger before a step makes them invisible to the next run. */

@@ -5,8 +5,8 @@ import { eventually } from "../../../../test/support/eventually.ts";
 import { PageClient } from "../../../../test/support/page-client.ts";
 import { readStream } from "../../../../test/support/read-stream.ts";
 import { RepositoryStory } from "../../../../test/support/repository-story.ts";
-import { createStream } from "../../../../test/support/stream-setup.ts";
-import type { ErrorDocument, JobDocument, RestorePlanDocument } from "../api.ts";
+import { createStream, purgeStream } from "../../../../test/support/stream-setup.ts";
+import type { ErrorDocument, JobDocument, OverviewDocument, RestorePlanDocument, StreamDocument } from "../api.ts";
 import { listChanges } from "./change-log.ts";
 
 describe("a restore on the page", () => {
@@ -68,6 +68,39 @@ describe("a restore on the page", () => {
       ]);
     });
     assert.deepEqual(readdirSync(server.path("state/relight/owed")), []);
+  });
+
+  it("undoes a loss, which ends its alarm and is in the timeline, and merges", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const { server } = story;
+    process.env.XDG_STATE_HOME = server.path("state");
+    await createStream(server.nc, { name: "ORDERS", subjects: ["ORDERS.>"] });
+    await story.publish("ORDERS", 30);
+    await story.backUp();
+    const at = await story.moment();
+    await purgeStream(server.nc, "ORDERS");
+    await story.publish("ORDERS", 12);
+    await story.backUp();
+    await using page = await PageClient.ofStory(story, ["restore"]);
+    const stream = { account: "$G", stream: "ORDERS" };
+    const alarms = async (): Promise<number> => (await page.get<OverviewDocument>("/api/overview")).alarms.length;
+    const carryOut = async ({ plan }: RestorePlanDocument): Promise<string> =>
+      (await page.ended(await page.post<JobDocument>("/api/restore", { plan, confirm: "ORDERS" }))).text;
+    assert.equal(await alarms(), 1);
+    const undo = await page.post<RestorePlanDocument>("/api/undo/plan", stream);
+    assert.match(undo.steps.join(" "), /^30 messages come back \(sequences 1 to 30\)\. 12 /);
+    assert.equal(undo.command, `relight undo '$G/ORDERS' -r ${story.store.address}`);
+    assert.match(await carryOut(undo), /30 messages are back, of 42 .* held snapshot/);
+    assert.equal(await alarms(), 0);
+    const { events } = await page.get<StreamDocument>("/api/streams/%24G/ORDERS");
+    assert.match(events.find(({ kind }) => kind === "restored")?.text ?? "", /^30 messages came back/);
+    assert.equal((await page.post<RestorePlanDocument>("/api/undo/plan", stream)).refusals.length, 1);
+
+    await purgeStream(server.nc, "ORDERS", { seq: 11 });
+    const merge = await page.post<RestorePlanDocument>("/api/restore/plan", { ...stream, at, merge: true });
+    assert.match(merge.command, /--if-exists merge/);
+    await carryOut(merge);
+    assert.equal((await readStream(server.nc, "ORDERS")).messages.length, 42);
   });
 
   it("is only a plan where nobody may restore, and a command where no server answers", async () => {

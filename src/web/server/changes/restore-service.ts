@@ -1,25 +1,47 @@
 import { randomBytes } from "node:crypto";
 import { dirname, join } from "node:path";
 import { isRelightError, RelightError } from "../../../errors.ts";
+import type { Session } from "../../../jetstream/session.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import { defaultNotesDirectory } from "../../../restore/pending/note-files.ts";
 import { PendingRestores } from "../../../restore/pending/pending-restores.ts";
-import type { RestoreOptions, RestorePlan, StreamRestoreEvent } from "../../../restore/plan/restore-plan.ts";
-import { restoreStreams, type StreamRestoreResult } from "../../../restore/restore-streams.ts";
+import type { RestorePlan } from "../../../restore/plan/restore-plan.ts";
+import {
+  type RestoreStreamsOptions,
+  restoreStreams,
+  type StreamRestoreResult,
+} from "../../../restore/restore-streams.ts";
+import { Accidents, withLosses } from "../../../restore/undo/find-accidents.ts";
+import { accidentText } from "../../../restore/undo/merge-report.ts";
 import { shellCommand } from "../../../shell-command.ts";
 import type { StreamState } from "../../../source/choose-state.ts";
 import { repositorySources } from "../../../source/repository-source.ts";
 import { findStreams } from "../../../source/select-streams.ts";
-import { countText } from "../../../text.ts";
+import { nameList } from "../../../text.ts";
 import type { JobDocument, RestoreOrder, RestorePlanDocument, RestoreRequest } from "../api.ts";
 import type { JobOrder, Jobs, RunningJob } from "./jobs.ts";
+import { jobSteps, planSteps, resultText, showEvent } from "./restore-steps.ts";
 import type { Servers } from "./servers.ts";
 
-/** A plan that can still be ordered. */
-interface OpenPlan {
-  readonly request: RestoreRequest;
-  readonly document: RestorePlanDocument;
+interface Request extends RestoreRequest {
+  /** Merge the backup from before the stream's last loss. */
+  readonly isUndo?: boolean | undefined;
+}
+
+/** The backups that a request means, oldest first. */
+interface Chosen {
   readonly states: readonly StreamState[];
+  readonly endsLoss: boolean;
+  /** What an undo has found. */
+  readonly found: readonly string[];
+}
+
+/** A plan that can still be ordered. */
+interface OpenPlan extends Chosen {
+  readonly request: Request;
+  readonly document: RestorePlanDocument;
+  /** Of the job. */
+  readonly steps: readonly string[];
   /** By `performance.now()`. */
   readonly until: number;
 }
@@ -27,7 +49,7 @@ interface OpenPlan {
 /** A plan expires after this time, because the servers may have changed. */
 const planMs = 15 * 60_000;
 
-/** Plans restores as `relight restore --dry-run` does, and carries them out. */
+/** Plans undos and restores as `relight restore --dry-run` does, and carries them out. */
 export class RestoreService implements AsyncDisposable {
   readonly #repository: Repository;
   readonly #servers: Servers;
@@ -43,7 +65,7 @@ export class RestoreService implements AsyncDisposable {
   }
 
   /** Throws what selecting and reading the stream throws. */
-  async plan(request: RestoreRequest, signal: AbortSignal): Promise<RestorePlanDocument> {
+  async plan(request: Request, signal: AbortSignal): Promise<RestorePlanDocument> {
     const planned = this.#planning.then(() => this.#plan(request, signal));
     this.#planning = planned.catch(() => {});
     return await planned;
@@ -61,14 +83,10 @@ export class RestoreService implements AsyncDisposable {
     if (confirm !== document.confirm)
       throw new RelightError("USAGE", `"${document.confirm}" has to be typed to confirm it`);
     this.#open = undefined;
-    const steps = [`Read the backup of ${request.stream}, and check it`, ...document.steps];
+    const what = request.isUndo ? "Undo of the loss" : request.merge ? "Merge" : "Restore";
     const order: JobOrder = {
-      ...{
-        user,
-        steps,
-        command: document.command,
-        what: `Restore of ${request.stream}${request.as ? ` as ${request.as}` : ""}`,
-      },
+      ...{ user, steps: open.steps, command: document.command },
+      what: `${what} of ${request.stream}${request.as ? ` as ${request.as}` : ""}`,
       work: (job, signal) => this.#restore(open, { job, signal }),
     };
     try {
@@ -83,7 +101,7 @@ export class RestoreService implements AsyncDisposable {
     await this.#planning;
   }
 
-  async #plan(request: RestoreRequest, signal: AbortSignal): Promise<RestorePlanDocument> {
+  async #plan(request: Request, signal: AbortSignal): Promise<RestorePlanDocument> {
     signal.throwIfAborted();
     const { account, stream, at } = request;
     const key = `${account}/${stream}`;
@@ -95,14 +113,14 @@ export class RestoreService implements AsyncDisposable {
       plan: randomBytes(8).toString("hex"),
       confirm: request.as ?? stream,
     };
-    const sources = repositorySources(this.#repository, states);
     // A damaged record is an error, also if no server can be asked.
-    await sources[0]?.describe(signal);
+    await repositorySources(this.#repository, states)[0]?.describe(signal);
+    let chosen: Chosen;
     let result: StreamRestoreResult | undefined;
     try {
       await using session = await this.#servers.openAccount(account, signal);
-      const options = { ...optionsOf(request), sources, dryRun: true, tool: this.#servers.tool, signal };
-      [result] = await restoreStreams(session, options);
+      chosen = await this.#choose(session, request, states);
+      [result] = await restoreStreams(session, { ...this.#optionsOf(request, chosen), dryRun: true, signal });
     } catch (error) {
       if (!isRelightError(error) || signal.aborted) throw error;
       const warnings = [`No server was asked whether this is possible: ${error.message}. The command will check it.`];
@@ -111,26 +129,30 @@ export class RestoreService implements AsyncDisposable {
         plan: "",
         warnings,
         refusals: [],
-        steps: [`Restore ${key} as it was at ${at ?? "its newest backup"}`],
+        steps: [
+          request.isUndo
+            ? `Bring back what ${key} has lost`
+            : `Restore ${key} as it was at ${at ?? "its newest backup"}`,
+        ],
       };
     }
     const plan = result?.plan;
     if (!plan)
       throw result && "error" in result ? result.error : new RelightError("INTERNAL", `there is no plan for ${key}`);
-    const refusals = plan.refusals.map(({ text, cure }) => ({ text, hint: cure }));
+    const refusals = refusalsOf(plan, chosen);
     const changes = plan.changes
       .filter((change) => !change.startsWith("renamed "))
       .map((text) => `Not as in the backup: ${text}.`);
     const warnings = [...plan.warnings, ...changes];
-    const document = { ...about, refusals, warnings, steps: stepsOf(plan, account) };
+    const document = { ...about, refusals, warnings, steps: planSteps(plan, account), found: chosen.found };
     if (refusals.length === 0) {
-      this.#open = { request, document, states, until: performance.now() + planMs };
+      this.#open = { ...chosen, request, document, steps: jobSteps(plan, account), until: performance.now() + planMs };
     }
     return document;
   }
 
   async #restore(
-    { request, document, states }: OpenPlan,
+    { request, document, ...chosen }: OpenPlan,
     { job, signal }: { readonly job: RunningJob; readonly signal: AbortSignal },
   ): Promise<string> {
     const { account } = request;
@@ -140,60 +162,66 @@ export class RestoreService implements AsyncDisposable {
       anew
         ? document.command
         : shellCommand`relight stream restore ${directory} --if-exists ${ifExists} ${{ typed: this.#servers.connectionOptions({ account }) }}`;
+    const warnings: string[] = [];
     const [result] = await restoreStreams(session, {
-      sources: repositorySources(this.#repository, states),
-      ...{ ...optionsOf(request), safetyDirectory, tool: this.#servers.tool, signal },
+      ...{ ...this.#optionsOf(request, chosen), safetyDirectory, signal },
+      onUnrecorded: (warning) => warnings.push(`Warning: ${warning}.`),
       pending: await PendingRestores.open(session.api, {
         registry: defaultNotesDirectory(),
         near: [safetyDirectory],
         command,
       }),
-      onEvent: (event) => tell(event, job),
+      onEvent: (event) => showEvent(event, job),
     });
+    if (result?.status === "skipped")
+      return [`Nothing had to come back: ${request.stream} has it all.`, ...warnings].join(" ");
     if (result?.status !== "restored") {
       throw result && "error" in result ? result.error : new RelightError("INTERNAL", "nothing was restored");
     }
-    const { info, outcome, safety } = result.done;
-    return [
-      `${countText(info.state.messages, "message")} ${info.state.messages === 1 ? "is" : "are"} back in ${info.config.name}.`,
-      ...(safety ? [`The stream that was replaced is in ${safety} on the page's host.`] : []),
-      ...outcome.notes.map((note) => `Note: ${note}.`),
-    ].join(" ");
+    return [resultText(result.done), ...warnings].join(" ");
   }
 
-  #commandOf({ account, stream, at, as, replace }: RestoreRequest): string {
+  async #choose(session: Session, request: Request, states: readonly StreamState[]): Promise<Chosen> {
+    const [state] = states;
+    if (!state || !request.merge || request.at !== null) return { states, endsLoss: false, found: [] };
+    if (!request.isUndo)
+      return { states: await withLosses(this.#repository, session, states), endsLoss: false, found: [] };
+    const [last, ...earlier] = await (await Accidents.open(this.#repository, session)).of(state.entry);
+    const more = earlier.map((one) => `Earlier, ${accidentText(one)}. Undo again for that.`);
+    return {
+      states: last?.states ?? states,
+      endsLoss: last !== undefined,
+      found: last ? [`${accidentText(last)}.`, ...more] : [],
+    };
+  }
+
+  #optionsOf(request: Request, { states, endsLoss }: Chosen): Omit<RestoreStreamsOptions, "signal"> {
+    const repository = this.#repository;
+    return {
+      ...{ repository, endsLoss, tool: this.#servers.tool, sources: repositorySources(repository, states) },
+      ...{ ifExists: ifExistsOf(request) ?? "fail", as: request.as ?? undefined },
+    };
+  }
+
+  #commandOf(request: Request): string {
+    const { account, stream, at, as, isUndo } = request;
     const typed = [...this.#servers.repositoryOptions, ...this.#servers.connectionOptions({ account })];
-    const ifExists = replace ? "replace" : undefined;
+    if (isUndo) return shellCommand`relight undo ${account}/${stream} ${{ typed }}`;
+    const ifExists = ifExistsOf(request);
     return shellCommand`relight restore latest ${account}/${stream} --at ${at} --as ${as} --if-exists ${ifExists} ${{ typed }}`;
   }
 }
 
-const optionsOf = ({ as, replace }: RestoreRequest): RestoreOptions => ({
-  ifExists: replace ? "replace" : "fail",
-  ...(as === null ? {} : { as }),
-});
+const ifExistsOf = ({ merge, replace }: Request): "merge" | "replace" | undefined =>
+  merge ? "merge" : replace ? "replace" : undefined;
 
-/** What happens, in the order of `tell`. */
-function stepsOf({ stream, action, config, expected }: RestorePlan, account: string): readonly string[] {
-  const { messages, consumers } = expected;
-  const replicas = config.num_replicas ?? 1;
-  const where = `${stream}${account && ` in account ${account}`}${replicas > 1 ? `, with ${replicas} replicas` : ""}`;
-  const also = consumers.length > 0 ? ` and ${countText(consumers.length, "consumer")}` : "";
-  return [
-    ...(action === "replace" ? [`Back up the ${stream} that is there, and delete it`] : []),
-    `Create ${where}, and restore ${countText(messages, "message")}${also}`,
-    "Read it back, and compare it with the backup",
-  ];
-}
-
-const percent = (done: number, total: number): string => `${Math.floor((100 * done) / Math.max(1, total))} %`;
-
-function tell(event: StreamRestoreEvent, job: RunningJob): void {
-  const last = job.document.steps.length - 1;
-  if (event.kind === "checking") job.step(0, percent(event.bytes, event.totalBytes));
-  else if (event.kind === "safety-backup") job.step(1, event.directory);
-  else if (event.kind === "sending") job.step(last - 1, percent(event.bytes, event.totalBytes));
-  else if (event.kind === "finishing") job.step(last - 1, "the server builds the stream");
-  else if (event.kind === "replicating") job.step(last, "the other replicas catch up");
-  else if (event.kind === "put-back") job.show({ text: "The restore failed. The stream that was there is put back." });
+function refusalsOf(plan: RestorePlan, { endsLoss }: Chosen): RestorePlanDocument["refusals"] {
+  const limits = plan.merge?.removedAgain.map(({ limit }) => limit) ?? [];
+  if (plan.action !== "skip") return plan.refusals.map(({ text, cure }) => ({ text, hint: cure }));
+  if (limits.length > 0) {
+    const hint = `Raise ${nameList(limits)}, or restore the backup under another name.`;
+    return [{ text: `The limits of ${plan.stream} leave no room for what it has lost`, hint }];
+  }
+  const hint = "Pick an earlier moment on the timeline, and restore that into the stream.";
+  return endsLoss ? [] : [{ text: `${plan.stream} has every message of this backup`, hint }];
 }

@@ -7,6 +7,7 @@ import { streamsWithoutBackup } from "../../../maintenance/overview/new-streams.
 import { overviewOf, type StreamOverview } from "../../../maintenance/overview/overview.ts";
 import { newestTime } from "../../../newest-time.ts";
 import { keyOf } from "../../../repository/latest-entries.ts";
+import type { Whereabouts } from "../../../suggested-commands.ts";
 import type { AlarmRow, BackupPoint, OverviewDocument, PageState, SessionDocument, StreamRow } from "../api.ts";
 import { headline } from "./headline.ts";
 
@@ -26,6 +27,8 @@ const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly no
   "no-drill": { state: "late", note: "" },
 };
 const unreadable = { state: "wrong", note: "its backup cannot be read" } as const;
+/** The alarm itself has the commands, which are too long for the headline. */
+const undoCure = "Undo brings the messages back, and keeps what has come since.";
 const order = Object.keys(kinds);
 const rankOf = ({ kind }: Pick<RaisedAlarm, "kind">): number => order.indexOf(kind);
 
@@ -34,6 +37,8 @@ export interface OverviewSource {
   /** By the store's clock. */
   readonly now: Date;
   readonly address: string;
+  /** The flags for suggested commands about an account. */
+  readonly whereabouts?: ((account: string | null) => Whereabouts) | undefined;
   /** Why the facts may be old. */
   readonly trouble: RelightError | undefined;
   readonly histories: {
@@ -51,7 +56,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
   const overview = overviewOf(facts, now);
   const { at, total, verifiedAt } = overview;
   const told = facts.newest.alarms?.content.lasting ?? [];
-  const raised = alarmChanges(told, alarmsOf(facts, overview), at).lasting;
+  const raised = alarmChanges(told, alarmsOf(facts, overview, source.whereabouts), at).lasting;
   const alarms = [...raised]
     .sort((a, b) => rankOf(a) - rankOf(b))
     .map((alarm): AlarmRow => ({ ...alarm, state: kinds[alarm.kind].state }));
@@ -75,7 +80,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     ...{ at, repository: address, alarms, total, verifiedAt, streams },
     headline: headline({
       now,
-      alarms: [...unread, ...alarms],
+      alarms: [...unread, ...alarms.map((one) => (one.kind === "history" ? { ...one, cure: undoCure } : one))],
       total: trouble ? null : total,
       safe,
       withoutBackup,

@@ -7,17 +7,21 @@ import { type AgentReports, readIntactReport } from "../../../maintenance/overvi
 import { keyOf } from "../../../repository/latest-entries.ts";
 import { listReports } from "../../../repository/reports.ts";
 import type { Repository } from "../../../repository/repository.ts";
+import type { RestoreRecord } from "../../../repository/restore-records.ts";
+import { restoreText } from "../../../repository/restore-text.ts";
 import type { Unexpected } from "../../../repository/snapshot.ts";
 import type { StreamRecord } from "../../../repository/stream-record.ts";
 import { countText } from "../../../text.ts";
 import type { BackupPoint, StreamDocument, StreamEvent, StreamRow } from "../api.ts";
+import type { PastSurprise } from "../stream-histories.ts";
 
 export interface StreamSource {
   readonly row: StreamRow;
   /** Its last backup. */
   readonly record: Pick<StreamRecord, "config">;
   readonly points: readonly BackupPoint[];
-  readonly unexpected: readonly (Unexpected & { readonly at: string })[];
+  readonly unexpected: readonly PastSurprise[];
+  readonly restores: readonly RestoreRecord[];
   readonly drills: readonly PastDrillReport[];
   readonly alarms: readonly PastAlarm[];
 }
@@ -31,7 +35,8 @@ const kinds: Readonly<Record<Unexpected["code"], StreamEvent["kind"]>> = {
 };
 
 /** Pure. */
-export function streamDocument({ row, record, points, unexpected, drills, alarms }: StreamSource): StreamDocument {
+export function streamDocument(source: StreamSource): StreamDocument {
+  const { row, record, points, unexpected, restores, drills, alarms } = source;
   const key = keyOf(row);
   const kind = bucketKind(record.config);
   const isOwn = (one: { readonly account: string | null; readonly stream: string | null }): boolean =>
@@ -43,13 +48,15 @@ export function streamDocument({ row, record, points, unexpected, drills, alarms
   const lossFound = new Set(
     own.filter(({ code }) => code === "messages-lost").map((loss) => points.findLast(({ at }) => at <= loss.at)?.at),
   );
+  const restored = restores.filter(isOwn);
   const [first] = points;
   const concerns = (alarm: PastAlarm): boolean =>
     isOwn(alarm) || (alarm.stream === null && alarm.account === row.account && alarm.since > (first?.at ?? ""));
   const events: StreamEvent[] = [
-    ...own.map(({ at, code, text }) => ({ at, kind: kinds[code], text })),
+    ...own.map(({ at, code, text, before }) => ({ at, kind: kinds[code], text, before })),
+    ...restored.map((one): StreamEvent => ({ at: one.at, kind: "restored", text: restoreText(one) })),
     ...(record.config.retention === "limits" ? removalsIn(points, record.config) : []).filter(
-      ({ at }) => !lossFound.has(at),
+      ({ at, before = "" }) => !lossFound.has(at) && !restored.some((one) => before < one.at && one.at <= at),
     ),
     ...alarms.filter((alarm) => concerns(alarm) && !reported.has(alarm.id)).map(alarmEvent),
     ...drills.flatMap(({ at, report }): readonly StreamEvent[] => {
@@ -87,7 +94,7 @@ function removalsIn(points: readonly BackupPoint[], config: StreamRecord["config
     const isPurge = removed > before.messages / 2;
     if (removed <= 0 || !(isPurge || keepsAll)) return [];
     const text = `${countText(removed, "message")} removed since the backup before`;
-    return [{ at, kind: isPurge ? "purge" : "deleted", text }];
+    return [{ at, kind: isPurge ? "purge" : "deleted", text, before: before.at }];
   });
 }
 

@@ -2,6 +2,7 @@ import { useState } from "preact/hooks";
 import type { AlarmRow, OverviewDocument } from "../../server/api.ts";
 import { Findings } from "../parts/findings.tsx";
 import { Mark, Time } from "../parts/mark.tsx";
+import { linkTo } from "../place.ts";
 import { StreamTable } from "./stream-table.tsx";
 
 export function Overview({ overview }: { readonly overview: OverviewDocument }) {
@@ -43,7 +44,12 @@ function Alarms({ alarms }: { readonly alarms: readonly AlarmRow[] }) {
       <h2 id="alarms" aria-live="polite" class={alarms.length === 0 ? "unseen" : ""}>
         {alarms.length === 0 ? "No alarms" : `${alarms.length} ${alarms.length === 1 ? "alarm" : "alarms"}`}
       </h2>
-      <Findings findings={shown} />
+      <Findings
+        findings={shown}
+        onUndo={({ account, stream }) =>
+          location.assign(linkTo(["streams", account ?? "", stream ?? ""], { undo: "last" }))
+        }
+      />
       {shown.length < alarms.length && (
         <button type="button" onClick={() => showAll(true)}>
           Show all {alarms.length} alarms

@@ -1,9 +1,10 @@
-import type { PageState } from "../../server/api.ts";
+import type { AlarmRow, PageState } from "../../server/api.ts";
 import { linkTo } from "../place.ts";
 import { Mark, Time } from "./mark.tsx";
 
 export interface Finding {
   readonly state: PageState;
+  readonly kind?: AlarmRow["kind"];
   readonly text: string;
   readonly evidence?: string;
   readonly cure: string;
@@ -12,28 +13,48 @@ export interface Finding {
   readonly stream?: string | null;
 }
 
+interface Props {
+  readonly findings: readonly Finding[];
+  /** Gives each loss a button. */
+  readonly onUndo?: ((loss: Finding) => void) | undefined;
+}
+
 /** What is wrong, each with what to do. */
-export function Findings({ findings }: { readonly findings: readonly Finding[] }) {
+export function Findings({ findings, onUndo }: Props) {
   return (
     <ul class="findings">
-      {findings.map(({ state, text, evidence, cure, since, account, stream }) => (
-        <li key={text}>
-          <Mark state={state} />
-          <div>
-            <strong>{text}</strong>
-            {evidence && <p>{evidence}</p>}
-            <p class="soft">{cure}</p>
-          </div>
-          <div class="soft">
-            {since && (
-              <span>
-                since <Time at={since} />
-              </span>
-            )}
-            {account && stream && <a href={linkTo(["streams", account, stream])}>Open {stream}</a>}
-          </div>
-        </li>
-      ))}
+      {findings.map((finding) => {
+        const { state, kind, text, evidence, cure, since, account, stream } = finding;
+        return (
+          <li key={text}>
+            <Mark state={state} />
+            <div>
+              <strong>{text}</strong>
+              {evidence && <p>{evidence}</p>}
+              <p class="soft">{withCode(cure)}</p>
+              {kind === "history" && onUndo && (
+                <button type="button" class="main" onClick={() => onUndo(finding)}>
+                  Undo{stream && <span class="unseen"> the loss of {stream}</span>}
+                </button>
+              )}
+            </div>
+            <div class="soft">
+              {since && (
+                <span>
+                  since <Time at={since} />
+                </span>
+              )}
+              {account && stream && <a href={linkTo(["streams", account, stream])}>Open {stream}</a>}
+            </div>
+          </li>
+        );
+      })}
     </ul>
   );
 }
+
+/** Shows the commands that stand in backticks as code. */
+const withCode = (text: string) =>
+  text
+    .split(/`(relight .*?)`(?=[.,]|$)/)
+    .map((part, index) => (index % 2 === 0 ? part : <code key={part}>{part}</code>));

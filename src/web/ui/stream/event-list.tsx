@@ -1,10 +1,9 @@
 import { useState } from "preact/hooks";
-import type { BackupPoint, StreamEvent } from "../../server/api.ts";
+import type { StreamEvent } from "../../server/api.ts";
 import { Mark, Time } from "../parts/mark.tsx";
-import { backupBefore, eventKinds, losesMessages } from "./moments.ts";
+import { eventKinds } from "./moments.ts";
 
 interface Props {
-  readonly backups: readonly BackupPoint[];
   readonly events: readonly StreamEvent[];
   readonly onPick: (time: string) => void;
 }
@@ -12,31 +11,28 @@ interface Props {
 const shownAtFirst = 6;
 
 /** What happened to the stream, newest first. */
-export function EventList({ backups, events, onPick }: Props) {
+export function EventList({ events, onPick }: Props) {
   const [isWhole, showAll] = useState(false);
   if (events.length === 0) return null;
   const newestFirst = events.toReversed();
   return (
     <>
       <ul class="events" aria-label="What happened">
-        {newestFirst.slice(0, isWhole ? undefined : shownAtFirst).map(({ at, kind, text }) => {
-          const before = losesMessages(kind) ? backupBefore(backups, at) : undefined;
-          return (
-            <li key={`${at} ${kind} ${text}`}>
-              <Mark state={eventKinds[kind].state} />
-              <Time at={at} />
-              <span>
-                {eventKinds[kind].name}
-                <span class="soft">: {text}</span>
-              </span>
-              {before && (
-                <button type="button" onClick={() => onPick(before)}>
-                  Look at the time before
-                </button>
-              )}
-            </li>
-          );
-        })}
+        {newestFirst.slice(0, isWhole ? undefined : shownAtFirst).map(({ at, kind, text, before }) => (
+          <li key={`${at} ${kind} ${text}`}>
+            <Mark state={eventKinds[kind].state} />
+            <Time at={at} />
+            <span>
+              {eventKinds[kind].name}
+              <span class="soft">: {text}</span>
+            </span>
+            {before && (
+              <button type="button" onClick={() => onPick(before)}>
+                Look at the time before
+              </button>
+            )}
+          </li>
+        ))}
       </ul>
       {!isWhole && events.length > shownAtFirst && (
         <button type="button" onClick={() => showAll(true)}>

@@ -25,8 +25,5 @@ export const eventKinds = {
   alarm: { name: "Alarm", state: "wrong" },
   "failed-drill": { name: "Failed drill", state: "wrong" },
   drill: { name: "Drill", state: "safe" },
+  restored: { name: "Restored", state: "safe" },
 } as const satisfies Readonly<Record<StreamEvent["kind"], unknown>>;
-
-/** After these the stream no longer has what it had. */
-export const losesMessages = (kind: StreamEvent["kind"]): boolean =>
-  ["purge", "deleted", "created-anew", "went-back", "vanished"].includes(kind);

@@ -15,7 +15,8 @@ interface Props {
 /** Asks for the plan of a restore. Any other request makes the plan void. */
 export function RestoreForm({ row: { account, stream, vanishedAt }, at, isNewest, mayRestore }: Props) {
   const isGone = vanishedAt !== null;
-  const [isRenamed, setRenamed] = useState(!isGone);
+  const [way, setWay] = useState<"renamed" | "merge" | "own">(isGone ? "own" : "renamed");
+  const isRenamed = way === "renamed";
   const [name, setName] = useState(`${stream}_RESTORED`);
   // A plan keeps its moment, even if a newer backup arrives while the person reads it.
   const [plan, setPlan] = useState<RestorePlanDocument & { readonly at: string }>();
@@ -26,7 +27,8 @@ export function RestoreForm({ row: { account, stream, vanishedAt }, at, isNewest
       stream,
       at: isNewest ? null : at,
       as: isRenamed ? name : null,
-      replace: !isRenamed && !isGone,
+      replace: way === "own" && !isGone,
+      ...(way === "merge" && { merge: true }),
     };
     setPlan({ ...(await ask<RestorePlanDocument>("restore/plan", { method: "POST", body: request })), at });
   };
@@ -45,9 +47,9 @@ export function RestoreForm({ row: { account, stream, vanishedAt }, at, isNewest
           {stream} as it was at <Time at={plan?.at ?? at} isFull />
         </p>
         <fieldset>
-          <legend class="unseen">Name</legend>
+          <legend class="unseen">Where to</legend>
           <label>
-            <input type="radio" name="as" checked={isRenamed} onChange={() => setRenamed(true)} />
+            <input type="radio" name="as" checked={isRenamed} onChange={() => setWay("renamed")} />
             under another name
           </label>
           {isRenamed && (
@@ -64,9 +66,15 @@ export function RestoreForm({ row: { account, stream, vanishedAt }, at, isNewest
               }}
             />
           )}
+          {!isGone && (
+            <label>
+              <input type="radio" name="as" checked={way === "merge"} onChange={() => setWay("merge")} />
+              into the stream that is there, which keeps its messages
+            </label>
+          )}
           <label>
-            <input type="radio" name="as" checked={!isRenamed} onChange={() => setRenamed(false)} />
-            {isGone ? "under its own name" : "in place of the stream that is there"}
+            <input type="radio" name="as" checked={way === "own"} onChange={() => setWay("own")} />
+            {isGone ? "under its own name" : "in place of the stream that is there, whose newer messages leave it"}
           </label>
         </fieldset>
         <button type="submit" disabled={isRunning}>

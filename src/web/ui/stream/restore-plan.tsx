@@ -8,10 +8,11 @@ import { ask } from "../server.ts";
 interface Props {
   readonly plan: RestorePlanDocument;
   readonly mayRestore: boolean;
+  readonly action?: "Restore" | "Undo";
 }
 
 /** What a restore would do. It begins when somebody has typed what it is about. */
-export function RestorePlan({ plan, mayRestore }: Props) {
+export function RestorePlan({ plan, mayRestore, action = "Restore" }: Props) {
   const { steps, warnings, refusals, command, confirm } = plan;
   // Where no server was reached there is a command, and no plan.
   const canBegin = mayRestore && plan.plan !== "";
@@ -20,13 +21,13 @@ export function RestorePlan({ plan, mayRestore }: Props) {
   const begin = async ([typed = ""]: readonly string[]): Promise<void> => {
     const order: RestoreOrder = { plan: plan.plan, confirm: typed };
     const { id } = await ask<JobDocument>("restore", { method: "POST", body: order });
-    choose({ job: id });
+    choose({ job: id, undo: null });
     scrollTo(0, 0);
   };
   return (
     <div class="plan">
       <h3 ref={title} tabIndex={-1}>
-        {refusals.length > 0 ? "This restore is not possible" : "What will happen"}
+        {refusals.length > 0 ? `This ${action.toLowerCase()} is not possible` : "What will happen"}
       </h3>
       {refusals.map(({ text, hint }) => (
         <div key={text} class="note wrong">
@@ -48,8 +49,8 @@ export function RestorePlan({ plan, mayRestore }: Props) {
       ))}
       {refusals.length === 0 && (
         <>
-          {canBegin && <Confirmation words={[confirm]} action="Restore" onConfirm={begin} />}
-          <p>{canBegin ? "Or on the command line:" : "Restore it on the command line:"}</p>
+          {canBegin && <Confirmation words={[confirm]} action={action} onConfirm={begin} />}
+          <p>{canBegin ? "Or on the command line:" : `${action} it on the command line:`}</p>
           <Command text={command} />
         </>
       )}

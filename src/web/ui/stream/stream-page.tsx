@@ -12,6 +12,7 @@ import { MessageList } from "./message-list.tsx";
 import { MomentChoice } from "./moment-choice.tsx";
 import { RestoreForm } from "./restore-form.tsx";
 import { Timeline } from "./timeline.tsx";
+import { UndoPanel } from "./undo-panel.tsx";
 
 interface Props {
   readonly account: string;
@@ -31,6 +32,7 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
   const chosen = query.get("at");
   const at = chosen ?? row.safeUntil;
   const job = query.get("job");
+  const isUndoing = query.has("undo");
   const pick = (time: string | null): void => choose({ at: time });
   return (
     <>
@@ -47,14 +49,16 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
       <Findings
         findings={alarms
           .filter((alarm) => alarm.account === account && (alarm.stream ?? stream) === stream)
-          .map(({ state, text, cure, since }) => ({ state, text, cure, since }))}
+          .map(({ state, text, cure, since, kind }) => ({ state, text, cure, since, kind }))}
+        onUndo={isUndoing ? undefined : () => choose({ undo: "last", job: null })}
       />
+      {isUndoing && <UndoPanel key={path} {...{ account, stream, mayRestore }} />}
       {job && <JobProgress id={job} />}
       <section aria-labelledby="timeline">
         <h2 id="timeline">Timeline</h2>
         <Timeline {...{ row, backups, events, at }} onPick={pick} />
         <MomentChoice {...{ backups, at }} isNewest={chosen === null} onPick={pick} />
-        <EventList {...{ backups, events }} onPick={pick} />
+        <EventList events={events} onPick={pick} />
       </section>
       <div class="sides">
         <MessageList key={`${path} ${chosen}`} {...{ path, kind, at }} isNewest={chosen === null} />

@@ -1,8 +1,8 @@
 import { formatDuration, formatSeconds } from "../../duration.ts";
-import type { ExecutedRestore } from "../../restore/execute-restore.ts";
-import type { MergePlan, MessageSpan, RestorePlan } from "../../restore/plan/restore-plan.ts";
-import type { Accident } from "../../restore/undo/find-accidents.ts";
 import { countText, groupDigits, timeText } from "../../text.ts";
+import type { ExecutedRestore } from "../execute-restore.ts";
+import type { MergePlan, MessageSpan, RestorePlan } from "../plan/restore-plan.ts";
+import type { Accident } from "./find-accidents.ts";
 
 /** So many consumers get a line of their own. */
 const shownConsumers = 8;

@@ -1,0 +1,23 @@
+import type { RepositoryFacts } from "../maintenance/overview/facts.ts";
+import { connectionWords, optionWords, type Whereabouts } from "../suggested-commands.ts";
+import type { AccountSettings, AgentSettings } from "./configuration/settings.ts";
+
+/** The settings of the account that has this name in the repository. Pure. */
+export function accountSettings(
+  { accounts }: AgentSettings,
+  { newest }: RepositoryFacts,
+  account: string | null,
+): AccountSettings | undefined {
+  const known = newest.targets?.content.accounts.find(({ name }) => name === account);
+  return accounts.find(({ label }) => label === known?.label);
+}
+
+/** The flags that lead a command to the agent's repository, and to an account. Pure. */
+export function agentWhereabouts(settings: AgentSettings, facts: RepositoryFacts, account: string | null): Whereabouts {
+  // Commands take the profile from $AWS_PROFILE.
+  const { s3Profile: _profile, ...repository } = settings.repository;
+  return {
+    repository: optionWords(repository),
+    connection: connectionWords({ ...accountSettings(settings, facts, account)?.connection }),
+  };
+}

@@ -1,0 +1,113 @@
+import { isRelightError } from "../../errors.ts";
+import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import { parseRfc3339 } from "../../formats/rfc3339.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { isOtherSite, siteOf } from "../../jetstream/site-of.ts";
+import { inEffect, type RestoredState, type RestoreRecord } from "../../repository/restore-records.ts";
+import type { StreamEntry } from "../../repository/snapshot.ts";
+import type { StreamRecord } from "../../repository/stream-record.ts";
+import { timeText } from "../../text.ts";
+import type { LastBackup } from "./check-backup.ts";
+import { findLoss, type Loss } from "./find-loss.ts";
+import type { CurrentStream } from "./find-loss-change.ts";
+import { endingAt, readFromSequence } from "./read-messages.ts";
+import type { StoreContext } from "./store-context.ts";
+
+/** What the server says about the restores since a stream's last backup. */
+export type CheckedRestores =
+  /** There was none, or it went to other servers. */
+  | { readonly kind: "none" }
+  /** The stream is the one that `last` left. `undone`: the times of the losses that these restores have ended. */
+  | { readonly kind: "confirmed"; readonly last: RestoreRecord; readonly undone: ReadonlySet<string> }
+  /** What came back is gone again. */
+  | { readonly kind: "lost"; readonly loss: Loss };
+
+export interface SeenAfterRestore extends CurrentStream {
+  /** The server has confirmed the end of the last backup. */
+  readonly isContinued: boolean;
+}
+
+type Context = Pick<StoreContext, "session" | "signal" | "expectPurges" | "now" | "restores">;
+
+/** Compares a stream with what the last restore left. A record alone proves nothing. Throws what reading throws. */
+export async function checkRestores(
+  context: Context,
+  { entry, record }: LastBackup,
+  current: SeenAfterRestore,
+): Promise<CheckedRestores> {
+  const { info, live, isContinued } = current;
+  const all = context.restores.since(entry);
+  const here = all.filter(({ site }) => !isOtherSite(site, siteOf(context.session.api)));
+  // Servers may have got other names. But a stream that just goes on was not restored.
+  const goesOn = isContinued && entry.vanishedAt === null && info.created === record.created;
+  const restores = inEffect(here.length > 0 || goesOn ? here : all);
+  const last = restores.at(-1);
+  if (last === undefined) return { kind: "none" };
+  const undone = new Set(restores.flatMap(({ undoes }) => undoes));
+  const isAhead = isContinued && live.upTo(record.through).last > last.after.lastSequence;
+  const isSame = !isAhead && (await isRestoredStream(context, last.after, current));
+  if (isSame && !findLoss(asRecord(last.after, record, current), current, context)) {
+    // Writing keys changes no earlier message, so it explains nothing that another restore does not.
+    return { kind: "confirmed", last: restores.findLast(({ action }) => action !== "keys") ?? last, undone };
+  }
+  if (here.length === 0 || isAhead || last.after.messages === 0) return { kind: "none" };
+  if (!isSame && !endsLoss(undone, entry)) return { kind: "none" };
+  const text = `it has lost messages since its restore of ${timeText(last.at)}`;
+  return { kind: "lost", loss: { code: "messages-lost", text } };
+}
+
+const endsLoss = (undone: ReadonlySet<string>, { beforeLosses = [] }: StreamEntry): boolean =>
+  beforeLosses.some((time) => undone.has(time));
+
+/** Servers keep the times of messages, but not always that of a stream's creation. So messages count first. */
+async function isRestoredStream(
+  { session, signal }: Context,
+  after: RestoredState,
+  { info, live }: CurrentStream,
+): Promise<boolean> {
+  const { state } = info;
+  const { lastSequence } = after;
+  const lastTime = parseRfc3339(after.lastTime) ?? 0n;
+  if (state.last_seq < lastSequence) return false;
+  if (after.messages === 0) return true;
+  if (live.countUpTo(lastSequence) === 0) return Date.parse(info.created) === Date.parse(after.created);
+  const firstTime = parseRfc3339(state.first_ts) ?? 0n;
+  if (state.first_seq === after.firstSequence && firstTime !== parseRfc3339(after.firstTime ?? "")) return false;
+  if (state.first_seq <= lastSequence && firstTime > lastTime) return false;
+  if (!live.has(lastSequence)) return true;
+  if (state.last_seq === lastSequence) return parseRfc3339(state.last_ts) === lastTime;
+  let found = lastTime;
+  const messages = ({ rows, count }: EntryBatch): void => {
+    if (count > 0 && rows.sequence[0] === lastSequence) found = rows.timestamp[0] as bigint;
+  };
+  const sink = { messages, room: async () => {} };
+  await readFromSequence(session, endingAt(info, lastSequence), lastSequence, { sink, signal }).catch(
+    (error: unknown) => {
+      if (!isRelightError(error, "SNAPSHOT_UNSUPPORTED")) throw error;
+    },
+  );
+  return found === lastTime;
+}
+
+/** No backup has seen the restored stream. This stands in for one, and takes the messages that are gone for the oldest. */
+function asRecord(after: RestoredState, known: StreamRecord, { info, live }: CurrentStream): StreamRecord {
+  const { messages, lastSequence: last, firstSequence: first = 1, firstTime = known.state.first_ts } = after;
+  const { bytes = known.state.bytes } = after;
+  const left = live.upTo(last);
+  const gone = new SequenceRanges();
+  for (const [from, to] of SequenceRanges.from(messages > 0 ? [[first, last]] : []).difference(left)) {
+    const wanted = messages - left.count - gone.count;
+    if (wanted <= 0) break;
+    gone.appendRun(from, Math.min(to, from + wanted - 1));
+  }
+  const counts = { messages, bytes, first_seq: first, first_ts: firstTime, last_seq: last, last_ts: after.lastTime };
+  const { num_subjects: _subjects, ...state } = known.state;
+  // Single sizes are not known. Erring upwards lets `max_bytes` explain more, and raises no false alarm.
+  const sizes = { messages, bytes, largest: (4 * bytes) / Math.max(1, messages) };
+  const nowhere = { pack: "", offset: 0, length: 0, name: "" };
+  return {
+    ...{ ...known, config: info.config, live: left.union(gone), through: last, exactThrough: undefined },
+    state: { ...state, ...counts, ...(after.subjects !== undefined && { num_subjects: after.subjects }) },
+    segments: messages > 0 ? [{ ...nowhere, ...sizes, first, last, firstTime: Date.parse(firstTime) / 1_000 }] : [],
+  };
+}

@@ -1,0 +1,79 @@
+import type { Difference } from "../../repository/differences.ts";
+import type { EarlierStream } from "../../repository/stream-record.ts";
+import { timeText } from "../../text.ts";
+import type { CheckedBackup, LastBackup } from "./check-backup.ts";
+import { checkRestores, type SeenAfterRestore } from "./check-restores.ts";
+import { findLoss, type Loss, newBranch } from "./find-loss.ts";
+import type { StoreContext } from "./store-context.ts";
+
+/** What has happened to a stream since its last backup, and what follows for that backup. */
+export interface History {
+  /** What the run reports. */
+  readonly notes: readonly Loss[];
+  /** The backups that the server contradicts. */
+  readonly difference?: Difference | undefined;
+  /** Set if the last backup is kept until it is released. */
+  readonly pinned?: Pick<EarlierStream, "isContinued" | "reason" | "restoredAt"> | undefined;
+  /** For the new entry. */
+  readonly beforeLosses: readonly string[];
+}
+
+type Context = Pick<StoreContext, "session" | "signal" | "expectPurges" | "now" | "restores">;
+
+export interface JudgedStream extends SeenAfterRestore {
+  readonly checked: CheckedBackup | undefined;
+}
+
+/**
+ * Tells losses from restores. Returns undefined if a restore is working on the stream, so that nothing can be said yet.
+ * Throws what reading the stream and the repository throw.
+ */
+export async function judgeHistory(
+  context: Context,
+  last: LastBackup,
+  current: JudgedStream,
+): Promise<History | undefined> {
+  const { entry, record } = last;
+  const { checked, isContinued, live } = current;
+  const plain = withoutRestores(context, last, current);
+  const isSurprise = plain.notes.length > 0 || !isContinued;
+  // The restore may have begun after this run.
+  if (isSurprise) await context.restores.look();
+  if (isSurprise && context.restores.postpones(entry)) return undefined;
+  const restores = await checkRestores(context, last, current);
+  if (restores.kind === "none") return plain;
+  if (restores.kind === "lost") return plain.pinned ? plain : { ...plain, notes: [restores.loss] };
+  const { last: restore, undone } = restores;
+  const isOpen = (time: string): boolean => !undone.has(time);
+  if (restore.action === "keys" && isOpen(entry.takenAt)) {
+    return { ...plain, beforeLosses: plain.beforeLosses.filter(isOpen) };
+  }
+  // A stream that had vanished was reported already. That lasts if the restore brought back only a part of it.
+  const isStillLost = entry.vanishedAt !== null && plain.pinned !== undefined;
+  const beforeLosses = [...(isStillLost ? [entry.takenAt] : []), ...(entry.beforeLosses ?? [])].filter(isOpen);
+  if (!isSurprise && restore.action !== "merge") return { notes: [], beforeLosses };
+  const hasOthers = checked?.kind === "diverged" || (checked?.kind === "differed" && checked.hasOtherMessages);
+  // Under other sequences, a merge has the same messages with the same times. A reader must not join such backups.
+  const keptSequences = restore.action === "keys" || restore.after.lastSequence === record.through;
+  const lacksNone = restore.action === "keys" || record.live.difference(live).count === 0;
+  const reason = `it was restored on ${timeText(restore.at)}`;
+  const pinned = { isContinued: !hasOthers && keptSequences && lacksNone, reason, restoredAt: restore.at };
+  return { notes: [], pinned, beforeLosses };
+}
+
+function withoutRestores(context: Context, { entry, record }: LastBackup, current: JudgedStream): History {
+  const { checked, info } = current;
+  const loss =
+    checked?.kind === "diverged" ? newBranch(record, info, checked.reason) : findLoss(record, current, context);
+  const notes: Loss[] = loss ? [loss] : [];
+  let pinned = loss && { isContinued: loss.code === "messages-lost", reason: loss.text };
+  const difference = checked?.kind === "differed" ? checked.difference : undefined;
+  if (checked?.kind === "differed") {
+    const text = `its earlier backups differ from the server, so it was stored again; ${checked.difference.text}`;
+    notes.push({ code: "differed", text });
+    // The server may be the one that is wrong.
+    if (checked.hasOtherMessages) pinned = { isContinued: false, reason: text };
+  }
+  const beforeLosses = [...(pinned ? [entry.takenAt] : []), ...(entry.beforeLosses ?? [])];
+  return { notes, difference, pinned, beforeLosses };
+}

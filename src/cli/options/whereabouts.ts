@@ -1,0 +1,18 @@
+import type { Command } from "commander";
+import { connectionWords, optionWords, type Whereabouts } from "../../suggested-commands.ts";
+import { connectionFlags } from "./connection-options.ts";
+import type { RepositoryFlags } from "./repository-options.ts";
+
+/** The flags that a command was typed with. What comes from the environment is there for the next command too. */
+export function whereaboutsOf(command: Command): Whereabouts {
+  const { repository, s3Endpoint, passwordFile, passwordCommand, identity } = command.opts<RepositoryFlags>();
+  const { user, ...flags } = connectionFlags(command);
+  const hasPassword = Boolean(process.env.NATS_PASSWORD) && flags.password === undefined;
+  return {
+    repository: [
+      ...(repository ? ["-r", repository] : []),
+      ...optionWords({ s3Endpoint, passwordFile, passwordCommand, identity }),
+    ],
+    connection: hasPassword ? optionWords({ ...flags, user }) : connectionWords({ ...flags, user }),
+  };
+}

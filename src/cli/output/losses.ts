@@ -1,0 +1,56 @@
+import { keyOf } from "../../repository/latest-entries.ts";
+import type { RestoreRecord } from "../../repository/restore-records.ts";
+import { restoreText } from "../../repository/restore-text.ts";
+import type { StreamEntry } from "../../repository/snapshot.ts";
+import type { UnreleasedLoss } from "../../repository/unreleased-losses.ts";
+import { shellCommand } from "../../shell-command.ts";
+import { countText, timeText } from "../../text.ts";
+import { printText } from "./print-text.ts";
+import { suggest } from "./suggest.ts";
+
+type Named = Pick<StreamEntry, "account" | "stream">;
+/** The flags that connect to an account. Undefined: those that were typed. */
+export type ConnectionOf = (account: string) => readonly string[] | undefined;
+
+const mostShown = 10;
+/** More streams of an account get one command together. */
+const mostUndone = 3;
+
+/** Prints the commands that bring back what these streams have lost. */
+export function printUndoCommands(lost: readonly Named[], connectionOf?: ConnectionOf): void {
+  const commands = [...Map.groupBy(lost, ({ account }) => account)].flatMap(([account, own]) => {
+    const keys = [...new Set(own.map(keyOf))];
+    const wanted =
+      keys.length > mostUndone
+        ? [shellCommand`relight restore latest ${keys} --if-exists merge`]
+        : keys.map((key) => shellCommand`relight undo ${key}`);
+    return wanted.map((command) => suggest(`  ${command}\n`, connectionOf?.(account)));
+  });
+  if (commands.length > 0)
+    printText(`To bring back what was lost, and keep what has come since:\n${commands.join("")}`);
+}
+
+/** Reminds of losses that earlier backups have found. */
+export function printUnreleasedLosses(losses: readonly UnreleasedLoss[], connectionOf?: ConnectionOf): void {
+  const [first] = losses;
+  if (first === undefined) return;
+  for (const one of losses.slice(0, mostShown)) {
+    const times = one.backups.length > 1 ? ` (${one.backups.length} losses in all)` : "";
+    const what = one.isGone ? "vanished" : "lost data";
+    printText(`LOSS    ${keyOf(one)} ${what} after ${timeText(one.backups[0])}${times}\n`);
+  }
+  if (losses.length > mostShown) printText(`        and ${countText(losses.length - mostShown, "more stream")}\n`);
+  printUndoCommands(losses.slice(0, mostShown), connectionOf);
+  const command = shellCommand`relight release ${keyOf(first)} --dry-run`;
+  printText(suggest(`A loss is reported until you undo or release it. See what a release gives up:\n  ${command}\n`));
+}
+
+/** Prints the newest restores. */
+export function printRestores(restores: readonly RestoreRecord[]): void {
+  const earlier = restores.length - mostShown;
+  if (earlier > 0) printText(`RESTORE ${countText(earlier, "earlier one")}, which --json lists\n`);
+  for (const one of restores.slice(-mostShown)) {
+    const safety = one.safety ? `; the stream as it was before is in ${one.safety}` : "";
+    printText(`RESTORE ${keyOf(one)} at ${timeText(one.at)}: ${restoreText(one)}${safety}\n`);
+  }
+}

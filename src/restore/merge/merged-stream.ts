@@ -1,0 +1,20 @@
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { restoredState } from "../../repository/restore-records.ts";
+import type { LoggedStream } from "../restore-log.ts";
+import type { PlannedMerge } from "./plan-merge.ts";
+
+export interface MergeEnd {
+  readonly info: StreamInfo;
+  readonly safetySnapshot?: string | undefined;
+}
+
+/** What a merge did, for the repository. Pure. */
+export function mergedStream({ backups, merge, prepared }: PlannedMerge, done: MergeEnd): LoggedStream {
+  const { stream } = prepared.plan;
+  const whole = prepared.options.cut ? [] : backups.flatMap(({ whole }) => whole ?? []);
+  return {
+    ...{ stream, action: "merge", returned: merge.returning.count, source: backups[0]?.location },
+    ...{ backups: whole.map(({ takenAt }) => takenAt), backupsOf: whole[0]?.account },
+    ...{ safety: done.safetySnapshot, after: restoredState(done.info) },
+  };
+}

@@ -1,0 +1,102 @@
+import { accountName } from "../backup/repository/account-name.ts";
+import { asRelightError } from "../errors.ts";
+import type { Session } from "../jetstream/session.ts";
+import { siteOf } from "../jetstream/site-of.ts";
+import type { Repository } from "../repository/repository.ts";
+import { type RestoredStream, recordRestore } from "../repository/restore-records.ts";
+import { announceRestore } from "../repository/restores-under-way.ts";
+
+export interface LogOptions {
+  /** Where restores are recorded. Undefined: nowhere. */
+  readonly repository?: Repository | undefined;
+  /** The same, for a restore that must keep nothing else there. */
+  readonly recordIn?: Repository | undefined;
+  /** Gets one warning if the repository cannot be written. The restore goes on. */
+  readonly onUnrecorded?: ((warning: string) => void) | undefined;
+}
+
+export interface LoggedStream extends Omit<RestoredStream, "account" | "site"> {
+  /** The account that `backups` are of, if it may be another one. */
+  readonly backupsOf?: string | undefined;
+}
+
+/** Streams that are complete within this time share a report, so that 1,000 streams need only a few. */
+const gatherMs = 3_000;
+
+/** Tells the repository what one run restores. No method throws. Disposing it writes what is left. */
+export class RestoreLog implements AsyncDisposable {
+  readonly #session: Session;
+  readonly #options: LogOptions;
+  readonly #notices = new AsyncDisposableStack();
+  #account: Promise<string> | undefined;
+  #waiting: LoggedStream[] = [];
+  #timer: NodeJS.Timeout | undefined;
+  #writing: Promise<void> = Promise.resolve();
+  #hasWarned = false;
+
+  constructor(session: Session, options: LogOptions) {
+    this.#session = session;
+    this.#options = { ...options, repository: options.repository ?? options.recordIn };
+  }
+
+  /** Call it before streams are changed. Until the log is disposed, backups do not take their changes for losses. */
+  async announce(streams: readonly string[]): Promise<void> {
+    if (streams.length === 0) return;
+    await this.#write(async (repository, place) => {
+      this.#notices.use(await announceRestore(repository, { ...place, streams }));
+    });
+  }
+
+  /** Call it when a stream is complete. */
+  add(restored: LoggedStream): void {
+    if (!this.#options.repository) return;
+    this.#waiting.push(restored);
+    this.#timer ??= setTimeout(() => this.#flush(), gatherMs);
+  }
+
+  /** Waits until all that was added is recorded. */
+  async settled(): Promise<void> {
+    this.#flush();
+    await this.#writing;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.settled();
+    await this.#notices.disposeAsync();
+  }
+
+  #flush(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    this.#writing = this.#writing.then(async () => {
+      const streams = this.#waiting.splice(0);
+      if (streams.length === 0) return;
+      await this.#write((repository, place) =>
+        recordRestore(
+          repository,
+          streams.map(({ backupsOf = place.account, ...one }) => ({
+            ...one,
+            ...place,
+            backups: backupsOf === place.account ? one.backups : [],
+          })),
+        ),
+      );
+    });
+  }
+
+  async #write(
+    write: (repository: Repository, place: { account: string; site: readonly string[] }) => Promise<void>,
+  ): Promise<void> {
+    const { repository, onUnrecorded } = this.#options;
+    if (!repository) return;
+    const { api } = this.#session;
+    try {
+      this.#account ??= accountName(api);
+      await write(repository, { account: await this.#account, site: siteOf(api) });
+    } catch (error) {
+      const { message } = asRelightError(error);
+      if (!this.#hasWarned) onUnrecorded?.(`the restore is not recorded, so the next backup may report it: ${message}`);
+      this.#hasWarned = true;
+    }
+  }
+}

@@ -1,0 +1,68 @@
+import { shellCommand } from "./shell-command.ts";
+
+/** The flags that lead a command to a repository and to a server, as they are typed. They may hold secrets. */
+export interface Whereabouts {
+  readonly repository: readonly string[];
+  readonly connection: readonly string[];
+}
+
+export const nowhere: Whereabouts = { repository: [], connection: [] };
+
+/** The commands that {@link withWhereabouts} completes, by the flags that they take. */
+export const completed: Readonly<Record<keyof Whereabouts, readonly string[]>> = {
+  repository: [
+    ...["backup", "restore", "undo", "check", "snapshots", "show", "ls", "find", "diff", "verify", "forget", "prune"],
+    ...["hold", "release", "key list", "key add", "drill restore"],
+  ],
+  connection: [
+    ...["backup", "restore", "undo", "check", "stream ls", "stream info", "stream backup", "stream restore"],
+    // These ask no server, but pass the flags on to the commands that they suggest.
+    ...["snapshots", "show", "release"],
+  ],
+};
+
+const word = String.raw`(?:'[^']*'|"[^"]*"|\\.|[^\s'"\\\x60])`;
+/** A command follows a colon or a backtick, or stands on an indented line. It ends with its sentence. */
+const suggestion = new RegExp(
+  String.raw`(?<=: |\x60|^ {2,})relight(?: ${word}+?)+?(?=\x60|$|[.,;](?: (?!-)|$)(?<!\.\.\. ?))`,
+  "gm",
+);
+
+/** The commands that a text tells its reader to type. */
+export const commandsIn = (text: string): readonly string[] => text.match(suggestion) ?? [];
+
+/** Adds the flags that they lack to the commands in a text, so that each one works when it is pasted. Pure. */
+export function withWhereabouts(text: string, whereabouts: Whereabouts): string {
+  return text.replace(suggestion, (command: string, at: number) => {
+    const takes = (kind: keyof Whereabouts): boolean =>
+      completed[kind].some((name) => `${command} `.startsWith(`relight ${name} `));
+    // A name in backticks, without more, is spoken of and not suggested.
+    if (text[at - 1] === "`" && Object.values(completed).flat().includes(command.slice("relight ".length))) {
+      return command;
+    }
+    const { repository, connection } = whereabouts;
+    const typed = [
+      ...(takes("repository") && !/ (?:-r|--repository) /.test(command) ? repository : []),
+      ...(takes("connection") && !/ (?:-s|--server|--context|--creds) /.test(command) ? connection : []),
+    ];
+    if (typed.length === 0) return command;
+    const [head, ...behind] = command.split(" -- ");
+    return [`${head} ${shellCommand`${{ typed }}`}`, ...behind].join(" -- ");
+  });
+}
+
+type Values = Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>;
+
+/** Options as they are typed: { s3Endpoint: "https://..." } becomes --s3-endpoint https://... */
+export function optionWords(values: Values): readonly string[] {
+  return Object.entries(values).flatMap(([name, value]) => {
+    const option = name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+    if (value === undefined) return [];
+    if (typeof value === "boolean") return [`--${value ? "" : "no-"}${option}`];
+    return [value].flat().flatMap((one) => [`--${option}`, String(one)]);
+  });
+}
+
+/** Those of a connection. A user without a password is a token, which is as secret. */
+export const connectionWords = ({ user, ...flags }: Values): readonly string[] =>
+  optionWords({ ...flags, ...(flags.password === undefined ? { token: user ?? flags.token } : { user }) });

@@ -1,0 +1,66 @@
+import type { ExecutedRestore } from "../../../restore/execute-restore.ts";
+import type { RestorePlan, StreamRestoreEvent } from "../../../restore/plan/restore-plan.ts";
+import { mergePlanText, mergeResultText } from "../../../restore/undo/merge-report.ts";
+import { countText } from "../../../text.ts";
+import type { RunningJob } from "./jobs.ts";
+
+const linesOf = (text: string): readonly string[] => text.trim().split(/\n */);
+
+/** What will happen, a line each. Pure. */
+export function planSteps(plan: RestorePlan, account: string): readonly string[] {
+  const { stream, action, config, expected, merge } = plan;
+  if (merge) {
+    // The page shows changes and warnings apart from the steps, and has the stream's name in its title.
+    const [head = "", ...lines] = linesOf(mergePlanText({ ...plan, changes: [], warnings: [] }, merge));
+    return head === `Stream "${stream}":` ? lines : [head.replace(/:$/, "."), ...lines];
+  }
+  const { messages, consumers } = expected;
+  const replicas = config.num_replicas ?? 1;
+  const where = `${stream}${account && ` in account ${account}`}${replicas > 1 ? `, with ${replicas} replicas` : ""}`;
+  const also = consumers.length > 0 ? ` and ${countText(consumers.length, "consumer")}` : "";
+  return [
+    ...(action === "replace" ? [`Save the ${stream} that is there as a held snapshot, and delete it`] : []),
+    `Create ${where}, and restore ${countText(messages, "message")}${also}`,
+    "Read it back, and compare it with the backup",
+  ];
+}
+
+/** The steps of the job, in the order of {@link showEvent}. Pure. */
+export function jobSteps(plan: RestorePlan, account: string): readonly string[] {
+  const reading = `Read the backup of ${plan.stream}, and check it`;
+  if (!plan.merge) return [reading, ...planSteps(plan, account)];
+  return [
+    reading,
+    ...(plan.merge.found === "missing" ? [] : ["Hold off publishers, and save the stream as a held snapshot"]),
+    "Bring the messages back",
+    "Check the stream, and open it for publishers",
+  ];
+}
+
+const percent = (done: number, total: number): string => `${Math.floor((100 * done) / Math.max(1, total))} %`;
+
+export function showEvent(event: StreamRestoreEvent, job: RunningJob): void {
+  const last = job.document.steps.length - 1;
+  if (event.kind === "checking") job.step(0, percent(event.bytes, event.totalBytes));
+  else if (event.kind === "safety-backup" || event.kind === "blocking") job.step(1);
+  else if (event.kind === "sending") job.step(last - 1, percent(event.bytes, event.totalBytes));
+  else if (event.kind === "finishing") job.step(last - 1, "the server builds the stream");
+  else if (event.kind === "replicating") job.step(last, "the other replicas catch up");
+  else if (event.kind === "opened") job.step(last);
+  else if (event.kind === "put-back" || event.kind === "putting-back") {
+    job.show({ text: "The restore failed. The stream that was there is put back." });
+  }
+}
+
+/** What a restore did, in some sentences. Pure. */
+export function resultText(done: ExecutedRestore): string {
+  const { plan, info, outcome, safety, safetySnapshot } = done;
+  if (plan.merge) return linesOf(mergeResultText(done, plan.merge, true)).join(" ");
+  const { messages } = info.state;
+  return [
+    `${countText(messages, "message")} ${messages === 1 ? "is" : "are"} back in ${info.config.name}.`,
+    ...(safetySnapshot ? [`The stream that was replaced is in the held snapshot ${safetySnapshot}.`] : []),
+    ...(safety ? [`The stream that was replaced is in ${safety} on the page's host.`] : []),
+    ...outcome.notes.map((note) => `Note: ${note}.`),
+  ].join(" ");
+}

@@ -1,0 +1,35 @@
+import { useEffect, useState } from "preact/hooks";
+import type { RestorePlanDocument, UndoRequest } from "../../server/api.ts";
+import { TroubleNote } from "../parts/mark.tsx";
+import { choose } from "../place.ts";
+import { ask } from "../server.ts";
+import { useAction } from "../use-document.ts";
+import { RestorePlan } from "./restore-plan.tsx";
+
+interface Props extends UndoRequest {
+  readonly mayRestore: boolean;
+}
+
+/** The plan to undo a stream's last loss. It is made once, so that it stays as it is while somebody reads it. */
+export function UndoPanel({ account, stream, mayRestore }: Props) {
+  const [plan, setPlan] = useState<RestorePlanDocument>();
+  const { run, trouble } = useAction();
+  useEffect(() => {
+    const body: UndoRequest = { account, stream };
+    void run(async () => setPlan(await ask<RestorePlanDocument>("undo/plan", { method: "POST", body })));
+  }, []);
+  return (
+    <section class="undo" aria-labelledby="undo">
+      <h2 id="undo">Undo the last loss</h2>
+      <TroubleNote trouble={trouble} />
+      {!plan && !trouble && <p role="status">Planning …</p>}
+      {plan?.found?.map((text) => (
+        <p key={text}>{text}</p>
+      ))}
+      {plan && <RestorePlan {...{ plan, mayRestore }} action="Undo" />}
+      <button type="button" onClick={() => choose({ undo: null })}>
+        Cancel
+      </button>
+    </section>
+  );
+}
