@@ -26,3 +26,9 @@ export function sourceHeaderOf(fields: readonly HeaderField[]): SourceHeader | u
   const key = destinations === undefined ? undefined : `${origin} ${filters} ${destinations}`;
   return { origin, sequence: Number(sequence), key, identity };
 }
+
+/** The header block of a sourced message with another sequence, and without the identity, which fits any origin then. */
+export function withSourceSequence(block: Uint8Array, sequence: number): Uint8Array {
+  const field = new RegExp(`(\\r\\n${sourceField}: ?[^ \\r]+) \\d+((?: [^ \\r]+){0,3})[^\\r]*`);
+  return Buffer.from(Buffer.from(block).toString("latin1").replace(field, `$1 ${sequence}$2`), "latin1");
+}

@@ -91,7 +91,7 @@ export async function executeRestore(
     await (replaced ?? begun)?.remove();
     await pending?.settle(stream);
     if ((info.config.num_replicas ?? 1) > 1) notes.push(...(await replicaNotes(session, stream, options)));
-    notes.push(...(await wakeCopies(session.api, copies)));
+    notes.push(...(await wakeCopies(session.api, copies, prepared.live.copies)));
     return {
       plan: prepared.plan,
       doubts: [...prepared.backup.warnings, ...(prepared.content.warnings ?? [])],

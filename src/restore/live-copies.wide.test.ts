@@ -28,7 +28,10 @@ for (const version of ["2.10", "2.14", "2.15"]) {
         await api.deleteStream("DELETED");
         const follow = async (name: string): Promise<void> => {
           const { done } = await site.restored(name);
-          assert.deepEqual(done.outcome.notes, []);
+          assert.deepEqual(
+            done.outcome.notes.filter((note) => !note.includes("keeps opt_start_seq")),
+            [],
+          );
           assert.equal(done.info.state.last_seq, 30);
           await site.publish(`${name}.a`, fresh);
           const since = Date.now();

@@ -3,11 +3,13 @@ import type { StreamInfo, StreamSource } from "../../jetstream/api-types.ts";
 import { isDetached, reconnectSources, withAllSources } from "../../jetstream/copies/detach-sources.ts";
 import { sourceKey } from "../../jetstream/copies/source-positions.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { unlessCancelled } from "../plan/live-copies.ts";
+import { copiesNow, type LiveCopy, unlessCancelled } from "../plan/live-copies.ts";
 import type { PlannedCopy, RestoreTarget } from "../plan/restore-plan.ts";
 
 /** How long to wait for a mirror's new leader. */
 const electionMs = 5_000;
+/** How long to wait for a source's first message from the restored origin. */
+const firstMessageMs = 1_000;
 
 /**
  * Sets `opt_start_seq` where the plan has one. Call it while the origin does not exist: no copy moves then. It changes
@@ -17,27 +19,74 @@ export function setCopyStarts(api: JetStreamApi, copies: readonly PlannedCopy[])
   const failed = ({ stream, startSequence }: PlannedCopy, why: string): string =>
     `"${stream}" may copy everything again, because its source could not get opt_start_seq ${startSequence}: ${why}`;
   const starting = copies.filter(({ startSequence }) => startSequence !== undefined);
-  return eachStream(api, starting, failed, async ({ config }, own) => {
-    const sources = (config.sources ?? []).map((source): StreamSource => {
-      const start = own.find((copy) => copy.source === sourceKey(source))?.startSequence;
-      return start === undefined ? source : { ...source, opt_start_seq: start };
-    });
-    await api.updateStream({ ...config, sources });
-  });
+  return eachStream(api, starting, failed, (info, own) => setStarts(api, info, own, (copy) => copy.startSequence));
 }
 
 /**
  * Makes copies ask the restored origin at once. By themselves they do so after 10 to 30 s, or up to 2 minutes if it was
- * gone for long. Nothing hurries a mirror with one replica. Returns a note for each failure.
+ * gone for long. Nothing hurries a mirror with one replica. `before`: the copies as they were planned. Returns notes.
  */
-export function wakeCopies(api: JetStreamApi, copies: readonly PlannedCopy[]): Promise<string[]> {
+export async function wakeCopies(
+  api: JetStreamApi,
+  copies: readonly PlannedCopy[],
+  before: readonly LiveCopy[],
+): Promise<string[]> {
   const failed = ({ stream }: PlannedCopy, why: string): string =>
     `"${stream}" may take 2 minutes to continue, because it could not be reconnected: ${why}`;
   const waking = copies.filter(({ kind, reconnects }) => kind === "mirror" || reconnects);
-  return eachStream(api, waking, failed, async (info, own) => {
+  const notes = await eachStream(api, waking, failed, async (info, own) => {
     if (info.config.mirror) return await electAgain(api, info);
     await reconnectSources(api, info.config, (source) => own.some((copy) => copy.source === sourceKey(source)));
   });
+  return [...notes, ...(await takeStartsBack(api, copies, before))];
+}
+
+/**
+ * A source needs its `opt_start_seq` until it has a message of the restored origin: a new leader would start again
+ * otherwise. Afterwards it does harm if the origin is ever created again, so it is taken back where one comes soon.
+ */
+async function takeStartsBack(
+  api: JetStreamApi,
+  copies: readonly PlannedCopy[],
+  before: readonly LiveCopy[],
+): Promise<string[]> {
+  const isOwn = (copy: PlannedCopy, { info, source }: LiveCopy): boolean =>
+    info.config.name === copy.stream && sourceKey(source) === copy.source;
+  const hasCopied = async (copy: PlannedCopy): Promise<boolean> => {
+    const [now] = await copiesNow(
+      api,
+      before.filter((one) => isOwn(copy, one)).map((one) => known.get(copy) ?? one),
+    );
+    if (now) known.set(copy, now);
+    return now !== undefined && now.seen >= copy.continuesAt;
+  };
+  const known = new Map<PlannedCopy, LiveCopy>();
+  const all = copies.filter(({ startSequence }) => startSequence !== undefined);
+  const waiting = new Set(all);
+  for (const until = Date.now() + firstMessageMs; waiting.size > 0 && Date.now() < until; await sleep(100)) {
+    for (const copy of waiting) if (await hasCopied(copy)) waiting.delete(copy);
+  }
+  const stays = ({ stream, startSequence }: PlannedCopy): string =>
+    `a source of "${stream}" keeps opt_start_seq ${startSequence}: remove that once it has copied a new message`;
+  const done = all.filter((copy) => !waiting.has(copy));
+  const startOf = (copy: PlannedCopy): unknown => before.find((one) => isOwn(copy, one))?.source.opt_start_seq;
+  return [
+    ...[...waiting].map(stays),
+    ...(await eachStream(api, done, stays, (info, own) => setStarts(api, info, own, startOf))),
+  ];
+}
+
+async function setStarts(
+  api: JetStreamApi,
+  { config }: StreamInfo,
+  copies: readonly PlannedCopy[],
+  startOf: (copy: PlannedCopy) => unknown,
+): Promise<void> {
+  const sources = (config.sources ?? []).map((source): StreamSource => {
+    const copy = copies.find((one) => one.source === sourceKey(source));
+    return copy ? { ...source, opt_start_seq: startOf(copy) } : source;
+  });
+  await api.updateStream({ ...config, sources });
 }
 
 /** A new leader connects to the origin at once. */

@@ -56,7 +56,8 @@ export async function copiesNow(
     if (!info || (info.created === before.created && info.state.last_seq === before.state.last_seq)) {
       now.push(...own.map((copy) => ({ ...copy, info: info ?? before })));
     } else {
-      now.push(...((await liveCopies(api, [info], (one) => one === source.name, signal)).get(source.name) ?? []));
+      const all = (await liveCopies(api, [info], (one) => one === source.name, signal)).get(source.name) ?? [];
+      now.push(...all.filter((one) => own.some((copy) => sourceKey(copy.source) === sourceKey(one.source))));
     }
   }
   return now;

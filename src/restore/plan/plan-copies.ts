@@ -3,8 +3,9 @@ import { sourceKey } from "../../jetstream/copies/source-positions.ts";
 import { serverHash } from "../../jetstream/server-hash.ts";
 import { isAtLeast, type ServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
+import { isMoved, type Renumbering } from "../../source/merge/renumbering.ts";
 import type { LiveCopy } from "./live-copies.ts";
-import type { PlannedCopy } from "./restore-plan.ts";
+import type { PlannedCopy, RestorePlan, RestoreTarget } from "./restore-plan.ts";
 
 /** A stream that is restored while others copy from it. */
 export interface CopiedStream {
@@ -18,6 +19,8 @@ export interface CopiedStream {
   /** The creation time that it will have. Undefined: a new one. */
   readonly created: string | undefined;
   readonly version: ServerVersion;
+  /** Set if a merge gives other sequences to the messages of `existing`. */
+  readonly renumbering?: Renumbering | undefined;
 }
 
 /** The highest sequence that a copy has seen, or may have seen. No other message may get it. Pure. */
@@ -26,48 +29,73 @@ export function highestSeen(copies: readonly LiveCopy[], existing: StreamInfo | 
   return copies.reduce((most, copy) => Math.max(most, atMost(copy)), 0);
 }
 
+/** Whether the restored stream gets the creation time of its backup. Pure. */
+export const keepsCreated = ({ route, format }: RestorePlan, { clustered }: RestoreTarget): boolean =>
+  !clustered && (route === "as-v1" || (route === "as-is" && format === "v1"));
+
 /** Says where each copy continues, and what makes it continue there. Pure. */
 export function planCopies(stream: CopiedStream): PlannedCopy[] {
   return stream.copies.map((copy) => {
     const { info, kind, source, isExact } = copy;
-    const seen = isExact ? copy.seen : likelySeen(copy, stream);
-    const common = { stream: info.config.name, kind, seen, isExact };
+    const reported = isExact ? undefined : reportedPosition(copy, stream);
+    const seen = isExact ? copy.seen : (reported ?? assumedPosition(copy, stream));
+    const moved = hasMovedMessages(copy, reported, stream) ? stream.renumbering : undefined;
+    const common = { stream: info.config.name, kind, seen, isExact, ...(moved && { getsAgain: true }) };
     // The position of a durable consumer is restored with the origin, and its source allows no opt_start_seq.
     if (kind === "mirror" || source.consumer) return { ...common, continuesAt: seen + 1, reconnects: false };
     // Only the server's memory has an inexact position. That is worth keeping while it is known to fit.
-    const reconnects = isAtLeast(stream.version, 2, 10) && (isExact || !stream.existing);
-    const startsAgain = takesForNew(copy, stream) || (reconnects && !copy.last);
-    const own = Number(source.opt_start_seq ?? 0);
-    if (!startsAgain) {
-      const continuesAt = (reconnects ? copy.seen : seen) + 1;
-      return { ...common, source: sourceKey(source), continuesAt, reconnects };
+    const reconnects = isAtLeast(stream.version, 2, 10) && reported === undefined;
+    const planned = { ...common, source: sourceKey(source), reconnects };
+    if (!takesForNew(copy, reconnects, stream) && !(reconnects && !copy.last)) {
+      return { ...planned, continuesAt: (reconnects ? copy.seen : seen) + 1 };
     }
-    const continuesAt = Math.max(own, (hasEarlierHistory(copy, stream) ? Math.max(seen, stream.last) : seen) + 1);
-    const start = continuesAt > Math.max(1, own) ? { startSequence: continuesAt } : {};
-    return { ...common, source: sourceKey(source), continuesAt, reconnects, ...start };
+    const own = Number(source.opt_start_seq ?? 0);
+    const startAt = (continuesAt: number): PlannedCopy =>
+      continuesAt === Math.max(1, own)
+        ? { ...planned, continuesAt }
+        : { ...planned, continuesAt, startSequence: continuesAt };
+    // With an opt_start_seq it has skipped the first messages of the new stream.
+    if (moved && own > moved.first && own <= seen) return startAt(moved.first + moved.by);
+    if (moved) return { ...startAt(seen + moved.by + 1), getsAgain: false };
+    if (hasEarlierHistory(copy, stream)) return startAt(Math.max(seen, stream.last) + 1);
+    return startAt(copy.last ? seen + 1 : Math.max(own, seen + 1));
   });
 }
 
-/** Where a source probably is whose last messages have left the copy. */
-function likelySeen({ info, source, seen, last }: LiveCopy, stream: CopiedStream): number {
-  if (stream.existing) {
-    const reported = (info.sources ?? []) as readonly { name: string; lag?: number; active?: number }[];
-    const own = reported.filter(({ name, active = -1 }) => name === source.name && active >= 0);
-    const lag = Math.max(...own.map(({ lag = 0 }) => lag));
-    return own.length === 0 ? seen : Math.max(seen, stream.existing.state.last_seq - lag);
-  }
+/** Where a source is that follows the live stream, by the lag that its server reports. */
+function reportedPosition({ info, source, seen }: LiveCopy, stream: CopiedStream): number | undefined {
+  const { existing, renumbering, version } = stream;
+  // An older server may be waiting for a stream that was created again to reach its position.
+  if (!existing || (renumbering && !versionRules(version).remembersOrigins)) return undefined;
+  const ageMs = (Date.parse(info.ts ?? "") || Date.now()) - Date.parse(existing.created);
+  const all = (info.sources ?? []) as readonly { name: string; lag?: number; active?: number }[];
+  const own = all.filter(({ name, active = -1 }) => name === source.name && active >= 0 && active / 1e6 < ageMs);
+  if (own.length === 0) return undefined;
+  return Math.max(renumbering ? 0 : seen, existing.state.last_seq - Math.max(...own.map(({ lag = 0 }) => lag)));
+}
+
+/** A copy that is as old as the backup's last message has most likely copied it. */
+function assumedPosition({ info, seen, last }: LiveCopy, stream: CopiedStream): number {
   const wasThere = last !== undefined || Date.parse(info.created) <= Date.parse(stream.lastTime ?? "");
   return wasThere ? Math.max(seen, stream.last) : seen;
+}
+
+/** Whether the last message that a copy has seen gets another sequence. */
+function hasMovedMessages(copy: LiveCopy, reported: number | undefined, { renumbering }: CopiedStream): boolean {
+  if (!renumbering) return false;
+  if (reported !== undefined) return isMoved(renumbering, reported, renumbering.since);
+  const timeMs = copy.kind === "mirror" ? Date.parse(copy.info.state.last_ts) : copy.last?.timeMs;
+  return timeMs !== undefined && timeMs > 0 && isMoved(renumbering, copy.seen, BigInt(timeMs + 1) * 1_000_000n);
 }
 
 /**
  * From 2.15 on, a source whose origin has another creation time starts again at its `opt_start_seq`, or at 1.
  * Source: nats-server server/stream.go (`trySetupSourceConsumer`).
  */
-function takesForNew({ last, isExact }: LiveCopy, { version, created, existing }: CopiedStream): boolean {
+function takesForNew({ last }: LiveCopy, reconnects: boolean, { version, created, existing }: CopiedStream): boolean {
   if (!versionRules(version).remembersOrigins) return false;
   // A header without an identity is from an older server. Reconnecting then makes the source forget the identity.
-  if (last && last.identity === "" && (isExact || !existing)) return false;
+  if (last && last.identity === "" && reconnects) return false;
   const known = last?.identity || (existing && serverHash(existing.created));
   return created === undefined || known !== serverHash(created);
 }
@@ -84,16 +112,17 @@ export function copyText(copy: PlannedCopy, origin: string, last: number): strin
   const { stream, kind, seen, isExact, continuesAt, startSequence } = copy;
   const who = kind === "mirror" ? `mirror "${stream}"` : `"${stream}", which sources "${origin}",`;
   const keeps = isExact
-    ? seen > last
+    ? seen > last && copy.getsAgain === undefined
       ? `keeps what it copied up to sequence ${seen}, also what the restored stream lacks after ${last}`
       : seen === 0
         ? "has copied nothing yet"
         : `keeps what it copied up to sequence ${seen}`
     : `does not show how far it has copied, probably up to sequence ${seen}`;
-  const again = continuesAt <= Math.min(seen, last) ? ", some of them again" : "";
-  const start =
-    startSequence === undefined
-      ? ""
-      : `; its source gets opt_start_seq ${startSequence} for that, which you can remove once it has copied a new message`;
+  const again = copy.getsAgain
+    ? ", so it will hold some twice: their sequences change"
+    : continuesAt <= Math.min(seen, last)
+      ? ", some of them again"
+      : "";
+  const start = startSequence === undefined ? "" : `; its source gets opt_start_seq ${startSequence} for that`;
   return `${who} ${keeps}, and gets the messages from ${continuesAt} on${again}${start}`;
 }

@@ -15,7 +15,7 @@ import { consumersAhead, withoutConsumersAhead } from "./consumers-ahead.ts";
 import { type LiveContent, sequencesOf } from "./live-content.ts";
 import type { LiveCopy } from "./live-copies.ts";
 import { restoreName } from "./plan-config.ts";
-import { copyText, highestSeen, planCopies } from "./plan-copies.ts";
+import { copyText, highestSeen, keepsCreated, planCopies } from "./plan-copies.ts";
 import { leavingWarnings, planLeaving } from "./plan-leaving.ts";
 import { planRestore } from "./plan-restore.ts";
 import type { RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
@@ -143,11 +143,10 @@ function endingAt(facts: ArchiveFacts, last: number): ArchiveFacts {
 
 /** Adds what becomes of the live messages and of the copies. */
 function withSurroundings({ live, backup, target }: RestoreBasis, content: Content, plan: RestorePlan): RestorePlan {
-  const { stream, action, route, format, expected } = plan;
+  const { stream, action, expected } = plan;
   if (action !== "create" && action !== "replace") return plan;
   const { streamLastSequence: last, lastTime } = content.facts;
-  const keepsCreated = !target.clustered && (route === "as-v1" || (route === "as-is" && format === "v1"));
-  const created = keepsCreated ? backup.created : undefined;
+  const created = keepsCreated(plan, target) ? backup.created : undefined;
   const copies = planCopies({ ...live, existing: live.existing, last, lastTime, created, version: target.version });
   const leaving = live.content && planLeaving(live.content, content.kept ?? sequencesOf(backup));
   const skipped =

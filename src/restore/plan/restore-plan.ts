@@ -163,7 +163,9 @@ export interface PlannedCopy {
   readonly isExact: boolean;
   /** It gets the messages of the restored stream from this sequence on. */
   readonly continuesAt: number;
-  /** The source gets this `opt_start_seq`, because it would otherwise copy everything again. */
+  /** Set if a merge gives other sequences to messages that it has. True: it cannot be kept from copying them again. */
+  readonly getsAgain?: boolean;
+  /** The source gets this `opt_start_seq` until it has copied a message, because it would otherwise copy everything again. */
   readonly startSequence?: number;
   /** The source is detached for a moment, so that it continues at once. */
   readonly reconnects: boolean;
