@@ -1,4 +1,5 @@
 import type { HeaderField } from "./header-block.ts";
+import { subjectBytes, subjectText } from "./subjects/subject-text.ts";
 
 /** A stream adds this field to each message that it copies from one of its sources. */
 export const sourceField = "Nats-Stream-Source";
@@ -30,5 +31,5 @@ export function sourceHeaderOf(fields: readonly HeaderField[]): SourceHeader | u
 /** The header block of a sourced message with another sequence, and without the identity, which fits any origin then. */
 export function withSourceSequence(block: Uint8Array, sequence: number): Uint8Array {
   const field = new RegExp(`(\\r\\n${sourceField}: ?[^ \\r]+) \\d+((?: [^ \\r]+){0,3})[^\\r]*`);
-  return Buffer.from(Buffer.from(block).toString("latin1").replace(field, `$1 ${sequence}$2`), "latin1");
+  return subjectBytes(subjectText(block).replace(field, `$1 ${sequence}$2`));
 }

@@ -88,7 +88,7 @@ export class CopiedOrders implements AsyncDisposable {
 
   /** Waits until the last of these messages has arrived, and then demands exactly these. */
   async holds(name: string, expected: readonly string[]): Promise<void> {
-    await eventually(async () => assert.ok((await this.payloads(name)).includes(expected.at(-1) ?? ""), name), 200);
+    await eventually(async () => assert.ok((await this.payloads(name)).includes(expected.at(-1) ?? ""), name), 100);
     assert.deepEqual(await this.payloads(name), expected, name);
   }
 

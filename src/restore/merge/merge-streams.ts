@@ -1,5 +1,5 @@
 import { asRelightError, RelightError } from "../../errors.ts";
-import { inParallel, readAhead } from "../../in-parallel.ts";
+import { inParallel } from "../../in-parallel.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { verifyMerge } from "../../source/merge/merge-histories.ts";
@@ -21,10 +21,10 @@ import { DirectorySafety } from "./directory-safety.ts";
 import type { MergeSafety } from "./merge-safety.ts";
 import { mergedStream } from "./merged-stream.ts";
 import type { PlannedMerge } from "./plan-merge.ts";
-import { planMerge } from "./plan-merge.ts";
+import { RelatedMerges } from "./related-merges.ts";
 import { SnapshotSafety } from "./snapshot-safety.ts";
 import type { SwapOptions } from "./swap.ts";
-import { Swap } from "./swap.ts";
+import { placeFields, Swap } from "./swap.ts";
 
 export interface MergeStreamsOptions extends RunOptions {
   /** Several of one stream are merged in their order, oldest first. */
@@ -63,7 +63,11 @@ export async function mergeStreams(session: Session, options: MergeStreamsOption
   const safety: MergeSafety = repository
     ? await SnapshotSafety.open(repository, session, { tool, signal })
     : new DirectorySafety(session, { tool, pending, place: options.safety ?? new SafetyPlace(options) });
-  const planned = await planAll(session, byStream, { ...options, safety, fail });
+  const related = new RelatedMerges(session, options.target, { ...options, safety });
+  const planned = await related.planAll(byStream, atOnce.planned, (stream, error) => {
+    if (signal?.aborted) throw known(error, signal);
+    fail(stream, error);
+  });
   const stages = inStages(
     planned.map((one) => ({ one, config: one.config, priority: options.priority?.(one.prepared.source) ?? 0 })),
   );
@@ -83,12 +87,16 @@ export async function mergeStreams(session: Session, options: MergeStreamsOption
     throw new RelightError("CANCELLED", "nothing was changed");
   }
   try {
+    const restored = options.restored ?? new Map<string, number>();
     for (const one of planned.filter(({ work }) => work === "none")) {
-      const { action, merge } = one.prepared.plan;
+      const { action, merge, stream } = one.prepared.plan;
       const isWhole = options.endsLoss && action === "skip" && merge?.removedAgain.length === 0;
-      if (one.live && (one.unfinished || isWhole)) log.add(mergedStream(one, one.live));
-      // A killed merge may have opened its stream, and not have said so.
-      if (one.unfinished) await safety.end(one.config.name);
+      if (one.unfinished) restored.set(stream, one.merged.lastSequence);
+      await related.end(stream, async () => {
+        if (one.live && (one.unfinished || isWhole)) log.add(mergedStream(one, one.live));
+        // A killed merge may have opened its stream, and not have said so.
+        if (one.unfinished) await safety.end(stream);
+      });
     }
     await log.announce(work.map(({ config }) => config.name));
     const ready = await prepareAll(session, work, { ...options, safety, fail });
@@ -101,14 +109,15 @@ export async function mergeStreams(session: Session, options: MergeStreamsOption
       options.onEvent?.(event);
       meter.see(event);
     };
-    const restored = options.restored ?? new Map<string, number>();
+    const names = new Set([...ready].map(({ config }) => config.name));
+    const isReady = (name: string): boolean => names.has(name);
+    const shared = { tool, signal, onEvent, safety, connections, restored, related, log, isReady };
     for (const stage of stages) {
       const items = stage.filter(({ one }) => ready.has(one)).map((item) => ({ ...item, weight: weightOf(item.one) }));
       await runStage(items, options.parallel ?? atOnce.merged, async ({ one }) => {
         const { stream } = one.prepared.plan;
         try {
-          const done = await carryOut(session, one, { tool, signal, onEvent, safety, connections, restored });
-          log.add(mergedStream(one, done));
+          const done = await carryOut(session, one, shared);
           restored.set(stream, done.plan.expected.streamLastSequence);
           settle({ stream, status: "restored", plan: done.plan, done });
         } catch (error) {
@@ -140,24 +149,6 @@ async function byName(sources: readonly BackupSource[], fail: Fail): Promise<Map
   return new Map(
     [...Map.groupBy(named, ([name]) => name)].map(([name, all]) => [name, all.map(([, source]) => source)]),
   );
-}
-
-async function planAll(
-  session: Session,
-  byStream: ReadonlyMap<string, BackupSource[]>,
-  options: Shared,
-): Promise<PlannedMerge[]> {
-  const { signal, fail, target } = options;
-  const plan = async ([stream, given]: readonly [string, BackupSource[]]): Promise<PlannedMerge[]> => {
-    try {
-      return [await planMerge(session, { stream, given }, target, options)];
-    } catch (error) {
-      if (signal?.aborted) throw known(error, signal);
-      fail(stream, error);
-      return [];
-    }
-  };
-  return (await Array.fromAsync(readAhead([...byStream], atOnce.planned, plan))).flat();
 }
 
 /** Does all that need not wait until publishers are blocked. Returns the merges that can go on. */
@@ -199,15 +190,34 @@ async function prepareAll(
   return ready;
 }
 
-async function carryOut(session: Session, one: PlannedMerge, options: SwapOptions): Promise<ExecutedRestore> {
-  const { plan } = one.prepared;
+interface CarryOutOptions extends SwapOptions {
+  readonly related: RelatedMerges;
+  readonly log: RestoreLog;
+  readonly isReady: (stream: string) => boolean;
+}
+
+/** `shown`: the plan that people have seen. The stream is planned again where the run has changed what that reads. */
+async function carryOut(
+  session: Session,
+  shown: PlannedMerge,
+  { related, log, isReady, ...options }: CarryOutOptions,
+): Promise<ExecutedRestore> {
+  const { planned, away, blockedAt } = await related.prepare(shown.config.name, isReady);
+  const { plan } = planned.prepared;
   const outcome = { mismatches: [], notes: [], consumers: [], arrived: 0 };
-  const done: ExecutedRestore =
-    one.work === "swap"
-      ? await new Swap(session, one, options).run()
-      : { plan, outcome, doubts: [], seconds: 0, info: await openStream(session, one.config) };
+  const made: ExecutedRestore =
+    planned.work === "swap"
+      ? await new Swap(session, planned, { ...options, blockedAt, signal: away ? undefined : options.signal }).run()
+      : { plan, outcome, doubts: [], seconds: 0, info: await openStream(session, planned.config) };
+  // The second plan of a stream that was taken away does not know that it was there.
+  const done = away
+    ? { ...made, ...placeFields(away), plan: { ...shown.prepared.plan, expected: made.plan.expected } }
+    : made;
   try {
-    await options.safety.end(plan.stream);
+    await related.end(plan.stream, async () => {
+      log.add(mergedStream(away ? shown : planned, done));
+      await options.safety.end(plan.stream);
+    });
     return done;
   } catch (error) {
     const note = `the merge is complete, but its note could not be removed: ${asRelightError(error).message}`;

@@ -20,7 +20,13 @@ const rates = {
 
 /** What people and programs are told of a merge. Pure. */
 export function summaryOf(
-  { merge, merged, live, consumed }: Facts & { readonly merged: Merged; readonly consumed: number },
+  {
+    merge,
+    merged,
+    live,
+    consumed,
+    fromCopies,
+  }: Facts & Pick<MergePlan, "consumed" | "fromCopies"> & { readonly merged: Merged },
   { clustered }: Pick<RestoreTarget, "clustered">,
 ): MergePlan {
   const { older, alignment, returning, removed } = merge;
@@ -38,6 +44,7 @@ export function summaryOf(
   return {
     found: !live ? "missing" : !isMoved ? relation : shifts.firstMoved === 0 ? "created-anew" : "went-back",
     returning: spanOf(returning),
+    fromCopies,
     staying: live?.sequences.count ?? 0,
     renumbered: moved.count > 0 ? { ...spanOf(shifts.placeAll(moved)), by: shifts.last } : null,
     inNoBackup: hasGap ? Math.max(0, firstNew - 1 - end) : null,

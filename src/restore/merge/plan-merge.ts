@@ -1,6 +1,7 @@
 import { RelightError } from "../../errors.ts";
 import { consumerFacts } from "../../formats/directory/archive-facts.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { asideStage, withoutAside } from "../../jetstream/aside.ts";
 import { leftoverText, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -9,15 +10,20 @@ import type { BackupSource } from "../../source/backup-source.ts";
 import type { History } from "../../source/merge/history.ts";
 import { openHistory } from "../../source/merge/history.ts";
 import type { Merge, Merged } from "../../source/merge/merge-histories.ts";
-import { applyMerge, findMerge, mergeHistories } from "../../source/merge/merge-histories.ts";
+import { applyMerge, mergeHistories } from "../../source/merge/merge-histories.ts";
+import type { Renumbering } from "../../source/merge/renumbering.ts";
+import { RepositorySource } from "../../source/repository-source.ts";
+import type { LiveCopy } from "../plan/live-copies.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { prepareRestore } from "../plan/prepare-restore.ts";
-import type { RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
+import type { MergePlan, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
 import type { LiveHistory } from "./live-history.ts";
 import { findLed, liveHistory, noHistory } from "./live-history.ts";
 import type { BegunMerge, MergeSafety, UnfinishedMerge } from "./merge-safety.ts";
+import { MergeSteps } from "./merge-steps.ts";
 import { mergeWarnings, summaryOf } from "./merge-summary.ts";
+import type { Relatives } from "./relatives.ts";
 import { unseenAfter, wereConsumed } from "./were-consumed.ts";
 
 export interface PlanMergeOptions extends RestoreOptions {
@@ -38,6 +44,22 @@ export interface PlannedMerge extends BegunMerge {
   readonly merge: Merge;
   readonly merged: Merged;
   readonly unfinished: UnfinishedMerge | undefined;
+  /** The live streams that copy from it. */
+  readonly copies: readonly LiveCopy[];
+  readonly renumbering: Renumbering | undefined;
+  /** See {@link MergeSteps.isSettled}. */
+  readonly isSettled: boolean;
+  /** The creation time in its first backup. */
+  readonly backupCreated: string | undefined;
+}
+
+/** One stream, and what the run has of it. */
+export interface MergeOrder {
+  /** As far as it is known before the stream is read: its name, and what it copies. */
+  readonly config: StreamConfig;
+  readonly given: readonly BackupSource[];
+  readonly unfinished: UnfinishedMerge | undefined;
+  readonly relatives: Relatives;
 }
 
 /**
@@ -46,19 +68,14 @@ export interface PlannedMerge extends BegunMerge {
  */
 export async function planMerge(
   session: Session,
-  { stream, given }: { readonly stream: string; readonly given: readonly BackupSource[] },
+  { config: known, given, unfinished, relatives }: MergeOrder,
   target: RestoreTarget,
   options: PlanMergeOptions,
 ): Promise<PlannedMerge> {
   const { safety, signal } = options;
-  const unfinished = await safety.unfinished(stream);
+  const stream = known.name;
   const noted = unfinished?.backups ?? [];
   const backups = [...noted, ...given.filter(({ location }) => !noted.some((one) => one.location === location))];
-  const saved = await allOf(unfinished?.saved ?? [], signal);
-  let older = (await allOf(backups, signal)) as History;
-  let select = options.cut?.select;
-  if (saved) [older, select] = [applyMerge(await findMerge(older, saved, { select, signal }), saved), undefined];
-
   const isListed = targetStreams(target).byName.has(stream) || target.missing.includes(stream);
   const info = isListed ? await findLed(session, stream) : undefined;
   const isClosed = info !== undefined && asideStage(info.config) === "restored";
@@ -69,14 +86,26 @@ export async function planMerge(
     });
   }
   const live = info && !halfMade ? await liveHistory(session, info, signal) : undefined;
+  const last = backups.at(-1);
+  const moment = last instanceof RepositorySource ? last.state.until : undefined;
+  const until = moment && BigInt(moment.getTime()) * 1_000_000n;
+  const steps = new MergeSteps(session, { config: known, live, relatives, until, signal });
+  const backedUp = (await steps.mergeAll(backups)) as History;
+  const kept = await allOf(unfinished?.saved ?? [], signal);
+  const saved = kept && (await steps.following(kept));
+  const older = saved
+    ? applyMerge(await steps.find(backedUp, saved, "saved", { select: options.cut?.select }), saved)
+    : backedUp;
+  const select = saved ? undefined : options.cut?.select;
+
   const own = withoutAside(
     (live && !isClosed ? live.info.config : unfinished?.config) ?? (live ?? older).description.config,
   );
-  const newer = live ?? noHistory(own);
+  const newer = live ? await steps.following(live) : noHistory(own);
   const wanted = options.config ?? own;
   const config = options.liftMaxAge ? { ...wanted, max_age: 0 } : wanted;
-  const found = await findMerge(older, newer, {
-    ...{ select, signal, limits: { config, now: Date.parse(info?.ts ?? "") || Date.now() } },
+  const found = await steps.find(older, newer, "last", {
+    ...{ select, limits: { config, now: Date.parse(info?.ts ?? "") || Date.now() } },
     isRestored: live && safety.isRestored(live.info),
     mayHaveNewTimes: own.storage === "memory" && !versionRules(target.version).memorySnapshots,
   });
@@ -87,14 +116,21 @@ export async function planMerge(
 
   const description = { ...merged.description, config: own };
   const prepared = prepareRestore(merged.source, description, target, { ...options, cut: undefined });
-  const hasWork = !live || merge.returning.count + merge.comingBack.size > 0;
+  // Its messages name sequences of its origin that change. A stream with sources that has lived on is only a copy.
+  const follows = newer !== live && (Boolean(own.mirror) || found.alignment.relation !== "continued");
+  const hasWork = !live || follows || merge.returning.count + merge.comingBack.size > 0;
   const work = hasWork ? "swap" : asideStage(live.info.config) ? "open" : "none";
-  const summary = summaryOf({ merge, merged, live, consumed: isConsumed ? found.returning.count : 0 }, target);
+  const fromCopies = countTaken(steps.taken, merge.returning);
+  const summary = summaryOf(
+    { merge, merged, live, fromCopies, consumed: isConsumed ? found.returning.count : 0 },
+    target,
+  );
   const { plan } = prepared;
-  const warnings = [...mergeWarnings({ merge, live, config, unfinished }), ...plan.warnings];
+  const warnings = [...mergeWarnings({ merge, live, config, unfinished }), ...steps.warnings, ...plan.warnings];
+  const changes = [...plan.changes, ...(live && follows ? [followsText(own)] : [])];
   const decided: RestorePlan =
     work === "swap"
-      ? { ...plan, warnings, merge: summary }
+      ? { ...plan, changes, warnings, merge: summary }
       : { ...plan, action: work === "open" ? "merge" : "skip", warnings: [], refusals: [], merge: summary };
   return {
     prepared: { ...prepared, plan: decided },
@@ -105,8 +141,25 @@ export async function planMerge(
     merge,
     merged,
     unfinished,
+    copies: relatives.copies,
+    renumbering: steps.renumbering,
+    isSettled: steps.isSettled,
+    backupCreated: steps.firstCreated,
   };
 }
+
+/** Only messages before the first one that moves come from other streams, so their sequences are the merged ones. */
+function countTaken(taken: MergeSteps["taken"], returning: SequenceRanges): MergePlan["fromCopies"] {
+  return [...Map.groupBy(taken, ({ stream }) => stream)]
+    .map(([stream, all]) => ({
+      stream,
+      messages: all.reduce((sum, one) => sum + one.sequences.intersection(returning).count, 0),
+    }))
+    .filter(({ messages }) => messages > 0);
+}
+
+const followsText = ({ mirror }: StreamConfig): string =>
+  `its newer messages ${mirror ? "get" : "name"} the sequences that they get in its origin; it is away while that is swapped`;
 
 async function allOf(sources: readonly BackupSource[], signal: AbortSignal | undefined): Promise<History | undefined> {
   const [first, ...later] = await Array.fromAsync(sources, (source) => openHistory(source, signal));

@@ -22,13 +22,16 @@ import { verifiesWhileSending } from "../send/send-backup.ts";
 import { blockPublishers, isBlockable, openStream, stillChanging } from "./block-publishers.ts";
 import type { Latecomer } from "./latecomers.ts";
 import { withLatecomers } from "./latecomers.ts";
-import { findLed, reportedConsumers } from "./live-history.ts";
+import { findLed, noHistory, reportedConsumers } from "./live-history.ts";
 import type { MergeSafety, SavedStream } from "./merge-safety.ts";
 import { summaryOf } from "./merge-summary.ts";
+import { MergedCopies } from "./merged-copies.ts";
 import type { PlannedMerge } from "./plan-merge.ts";
 
 export interface SwapOptions extends Pick<ExecuteOptions, "tool" | "signal" | "onEvent" | "connections" | "restored"> {
   readonly safety: MergeSafety;
+  /** When the stream was blocked, if it is already; ms since 1970. */
+  readonly blockedAt?: number | undefined;
 }
 
 /** A stream that is blocked and saved, and what the merged stream is with it. */
@@ -60,6 +63,7 @@ export class Swap {
   readonly #deleted: Taken[] = [];
   #blockedAt: number | undefined;
   #refusals = 0;
+  readonly #copies: MergedCopies;
 
   constructor(session: Session, planned: PlannedMerge, options: SwapOptions) {
     this.#session = session;
@@ -68,6 +72,8 @@ export class Swap {
     this.#stream = planned.config.name;
     this.#merged = planned.live ? undefined : planned.merged;
     this.#first = planned.merged;
+    this.#blockedAt = options.blockedAt;
+    this.#copies = new MergedCopies(session.api, planned);
   }
 
   /**
@@ -85,14 +91,16 @@ export class Swap {
     this.#options.onEvent?.({ kind: "opened", stream: this.#stream });
     const [first, ...others] = live ? this.#deleted : [undefined, ...this.#deleted];
     const kept = live && first && { ...live, ...first.saved.history, reported: [] };
-    const summary = summaryOf({ merge, merged: this.#first, live: kept, consumed: 0 }, prepared.target);
+    const { fromCopies = [] } = prepared.plan.merge ?? {};
+    const summary = summaryOf({ merge, merged: this.#first, live: kept, consumed: 0, fromCopies }, prepared.target);
     const notes = others.map((one) => latecomerNote(one?.saved.history.sequences.count ?? 0));
+    notes.push(...(await this.#copies.wake()));
     const place = this.#deleted[0]?.saved.place;
     return {
       ...{ ...done, info, seconds: (Date.now() - started) / 1000, refusedSeconds },
-      plan: { ...prepared.plan, expected: done.plan.expected, merge: summary },
+      plan: { ...this.#copies.plan, expected: done.plan.expected, merge: summary },
       outcome: { ...done.outcome, notes: [...notes, ...done.outcome.notes] },
-      ...(place && ("directory" in place ? { safety: place.directory } : { safetySnapshot: place.snapshot })),
+      ...(place && placeFields(place)),
     };
   }
 
@@ -121,15 +129,21 @@ export class Swap {
       // An interrupted restore can leave a name without a stream in a cluster.
       else if (isOurs || (this.#refusals > 3 && (await isStub(session, stream))))
         await session.api.deleteStream(stream);
+      await this.#copies.setStarts(prepared.plan, this.#deleted[0]?.saved.history.lastSequence);
       isFree = true;
     };
     const merged = taken?.merged ?? (this.#merged as History);
     const source = withLatecomers(merged, async () => (isFree && isStreamed ? await this.#latecomer() : undefined));
     const { target, options } = this.#planned.prepared;
     const config = this.#closedConfig(taken !== undefined);
-    let prepared = prepareRestore(source, { ...merged.description, config: withoutLimits(config) }, target, {
-      ...{ ifExists: "merge", config, liftInactiveThreshold: options.liftInactiveThreshold },
-    });
+    let prepared = prepareRestore(
+      source,
+      { ...merged.description, config: withoutLimits(config), created: this.#copies.createdOf(merged) },
+      target,
+      {
+        ...{ ifExists: "merge", config, liftInactiveThreshold: options.liftInactiveThreshold },
+      },
+    );
     const isStreamed = verifiesWhileSending(session, prepared);
     if (!isStreamed) prepared = await verifyRestore(prepared, {});
     if (prepared.plan.action === "refuse") throw refusal(prepared);
@@ -147,12 +161,20 @@ export class Swap {
     const stream = this.#stream;
     if (!found || (!this.#merged && !isAsPlanned(found, live?.info))) throw planOutdated(stream);
     if (this.#deleted.length === 0) this.#options.signal?.throwIfAborted();
-    if (this.#blockedAt === undefined) onEvent?.({ kind: "blocking", stream });
+    if (this.#deleted.length === 0) onEvent?.({ kind: "blocking", stream });
     this.#blockedAt ??= Date.now();
     const info = await blockPublishers(this.#session, found);
     const saved = await safety.save(info, this.#planned);
     const history = withConsumers(saved.history, await reportedConsumers(this.#session, info));
-    const merged = applyMerge(this.#merged ? await findMerge(this.#merged, history) : merge, history);
+    if (!this.#merged) {
+      // A mirror that was empty has begun to copy what its backup has.
+      if (info.config.mirror && merge.alignment.newer.last > 0 && history.sequences.count > 0)
+        throw planOutdated(stream);
+      return { info, saved: { ...saved, history }, merged: applyMerge(merge, history) };
+    }
+    // A mirror that was created meanwhile has only what its origin has.
+    const newer = info.config.mirror ? { ...noHistory(info.config), consumers: history.consumers } : history;
+    const merged = applyMerge(await findMerge(this.#merged, newer), newer);
     return { info, saved: { ...saved, history }, merged };
   }
 
@@ -214,6 +236,7 @@ export class Swap {
       if (first) {
         onEvent?.({ kind: "putting-back", stream });
         this.#merged = await mergeHistories([first.saved.history, ...later.map(({ saved }) => saved.history)]);
+        this.#copies.putBack();
         await this.#restore();
         await openStream(this.#session, live && !unfinished ? withoutAside(live.info.config) : config);
       } else if (found && asideStage(found.config) === "blocked")
@@ -228,6 +251,9 @@ export class Swap {
     }
   }
 }
+
+export const placeFields = (place: SavedStream["place"]): Pick<ExecutedRestore, "safety" | "safetySnapshot"> =>
+  "directory" in place ? { safety: place.directory } : { safetySnapshot: place.snapshot };
 
 const againHint = "Run the same command again: it goes on from there.";
 

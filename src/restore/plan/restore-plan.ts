@@ -130,6 +130,8 @@ export interface MergePlan {
   readonly found: "missing" | Alignment["relation"];
   /** The messages that come back. */
   readonly returning: MessageSpan;
+  /** Those of them that no backup of the stream has: they come from its mirrors, or from the origin of a mirror. */
+  readonly fromCopies: readonly { readonly stream: string; readonly messages: number }[];
   /** How many messages the live stream has. They all stay. */
   readonly staying: number;
   /** Live messages that follow the returning ones under new sequences, which are higher `by` so much. */

@@ -36,6 +36,7 @@ export function mergePlanText({ stream, action, changes, warnings }: RestorePlan
   if (isOnlyOpened) return block(`Stream "${stream}" is complete, and is opened for its publishers again.`, []);
   return block(`Stream "${stream}"${found === "missing" ? " is created again" : ""}:`, [
     `${countText(messages, "message")} ${verb(messages, "come")} back${messages > 0 ? ` (${sequencesText(returning)})` : ""}.`,
+    ...takenLines(merge),
     ...stayingLines(merge),
     ...leftOutLines(merge),
     ...consumerLines(merge),
@@ -53,6 +54,7 @@ export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanS
   return block(
     `Merged stream "${plan.stream}" in ${formatSeconds(seconds)}: ${back}, of ${groupDigits(info.state.messages)} in all.`,
     [
+      ...takenLines(merge),
       ...stayingLines(merge),
       ...(isPlanShown ? [] : [...leftOutLines(merge), ...consumerLines(merge)]),
       ...(refusedSeconds === undefined ? [] : [`Publishers got errors for ${formatSeconds(refusedSeconds)}.`]),
@@ -63,6 +65,9 @@ export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanS
     ],
   );
 }
+
+const takenLines = ({ fromCopies }: MergePlan): string[] =>
+  fromCopies.map(({ stream, messages }) => `The backup lacks ${groupDigits(messages)} of them, which "${stream}" has.`);
 
 function stayingLines({ staying, renumbered }: MergePlan): string[] {
   if (staying === 0) return [];

@@ -12,6 +12,8 @@ export interface Alignment {
   /** The older one moves only to where an earlier merge has moved its messages. */
   readonly older: Shifts;
   readonly newer: Shifts;
+  /** The first sequence of the newer one after what they share. */
+  readonly fork: number;
   /** They were written at the same time, so the times of the merged stream do not ascend. */
   readonly overlapsInTime: boolean;
 }
@@ -52,6 +54,7 @@ export async function align(older: History, newer: History, options: AlignOption
   const further = relation === "continued" ? 0 : Math.max(olderEnd, options.after ?? 0) + 1 - forkPlace;
   return {
     relation,
+    fork,
     older: shared.older,
     newer: shared.newer.with(fork, further),
     overlapsInTime: shared.overlapsInTime ?? false,

@@ -31,6 +31,8 @@ export interface Merge {
   /** Consumers that only the older history has, and that come back. */
   readonly comingBack: ReadonlySet<string>;
   readonly unacknowledged: ReadonlyMap<string, SequenceRanges>;
+  /** New messages come after this sequence, which a copy has seen. */
+  readonly continuesAfter?: number | undefined;
 }
 
 export interface MergeOptions extends AlignOptions {
@@ -85,7 +87,7 @@ export async function findMerge(older: History, newer: History, options: MergeOp
 export function applyMerge(merge: Merge, newer: History): Merged {
   const { older, alignment, returning } = merge;
   const sequences = returning.union(alignment.newer.placeAll(newer.sequences));
-  const lastSequence = newer.lastSequence + alignment.newer.last;
+  const lastSequence = Math.max(newer.lastSequence + alignment.newer.last, merge.continuesAfter ?? 0);
   const { consumers, outcomes } = mergeConsumers({ ...merge, newer, sequences, lastSequence });
   const histories = newer.sequences.count > 0 ? [older, newer] : [older];
   const lastTime = histories.at(-1)?.description.facts.lastTime ?? null;
@@ -142,7 +144,8 @@ const partsOf = (merge: Placed, { source, sequences }: History): Part[] => [
   ...merge.alignment.newer.split(sequences).map((part) => ({ ...part, source })),
 ];
 
-async function selected(
+/** The sequences of the messages that a selection keeps. Throws what the source throws. */
+export async function selected(
   { source }: History,
   among: SequenceRanges,
   select: MessageSelection,

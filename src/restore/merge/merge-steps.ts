@@ -1,0 +1,167 @@
+import { RelightError } from "../../errors.ts";
+import { parseRfc3339 } from "../../formats/rfc3339.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { shellCommand } from "../../shell-command.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
+import { align } from "../../source/merge/align.ts";
+import { copiedAgain } from "../../source/merge/copied-again.ts";
+import { type Extended, extendByTwins } from "../../source/merge/extend-by-twins.ts";
+import { renumberedMirror, renumberedSources } from "../../source/merge/follow-renumbering.ts";
+import { firstFrom, type History, openHistory } from "../../source/merge/history.ts";
+import { applyMerge, findMerge, type Merge, type MergeOptions } from "../../source/merge/merge-histories.ts";
+import type { Renumbering } from "../../source/merge/renumbering.ts";
+import { countText } from "../../text.ts";
+import { unlessCancelled } from "../plan/live-copies.ts";
+import { highestSeen } from "../plan/plan-copies.ts";
+import type { LiveHistory } from "./live-history.ts";
+import { highestBackedUp, openOrigin, type Relatives, twinsOf } from "./relatives.ts";
+
+export interface MergeStepsOptions {
+  readonly config: StreamConfig;
+  readonly live: LiveHistory | undefined;
+  readonly relatives: Relatives;
+  /** The moment that is restored; nanoseconds since 1970. Undefined: all that was lost comes back. */
+  readonly until: bigint | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** What the newer history of a step is. `last`: the live stream, or the lack of one. */
+export type Step = "backup" | "saved" | "last";
+
+/**
+ * Merges the histories of one stream, oldest first, so that the result fits the streams that it copies and that copy it.
+ * Its fields say what it has found so far. Its methods throw RESTORE_REFUSED, and what the sources throw.
+ */
+export class MergeSteps {
+  /** Set if the live stream's messages get other sequences. */
+  renumbering: Renumbering | undefined;
+  readonly taken: Extended["taken"][number][] = [];
+  /** The creation time in the first backup. */
+  firstCreated: string | undefined;
+  readonly warnings: string[] = [];
+  /** False: the stream is still copying what its backup has, so the plan is outdated once it has copied more. */
+  isSettled = true;
+  /** Twins have the sequences of before a step that moved messages. */
+  #hasMoved = false;
+  #movesBackup = false;
+  readonly #session: Session;
+  readonly #options: MergeStepsOptions;
+
+  constructor(session: Session, options: MergeStepsOptions) {
+    this.#session = session;
+    this.#options = options;
+  }
+
+  /** A history of a copy, in the sequences that its origins have after their merges. */
+  async following(history: History): Promise<History> {
+    const { config, relatives } = this.#options;
+    const moved = new Map(
+      [...relatives.origins].flatMap(([name, { renumbering }]) => (renumbering ? [[name, renumbering]] : [])),
+    );
+    const [first] = moved.values();
+    if (!first) return history;
+    return config.mirror ? await renumberedMirror(history, first) : renumberedSources(history, moved);
+  }
+
+  /** All messages of several backups, oldest first, each once. */
+  async mergeAll(sources: readonly BackupSource[]): Promise<History | undefined> {
+    let merged: History | undefined;
+    for (const source of sources) {
+      const newer = await this.following(await openHistory(source, this.#options.signal));
+      this.firstCreated ??= newer.description.created;
+      merged = merged ? applyMerge(await this.find(merged, newer, "backup"), newer) : newer;
+    }
+    return merged;
+  }
+
+  async find(given: History, newer: History, step: Step, options: MergeOptions = {}): Promise<Merge> {
+    const { config, live, relatives, until, signal } = this.#options;
+    const twins = twinsOf(this.#session, { config, older: given, newer }, relatives, signal);
+    const { history: older, taken } = await extendByTwins(given, newer, this.#hasMoved ? [] : twins, {
+      ...{ ...options, until, staysWithin: step !== "last" },
+    });
+    this.taken.push(...taken);
+    const merging = { ...options, signal, after: await this.#after(older, newer, step, options) };
+    const merge = await this.#withoutDoubles(await findMerge(older, newer, merging), newer, merging);
+    const [olderShift, shift] = [merge.alignment.older.last, merge.alignment.newer.last];
+    // Backups of a mirror may move to where the live one has their messages, but nowhere else.
+    const moves =
+      step === "last" && !live ? this.#movesBackup : step !== "backup" && newer.sequences.count > 0 && shift > 0;
+    if (config.mirror && moves) throw cannotMove(config, merge);
+    this.#movesBackup = step === "backup" && (this.#movesBackup || (newer.sequences.count > 0 && shift > 0));
+    this.#hasMoved ||= shift + olderShift > 0;
+    if (shift > 0 && (step === "saved" || (step === "last" && live)))
+      this.renumbering ??= await renumberingOf(merge, newer);
+    // A stream that was set back may still be behind a copy.
+    const isAhead = step === "last" && !config.mirror && shift === 0;
+    return isAhead ? { ...merge, continuesAfter: highestSeen(relatives.copies, undefined) } : merge;
+  }
+
+  /** Where the messages go that need new sequences: after all that a copy has seen, or can see until the swap. */
+  async #after(older: History, newer: History, step: Step, options: MergeOptions): Promise<number | undefined> {
+    const { config, live, relatives, signal } = this.#options;
+    if (config.mirror || relatives.copies.length + relatives.backedUp.length === 0) return undefined;
+    const { relation, fork } = await align(older, newer, options);
+    if (relation === "continued") return undefined;
+    if (live && step !== "last") {
+      // An earlier merge has placed them already, and the copies have moved on since.
+      const placed = await align(newer, live).catch(unlessCancelled);
+      if (placed?.older.last) return placed.older.place(fork) - 1;
+      if ((await align(older, live).catch(unlessCancelled))?.relation === "continued") return undefined;
+    }
+    const lasts = [older.lastSequence, newer.lastSequence, live?.lastSequence ?? 0];
+    const seen = Math.max(
+      ...lasts,
+      highestSeen(relatives.copies, undefined),
+      await highestBackedUp(config.name, relatives, signal),
+    );
+    // A copy may still have the first messages of the new stream, which need room too.
+    return relation === "created-anew" ? seen + fork - 1 : seen;
+  }
+
+  /** Leaves out of a backup what the stream has copied from its sources again. */
+  async #withoutDoubles(merge: Merge, newer: History, options: MergeOptions): Promise<Merge> {
+    const { config, relatives, signal } = this.#options;
+    const { older, returning, alignment } = merge;
+    if (!config.sources?.length || returning.count === 0) return merge;
+    const again = await copiedAgain(older, newer, {
+      ...{ signal, returning: alignment.older.placedIn(returning, older.sequences) },
+      openOrigin: (name) => openOrigin(this.#session, name, relatives, signal),
+    });
+    this.isSettled &&= again.isSettled || alignment.relation === "continued";
+    for (const [origin, count] of again.between) {
+      this.warnings.push(
+        `it lacks up to ${countText(count, "message")} of "${origin}" from between its backup and its loss, and does not copy them again`,
+      );
+    }
+    if (again.sequences.count === 0) return merge;
+    return await findMerge({ ...older, sequences: older.sequences.difference(again.sequences) }, newer, options);
+  }
+}
+
+async function renumberingOf({ alignment }: Merge, newer: History): Promise<Renumbering> {
+  const { firstMoved, last: by } = alignment.newer;
+  const isWhole = alignment.relation === "created-anew" || firstMoved === 0;
+  const first = isWhole ? 1 : firstMoved;
+  const created = isWhole ? parseRfc3339(newer.description.created ?? "") : undefined;
+  const since = created ?? (await firstFrom(newer, first))?.time ?? BigInt(Date.now()) * 1_000_000n;
+  return { first, last: by + first - 1, by, since };
+}
+
+/** A mirror must have the sequences of its origin. */
+function cannotMove({ name, mirror }: StreamConfig, { alignment }: Merge): RelightError {
+  const context = { stream: name };
+  if (alignment.relation === "went-back") {
+    return new RelightError("RESTORE_REFUSED", `the mirror "${name}" is still copying messages that its backup has`, {
+      ...{ context, hint: "Run the command again once it has caught up with its origin." },
+    });
+  }
+  const origin = mirror?.name ?? "";
+  const both = shellCommand`relight restore latest ${origin} ${name} --if-exists merge`;
+  const beside = "Restore its backup under another name: --if-exists side-by-side";
+  const text = `the mirror "${name}" has other messages under the sequences of its backup, as "${origin}" was created again`;
+  return new RelightError("RESTORE_REFUSED", `${text}, and a mirror cannot have other sequences than its origin`, {
+    ...{ context, hint: mirror?.external ? beside : `Merge both in one run: ${both}` },
+  });
+}

@@ -1,0 +1,82 @@
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { versionRules } from "../../jetstream/version-rules.ts";
+import type { History } from "../../source/merge/history.ts";
+import { setCopyStarts, wakeCopies } from "../copies/continue-copies.ts";
+import { copiesNow, type LiveCopy } from "../plan/live-copies.ts";
+import { copyText, keepsCreated, planCopies } from "../plan/plan-copies.ts";
+import type { PlannedCopy, RestorePlan } from "../plan/restore-plan.ts";
+import type { PlannedMerge } from "./plan-merge.ts";
+
+/** The live copies of a stream during its swap. */
+export class MergedCopies {
+  readonly #api: JetStreamApi;
+  #planned: PlannedMerge;
+  #copies: readonly PlannedCopy[];
+  #notes: readonly string[] = [];
+
+  constructor(api: JetStreamApi, planned: PlannedMerge) {
+    this.#api = api;
+    this.#planned = planned;
+    this.#copies = planMergedCopies(planned, planned.copies, planned.prepared.plan);
+  }
+
+  /** The plan of the merge, with what each copy will hold. */
+  get plan(): RestorePlan {
+    const { prepared, renumbering, merged, live } = this.#planned;
+    const { plan } = prepared;
+    const last = renumbering
+      ? merged.sequences.upTo(renumbering.last).last
+      : Math.max(merged.sequences.last, live?.lastSequence ?? 0);
+    const texts = this.#copies.map((copy) => copyText(copy, plan.stream, last));
+    return texts.length === 0 ? plan : { ...plan, copies: this.#copies, warnings: [...plan.warnings, ...texts] };
+  }
+
+  createdOf(restored: History): string | undefined {
+    return createdOf(this.#planned, restored);
+  }
+
+  /** Call it while the stream is deleted. `sent`: the plan of its restore. `lastSequence`: of the deleted stream. */
+  async setStarts(sent: RestorePlan, lastSequence: number | undefined): Promise<void> {
+    const copies = await copiesNow(this.#api, this.#planned.copies);
+    this.#copies = planMergedCopies(this.#planned, copies, sent, lastSequence);
+    this.#notes = await setCopyStarts(this.#api, this.#copies);
+  }
+
+  /** The stream comes back as it was, with its old sequences. */
+  putBack(): void {
+    this.#planned = { ...this.#planned, renumbering: undefined };
+  }
+
+  /** Call it once the stream is open. Returns notes. */
+  async wake(): Promise<string[]> {
+    return [...this.#notes, ...(await wakeCopies(this.#api, this.#copies, this.#planned.copies))];
+  }
+}
+
+/** Only another creation time makes a source on 2.15 go to another sequence. Undefined: a new one. */
+function createdOf(
+  { prepared, renumbering, copies, backupCreated }: PlannedMerge,
+  restored: History,
+): string | undefined {
+  const { created } = restored.description;
+  const { remembersOrigins } = versionRules(prepared.target.version);
+  if (!renumbering || !remembersOrigins || copies.every(({ kind }) => kind === "mirror")) return created;
+  return backupCreated === created ? undefined : backupCreated;
+}
+
+function planMergedCopies(
+  planned: PlannedMerge,
+  copies: readonly LiveCopy[],
+  sent: RestorePlan,
+  lastSequence = planned.live?.lastSequence ?? 0,
+): PlannedCopy[] {
+  const { prepared, live, renumbering, merged, merge } = planned;
+  const { target } = prepared;
+  return planCopies({
+    ...{ copies, renumbering, version: target.version },
+    existing: live && { ...live.info, state: { ...live.info.state, last_seq: lastSequence } },
+    last: renumbering ? merged.sequences.upTo(renumbering.last).last : merge.older.lastSequence,
+    lastTime: merge.older.description.facts.lastTime,
+    created: keepsCreated(sent, target) ? createdOf(planned, merged) : undefined,
+  });
+}

@@ -1,0 +1,278 @@
+import { asRelightError, RelightError } from "../../errors.ts";
+import { readAhead } from "../../in-parallel.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { withoutAside } from "../../jetstream/aside.ts";
+import type { Session } from "../../jetstream/session.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
+import { type LiveCopy, liveCopies, unlessCancelled } from "../plan/live-copies.ts";
+import type { RestoreTarget } from "../plan/restore-plan.ts";
+import { originNames, restoreOrder } from "../plan/schedule.ts";
+import { targetStreams } from "../plan/target-streams.ts";
+import { blockPublishers, openStream, stillChanging } from "./block-publishers.ts";
+import { findLed } from "./live-history.ts";
+import type { SavedStream, UnfinishedMerge } from "./merge-safety.ts";
+import { MergedCopies } from "./merged-copies.ts";
+import { type PlanMergeOptions, type PlannedMerge, planMerge } from "./plan-merge.ts";
+import type { Relatives } from "./relatives.ts";
+
+/** One stream of the run. */
+interface Member {
+  readonly config: StreamConfig;
+  readonly given: readonly BackupSource[];
+  /** The members that it copies from, and that copy from it. In a ring, only those before it count as origins. */
+  readonly origins: Member[];
+  readonly copies: Member[];
+  unfinished: UnfinishedMerge | undefined;
+  planned?: PlannedMerge;
+  /** Set once it is being saved and deleted, ahead of its origin's swap. */
+  away?: Promise<TakenAway>;
+  /** Its merge is complete. The note stays while a copy needs it to find the origin's new sequences. */
+  ended?: { readonly endNote: () => Promise<void>; isNoted: boolean };
+}
+
+/** A stream that is saved and deleted. */
+interface TakenAway {
+  readonly place: SavedStream["place"];
+  /** When it was blocked; ms since 1970. */
+  readonly since: number;
+}
+
+export interface ReadyMerge {
+  readonly planned: PlannedMerge;
+  /** Where it was saved, if it was deleted ahead of its origin's swap. */
+  readonly away?: SavedStream["place"] | undefined;
+  /** Since when its publishers are blocked, if they are already; ms since 1970. */
+  readonly blockedAt?: number | undefined;
+}
+
+/**
+ * The merges of one run, as far as their streams copy from each other. Origins are planned first. A copy that is merged
+ * too is saved and deleted before its origin is swapped: it would otherwise copy the origin's messages again. It then
+ * comes back like the stream of a killed merge.
+ */
+export class RelatedMerges {
+  readonly #session: Session;
+  readonly #target: RestoreTarget;
+  readonly #options: PlanMergeOptions;
+  readonly #members = new Map<string, Member>();
+  #copies = new Map<string, LiveCopy[]>();
+
+  constructor(session: Session, target: RestoreTarget, options: PlanMergeOptions) {
+    this.#session = session;
+    this.#target = target;
+    this.#options = options;
+  }
+
+  /** Plans all streams, so many at once. `fail` gets those that cannot be planned. Throws what `fail` throws. */
+  async planAll(
+    byStream: ReadonlyMap<string, readonly BackupSource[]>,
+    atOnce: number,
+    fail: (stream: string, error: unknown) => void,
+  ): Promise<PlannedMerge[]> {
+    const found = readAhead([...byStream], atOnce, ([stream, given]) =>
+      this.#member(stream, given).catch((error: unknown) => void fail(stream, error)),
+    );
+    for (const member of restoreOrder((await Array.fromAsync(found)).filter((one) => one !== undefined))) {
+      member.origins.push(...[...new Set(originNames(member.config))].flatMap((name) => this.#members.get(name) ?? []));
+      for (const origin of member.origins) origin.copies.push(member);
+      this.#members.set(member.config.name, member);
+    }
+    this.#copies = await liveCopies(
+      this.#session.api,
+      this.#target.streams,
+      (name) => this.#members.has(name),
+      this.#options.signal,
+    );
+    const plans = new Map<Member, Promise<void>>();
+    const plan = async (member: Member): Promise<void> => {
+      await Promise.all(member.origins.map((origin) => plans.get(origin)));
+      await this.#plan(member).catch((error: unknown) => fail(member.config.name, error));
+    };
+    const members = [...this.#members.values()];
+    await Array.fromAsync(readAhead(members, atOnce, (one) => plans.set(one, plan(one)).get(one) as Promise<void>));
+    return members.flatMap((member) => (member.planned ? this.#shown(member, member.planned) : []));
+  }
+
+  /**
+   * Does what must come before a stream's swap, and returns the plan to carry out. `isReady`: whether a stream's merge
+   * will be tried. Throws what planning and saving throw.
+   */
+  async prepare(stream: string, isReady: (stream: string) => boolean): Promise<ReadyMerge> {
+    const member = this.#members.get(stream) as Member;
+    const given = member.planned as PlannedMerge;
+    const goesFirst = this.#goesFirst(member);
+    // Another origin may be taking it away right now.
+    await member.away?.catch(() => {});
+    const failed = member.origins.find(
+      ({ planned, ended }) => planned?.prepared.plan.action !== "refuse" && planned?.work === "swap" && !ended,
+    );
+    if (failed && (goesFirst || member.unfinished)) throw originFailed(member, failed);
+    if (given.work !== "swap") return { planned: given };
+    const away = goesFirst ? await this.#takeAway(member, isReady) : undefined;
+    const copies = await this.#takeCopiesAway(member, isReady);
+    // The plan may read from streams that have been deleted since.
+    const isOutdated =
+      away !== undefined || copies.length > 0 || member.origins.some(({ planned }) => planned?.work === "swap");
+    let planned = isOutdated ? await this.#plan(member) : given;
+    let blockedAt = away?.since;
+    const { live, renumbering, isSettled } = planned;
+    // The plan has room only for so many messages, and only a blocked stream gets no more.
+    if (live && (!isSettled || (renumbering && planned.copies.length + member.copies.length > 0))) {
+      blockedAt = Date.now();
+      try {
+        const { state } = await blockPublishers(this.#session, live.info);
+        const last = isSettled ? (renumbering?.last ?? 0) : live.lastSequence;
+        if (state.last_seq > last) planned = await this.#plan(member);
+      } catch (error) {
+        await openStream(this.#session, withoutAside(live.info.config)).catch(() => {});
+        throw error;
+      }
+    }
+    return { planned: withoutCopies(planned, copies), away: away?.place, blockedAt };
+  }
+
+  /** A stream is complete. Calls `endNote` as soon as no copy needs its note, and throws what that throws. */
+  async end(stream: string, endNote: () => Promise<void>): Promise<void> {
+    const member = this.#members.get(stream) as Member;
+    member.ended = { endNote, isNoted: true };
+    await this.#endNote(member);
+  }
+
+  async #endNote(member: Member): Promise<void> {
+    const needsOrigin = ({ unfinished, ended }: Member): boolean =>
+      Boolean(unfinished?.saved.length) && (ended?.isNoted ?? true);
+    if (!member.ended?.isNoted || member.copies.some(needsOrigin)) return;
+    member.ended.isNoted = false;
+    await member.ended.endNote();
+    for (const origin of member.origins) await this.#endNote(origin);
+  }
+
+  async #member(stream: string, given: readonly BackupSource[]): Promise<Member> {
+    const { safety, signal } = this.#options;
+    const unfinished = await safety.unfinished(stream);
+    const live = targetStreams(this.#target).byName.get(stream)?.config;
+    const config = live ?? unfinished?.config ?? (await (given.at(-1) as BackupSource).describe(signal)).config;
+    return { config: { ...withoutAside(config), name: stream }, given, unfinished, origins: [], copies: [] };
+  }
+
+  async #plan(member: Member): Promise<PlannedMerge> {
+    const { config, given, unfinished } = member;
+    const relatives: Relatives = {
+      copies: this.#copies.get(config.name) ?? [],
+      backedUp: member.copies.flatMap((copy) =>
+        [...copy.given, ...(copy.unfinished?.saved ?? [])].map((source) => ({ config: copy.config, source })),
+      ),
+      origins: new Map(
+        member.origins.flatMap(({ config: { name }, planned, ended }) => {
+          if (!planned || planned.prepared.plan.action === "refuse") return [];
+          const merged = planned.work === "swap" && !ended ? planned.merged : undefined;
+          return [[name, { renumbering: planned.renumbering, merged }]];
+        }),
+      ),
+    };
+    const planned = await planMerge(
+      this.#session,
+      { config, given, unfinished, relatives },
+      this.#target,
+      this.#options,
+    );
+    const isInRing = originNames(config).some(
+      (name) => this.#members.has(name) && !member.origins.some((one) => one.config.name === name),
+    );
+    if (isInRing && planned.renumbering) throw ringRefusal(config.name);
+    member.planned = planned;
+    return planned;
+  }
+
+  /** A mirror goes on by itself where its origin keeps its sequences. */
+  #goesFirst({ config, planned, origins }: Member): boolean {
+    const isSwapped = (one: PlannedMerge | undefined): boolean =>
+      one?.work === "swap" && one.prepared.plan.action !== "refuse";
+    const matters = ({ planned }: Member): boolean =>
+      planned?.prepared.plan.action !== "refuse" &&
+      (planned?.renumbering !== undefined || (!config.mirror && isSwapped(planned)));
+    return isSwapped(planned) && planned?.live !== undefined && origins.some(matters);
+  }
+
+  /** The plan that people see names the copies that live on. */
+  #shown(member: Member, planned: PlannedMerge): PlannedMerge {
+    if (planned.work !== "swap" || planned.prepared.plan.action === "refuse") return planned;
+    const { plan } = new MergedCopies(
+      this.#session.api,
+      withoutCopies(
+        planned,
+        member.copies.filter((copy) => this.#goesFirst(copy)),
+      ),
+    );
+    return { ...planned, prepared: { ...planned.prepared, plan } };
+  }
+
+  async #takeCopiesAway(member: Member, isReady: (stream: string) => boolean): Promise<Member[]> {
+    const copies = member.copies.filter((copy) => this.#goesFirst(copy) && isReady(copy.config.name));
+    for (const copy of copies) await this.#takeAway(copy, isReady);
+    return copies;
+  }
+
+  #takeAway(member: Member, isReady: (stream: string) => boolean): Promise<TakenAway> {
+    member.away ??= (async () => {
+      await this.#takeCopiesAway(member, isReady);
+      this.#options.signal?.throwIfAborted();
+      return await this.#saveAndDelete(member, member.planned as PlannedMerge);
+    })();
+    return member.away;
+  }
+
+  async #saveAndDelete(member: Member, planned: PlannedMerge): Promise<TakenAway> {
+    const session = this.#session;
+    const { name, mirror } = member.config;
+    const since = Date.now();
+    const found = await findLed(session, name);
+    if (!found || found.created !== planned.live?.info.created) throw stillChanging(name);
+    try {
+      const { history, place } = await this.#options.safety.save(await blockPublishers(session, found), planned);
+      const now = await findLed(session, name);
+      if (!mirror && (now?.state.last_seq ?? 0) > history.lastSequence) throw stillChanging(name);
+      const saved = [...(member.unfinished?.saved ?? []), history.source];
+      member.unfinished = {
+        since: new Date(since).toISOString(),
+        ...member.unfinished,
+        config: planned.config,
+        backups: planned.backups,
+        saved,
+      };
+      await session.api.deleteStream(name);
+      return { place, since };
+    } catch (error) {
+      await openStream(session, withoutAside(found.config)).catch(unlessCancelled);
+      const { code, message, hint } = asRelightError(error);
+      throw new RelightError(code, `the copy "${name}" could not be set aside: ${message}`, { cause: error, hint });
+    }
+  }
+}
+
+function withoutCopies(planned: PlannedMerge, gone: readonly Member[]): PlannedMerge {
+  const names = new Set(gone.map(({ config }) => config.name));
+  return { ...planned, copies: planned.copies.filter(({ info }) => !names.has(info.config.name)) };
+}
+
+function originFailed({ config, unfinished }: Member, origin: Member): RelightError {
+  const state = unfinished ? "it is saved, and may be missing until then; no message is lost" : "nothing was changed";
+  return new RelightError(
+    "RESTORE_FAILED",
+    `"${config.name}" can be merged only after "${origin.config.name}"; ${state}`,
+    {
+      context: { stream: config.name },
+      hint: "Run the same command again: it goes on from there.",
+    },
+  );
+}
+
+const ringRefusal = (stream: string): RelightError =>
+  new RelightError(
+    "RESTORE_REFUSED",
+    `"${stream}" was created again, and it copies from a stream that copies from it`,
+    {
+      context: { stream },
+      hint: "Each would copy the other's messages again under their new sequences. Remove one of the sources, merge, and add it again with an opt_start_seq.",
+    },
+  );

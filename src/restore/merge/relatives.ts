@@ -1,0 +1,106 @@
+import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { Session } from "../../jetstream/session.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
+import { highestCopied, isCreatedSince } from "../../source/merge/copied-again.ts";
+import type { Twin } from "../../source/merge/extend-by-twins.ts";
+import { firstFrom, type History, openHistory } from "../../source/merge/history.ts";
+import { selected } from "../../source/merge/merge-histories.ts";
+import type { Renumbering } from "../../source/merge/renumbering.ts";
+import { type LiveCopy, unlessCancelled } from "../plan/live-copies.ts";
+import { findLed, liveHistory } from "./live-history.ts";
+
+/** The streams that copy a stream which is merged, and those that it copies. */
+export interface Relatives {
+  readonly copies: readonly LiveCopy[];
+  /** What the same run has of copies: their backups, and what it has saved of them. */
+  readonly backedUp: readonly { readonly config: StreamConfig; readonly source: BackupSource }[];
+  /** Its origins that the same run merges, by name. */
+  readonly origins: ReadonlyMap<string, MergedOrigin>;
+}
+
+export interface MergedOrigin {
+  readonly renumbering: Renumbering | undefined;
+  /** What it will hold. Undefined: the server has that. */
+  readonly merged: History | undefined;
+}
+
+/** An origin as it is after the run. Undefined if it does not exist or cannot be read. Throws CANCELLED. */
+export async function openOrigin(
+  session: Session,
+  name: string,
+  { origins }: Relatives,
+  signal: AbortSignal | undefined,
+): Promise<History | undefined> {
+  return origins.get(name)?.merged ?? (await openLive(session, name, signal));
+}
+
+async function openLive(session: Session, name: string, signal: AbortSignal | undefined): Promise<History | undefined> {
+  const info = await findLed(session, name).catch(unlessCancelled);
+  return info && (await liveHistory(session, info, signal).catch(unlessCancelled));
+}
+
+/** The streams that may have what a backup lacks: the stream's mirrors, and the origin of a mirror. Pure. */
+export function twinsOf(
+  session: Session,
+  { config, older, newer }: { readonly config: StreamConfig; readonly older: History; readonly newer: History },
+  relatives: Relatives,
+  signal: AbortSignal | undefined,
+): Twin[] {
+  const live = relatives.copies
+    .filter(({ info }) => filtersOf(info.config))
+    .map(
+      ({
+        info: {
+          config: { name },
+        },
+        seen,
+      }) => ({ stream: name, lastSequence: seen, open: () => openLive(session, name, signal) }),
+    );
+  const backedUp = relatives.backedUp
+    .filter((one) => filtersOf(one.config))
+    .map(({ config: { name }, source }) => ({
+      ...{ stream: name, lastSequence: Number.MAX_SAFE_INTEGER },
+      open: () => openHistory(source, signal).catch(unlessCancelled),
+    }));
+  const [origin, subjects] = [config.mirror, filtersOf(config)];
+  if (!origin || origin.external || !subjects) return [...live, ...backedUp];
+  const open = async (wanted: SequenceRanges): Promise<History | undefined> => {
+    const history = await openOrigin(session, origin.name, relatives, signal);
+    const end = await firstFrom(older, older.sequences.last);
+    if (!history || !end || (await isCreatedSince(history, end.time))) return undefined;
+    const among = history.sequences.intersection(wanted);
+    return {
+      ...history,
+      sequences: subjects.length > 0 ? await selected(history, among, { subjects }, signal) : among,
+    };
+  };
+  // The mirror itself fetches what comes after its last sequence.
+  return [{ stream: origin.name, lastSequence: newer.lastSequence, open }, ...live, ...backedUp];
+}
+
+/** The filters of a mirror that keeps the subjects of its origin. Undefined for any other stream. */
+function filtersOf({ mirror, subject_transform }: StreamConfig): readonly string[] | undefined {
+  if (!mirror || subject_transform) return undefined;
+  const transforms = (mirror.subject_transforms ?? []) as readonly { readonly src?: string; readonly dest?: string }[];
+  if (transforms.some(({ src, dest }) => dest && dest !== (src || ">"))) return undefined;
+  return [
+    ...transforms.map(({ src }) => src || ">"),
+    ...(mirror.filter_subject ? [String(mirror.filter_subject)] : []),
+  ];
+}
+
+/** The highest sequence of a stream that the backups of its copies have seen. Throws CANCELLED. */
+export async function highestBackedUp(
+  stream: string,
+  { backedUp }: Relatives,
+  signal: AbortSignal | undefined,
+): Promise<number> {
+  const seenBy = async ({ config, source }: Relatives["backedUp"][number]): Promise<number> =>
+    config.mirror
+      ? (await source.describe(signal)).facts.streamLastSequence
+      : await highestCopied(await openHistory(source, signal), stream, signal);
+  // A damaged backup is reported when its own stream is planned.
+  const seen = await Array.fromAsync(backedUp, async (one) => (await seenBy(one).catch(unlessCancelled)) ?? 0);
+  return Math.max(0, ...seen);
+}
