@@ -1,4 +1,4 @@
-import { countText } from "../text.ts";
+import { countText, groupDigits } from "../text.ts";
 import type { RestoreRecord } from "./restore-records.ts";
 
 /** What a restore did, for people: "replaced with 5,000 messages". Pure. */
@@ -7,7 +7,7 @@ export function restoreText({ action, returned, after, source, isElsewhere, stre
   const what = {
     create: `created with ${countText(returned, noun)}`,
     replace: `replaced with ${countText(returned, noun)}`,
-    merge: `${countText(returned, noun)} came back, which made ${countText(after.messages, noun)}`,
+    merge: `${countText(returned, noun)} came back, of ${groupDigits(after.messages)} in all`,
     keys: `${countText(returned, noun)} changed back`,
   }[action];
   return `${what}${source ? `, from ${source}` : ""}${isElsewhere ? ", on other servers than those backed up" : ""}`;

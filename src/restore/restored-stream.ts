@@ -1,4 +1,7 @@
 import { restoredState } from "../repository/restore-records.ts";
+import type { BackupSource } from "../source/backup-source.ts";
+import { RepositorySource } from "../source/repository-source.ts";
+import { timeText } from "../text.ts";
 import type { ExecutedRestore } from "./execute-restore.ts";
 import type { PreparedRestore } from "./plan/prepare-restore.ts";
 import type { LoggedStream } from "./restore-log.ts";
@@ -7,8 +10,15 @@ import type { LoggedStream } from "./restore-log.ts";
 export function restoredStream({ source, options }: PreparedRestore, { plan, info }: ExecutedRestore): LoggedStream {
   return {
     ...{ stream: plan.stream, action: plan.action === "replace" ? "replace" : "create" },
-    ...{ source: source.location, returned: info.state.messages, after: restoredState(info) },
+    ...{ source: sourceText(source, plan.stream), returned: info.state.messages, after: restoredState(info) },
     backups: source.whole?.stream === plan.stream && options.cut === undefined ? [source.whole.takenAt] : [],
     backupsOf: source.whole?.account,
   };
+}
+
+/** Names a source in a record. The repository's own address is left out. Pure. */
+export function sourceText(source: BackupSource, restored: string): string {
+  if (!(source instanceof RepositorySource)) return source.location;
+  const { entry, until } = source.state;
+  return `${entry.stream === restored ? "its state" : entry.stream} of ${timeText(until?.toISOString() ?? entry.takenAt)}`;
 }

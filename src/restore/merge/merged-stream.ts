@@ -1,6 +1,7 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { restoredState } from "../../repository/restore-records.ts";
 import type { LoggedStream } from "../restore-log.ts";
+import { sourceText } from "../restored-stream.ts";
 import type { PlannedMerge } from "./plan-merge.ts";
 
 export interface MergeEnd {
@@ -13,7 +14,12 @@ export function mergedStream({ backups, merge, prepared }: PlannedMerge, done: M
   const { stream } = prepared.plan;
   const whole = prepared.options.cut ? [] : backups.flatMap(({ whole }) => whole ?? []);
   return {
-    ...{ stream, action: "merge", returned: merge.returning.count, source: backups[0]?.location },
+    ...{
+      stream,
+      action: "merge",
+      returned: merge.returning.count,
+      source: backups[0] && sourceText(backups[0], stream),
+    },
     ...{ backups: whole.map(({ takenAt }) => takenAt), backupsOf: whole[0]?.account },
     ...{ safety: done.safetySnapshot, after: restoredState(done.info) },
   };

@@ -159,7 +159,7 @@ export function streamDocument(row: StreamRow): StreamDocument {
         kind: "purge",
         text: "30,871 messages fewer than at the backup before",
       },
-      { at: ago(1.5 * day), kind: "restored", text: "30,871 messages came back, which made 46,002 messages" },
+      { at: ago(1.5 * day), kind: "restored", text: "30,871 messages came back, of 46,002 in all" },
       { at: ago(day), kind: "drill", text: "everything came back" },
     ],
   };

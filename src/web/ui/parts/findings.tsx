@@ -31,11 +31,18 @@ export function Findings({ findings, onUndo }: Props) {
             <div>
               <strong>{text}</strong>
               {evidence && <p>{evidence}</p>}
-              <p class="soft">{withCode(cure)}</p>
               {kind === "history" && onUndo && (
                 <button type="button" class="main" onClick={() => onUndo(finding)}>
                   Undo{stream && <span class="unseen"> the loss of {stream}</span>}
                 </button>
+              )}
+              {kind === "history" ? (
+                <details>
+                  <summary>On the command line, or if it was intended</summary>
+                  <p class="soft">{withCode(cure)}</p>
+                </details>
+              ) : (
+                <p class="soft">{cure}</p>
               )}
             </div>
             <div class="soft">

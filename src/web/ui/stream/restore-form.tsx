@@ -82,7 +82,7 @@ export function RestoreForm({ row: { account, stream, vanishedAt }, at, isNewest
         </button>
         <TroubleNote trouble={trouble} />
       </form>
-      {plan && <RestorePlan {...{ plan, mayRestore }} />}
+      {plan && <RestorePlan {...{ plan, mayRestore }} isMerge={way === "merge"} />}
     </section>
   );
 }

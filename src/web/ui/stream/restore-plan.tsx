@@ -8,14 +8,17 @@ import { ask } from "../server.ts";
 interface Props {
   readonly plan: RestorePlanDocument;
   readonly mayRestore: boolean;
+  /** The lines of a merge are facts, and have no order. */
+  readonly isMerge: boolean;
   readonly action?: "Restore" | "Undo";
 }
 
 /** What a restore would do. It begins when somebody has typed what it is about. */
-export function RestorePlan({ plan, mayRestore, action = "Restore" }: Props) {
+export function RestorePlan({ plan, mayRestore, isMerge, action = "Restore" }: Props) {
   const { steps, warnings, refusals, command, confirm } = plan;
   // Where no server was reached there is a command, and no plan.
   const canBegin = mayRestore && plan.plan !== "";
+  const List = isMerge ? "ul" : "ol";
   const title = useRef<HTMLHeadingElement>(null);
   useEffect(() => title.current?.focus(), []);
   const begin = async ([typed = ""]: readonly string[]): Promise<void> => {
@@ -36,11 +39,11 @@ export function RestorePlan({ plan, mayRestore, action = "Restore" }: Props) {
         </div>
       ))}
       {refusals.length === 0 && (
-        <ol>
+        <List>
           {steps.map((step) => (
             <li key={step}>{step}</li>
           ))}
-        </ol>
+        </List>
       )}
       {warnings.map((warning) => (
         <p key={warning} class="note late">

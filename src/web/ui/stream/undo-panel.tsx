@@ -20,16 +20,18 @@ export function UndoPanel({ account, stream, mayRestore }: Props) {
   }, []);
   return (
     <section class="undo" aria-labelledby="undo">
-      <h2 id="undo">Undo the last loss</h2>
+      <header>
+        <h2 id="undo">Undo the last loss</h2>
+        <button type="button" onClick={() => choose({ undo: null })}>
+          Cancel
+        </button>
+      </header>
       <TroubleNote trouble={trouble} />
       {!plan && !trouble && <p role="status">Planning …</p>}
       {plan?.found?.map((text) => (
         <p key={text}>{text}</p>
       ))}
-      {plan && <RestorePlan {...{ plan, mayRestore }} action="Undo" />}
-      <button type="button" onClick={() => choose({ undo: null })}>
-        Cancel
-      </button>
+      {plan && <RestorePlan {...{ plan, mayRestore }} action="Undo" isMerge />}
     </section>
   );
 }
