@@ -15,10 +15,11 @@ export async function reportPending(api: JetStreamApi, options: PendingRestoresO
 
 /** A process that gets SIGKILL can say nothing afterwards, so the terminal is told before a stream is deleted. */
 function announce({ stream, before, command }: PendingRestore): void {
-  if (before === null || !process.stderr.isTTY) return;
+  // Where a directory cannot be written, the note may be nowhere else.
+  if (before === null || !(process.stderr.isTTY || before.snapshot)) return;
   // A progress bar may be on the line. The command stays on one line, so that it can be copied.
   const text = `${stream} is deleted now. If this restore is killed, get it back with:\n  ${command}\n`;
-  process.stderr.write(`\r\x1b[K${terminalText(text)}`);
+  process.stderr.write(`${process.stderr.isTTY ? "\r\x1b[K" : ""}${terminalText(text)}`);
 }
 
 function foundText({ restore, files, state, running }: FoundNote): string {

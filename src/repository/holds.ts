@@ -1,4 +1,4 @@
-import { RelightError } from "../errors.ts";
+import { isRelightError, RelightError } from "../errors.ts";
 import type { Catalogue } from "./catalogue.ts";
 import { findSnapshot } from "./find-snapshot.ts";
 import { timeIn } from "./times.ts";
@@ -22,7 +22,10 @@ export async function holdSnapshot(
 ): Promise<string> {
   const { id } = await findSnapshot(catalogue, wanted);
   if (dryRun || (await heldSnapshots(catalogue)).has(id)) return id;
-  await catalogue.writeNote(`${prefix}${id}`, {});
+  await catalogue.writeNote(`${prefix}${id}`, {}).catch((error: unknown) => {
+    // Streams that are merged side by side share a snapshot.
+    if (!isRelightError(error, "OBJECT_EXISTS")) throw error;
+  });
   // A forget may have deleted it at the same time.
   return (await findSnapshot(catalogue, id)).id;
 }

@@ -55,6 +55,8 @@ export interface Snapshot {
   readonly site?: readonly string[] | undefined;
   /** Streams whose subjects a merge had set aside. Undefined if the run listed no account. */
   readonly blocked?: readonly Pick<StreamEntry, "account" | "stream">[] | undefined;
+  /** Set if it is the safety backup of a stream that a restore replaces. */
+  readonly beforeReplacing?: true | undefined;
   /** Every stream that the run found, also those that have not changed since the snapshot before. */
   readonly streams: readonly StreamEntry[];
   readonly unexpected: readonly Unexpected[];

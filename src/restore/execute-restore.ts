@@ -12,6 +12,7 @@ import type { RestorePlan } from "./plan/restore-plan.ts";
 import { publishRestore } from "./publish/publish-restore.ts";
 import { recreateConsumers } from "./publish/recreate-consumers.ts";
 import { type ReplacedStream, replaceStream, restoredInstead } from "./replace/replace-stream.ts";
+import { placeFields, type SafetyBackupOptions } from "./replace/safety-backup.ts";
 import type { SafetyPlace } from "./replace/safety-place.ts";
 import { onceKnown, proveAfterLostAnswer, proveRestored, type ReadBack, settleConfig } from "./send/read-back.ts";
 import { removeHalfMade, sendDespiteDeletion, withMixedVersionsHint } from "./send/remove-half-made.ts";
@@ -20,7 +21,7 @@ import { PlanChanged, type SendBackupOptions, sendBackup } from "./send/send-bac
 import type { RestoreOutcome } from "./send/verify-restored.ts";
 import { wakeConsumers } from "./send/wake-consumers.ts";
 
-export interface ExecuteOptions extends SendBackupOptions {
+export interface ExecuteOptions extends SendBackupOptions, Pick<SafetyBackupOptions, "repository" | "safetySnapshot"> {
   /** Where the safety backup of a replaced stream goes. Undefined: no stream is replaced. */
   readonly safety?: SafetyPlace | undefined;
   readonly tool: string;
@@ -98,7 +99,7 @@ export async function executeRestore(
       info,
       outcome: withInexact(outcome, prepared, notes),
       seconds,
-      safety: replaced?.directory,
+      ...(replaced && placeFields(replaced.place)),
     };
   } catch (error) {
     const left = await removeHalfMade(session, prepared, error, started);

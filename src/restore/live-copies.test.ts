@@ -5,6 +5,7 @@ import { headers } from "@nats-io/nats-core";
 import { CopiedOrders, numbered } from "../../test/support/copied-orders.ts";
 import { readBackup } from "../archive/read-backup.ts";
 import { backupStream } from "../backup/stream/backup-stream.ts";
+import { RelightError } from "../errors.ts";
 import { withoutSources } from "../jetstream/copies/detach-sources.ts";
 import { directorySources } from "../source/directory-source.ts";
 
@@ -103,6 +104,21 @@ describe("a restore into a running system", () => {
     await site.create("LOG");
     await site.publish("LOG.a", lost);
     assert.deepEqual(await leaving("latest"), { messages: 10, notBackedUp: 10 });
+  });
+
+  it("puts a stream back from its safety snapshot if the replacement fails", async () => {
+    await site.create("BACK");
+    await site.publish("BACK.a", old);
+    await site.backUp();
+    await site.publish("BACK.a", lost);
+    const [result] = await site.restore(["BACK"], {
+      ...{ repository: site.repository, safetySnapshot: true },
+      onEvent: ({ kind }) => {
+        if (kind === "sending") throw new RelightError("RESTORE_FAILED", "stopped by the test");
+      },
+    });
+    assert.match(result && "error" in result ? result.error.message : "", /the original stream was put back$/);
+    assert.deepEqual(await site.payloads("BACK"), [...old, ...lost]);
   });
 
   it("counts the keys of a bucket", async () => {

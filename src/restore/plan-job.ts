@@ -65,7 +65,8 @@ export async function planJob(
     if (as !== undefined) return { ...options, ifExists: "skip", as };
     // "skip" only skips complete streams, so a safety backup replaces what a killed restore left.
     const isWayBack =
-      options.ifExists === "skip" && halfMade.some(({ before }) => before?.backup === resolve(location));
+      options.ifExists === "skip" &&
+      halfMade.some(({ before }) => before?.backup === (before?.snapshot ? location : resolve(location)));
     return isWayBack ? { ...options, ifExists: "replace" } : options;
   };
   const nameOf = ({ name }: StreamConfig): string => restoreName(options.config?.name ?? name, seen, options);

@@ -2,17 +2,13 @@ import type { Session } from "../jetstream/session.ts";
 import { executeRestore } from "./execute-restore.ts";
 import type { PendingRestores } from "./pending/pending-restores.ts";
 import type { PreparedRestore } from "./plan/prepare-restore.ts";
-import type { RestoreTarget, StreamRestoreEvent } from "./plan/restore-plan.ts";
+import type { RestoreTarget } from "./plan/restore-plan.ts";
 import { originNames } from "./plan/schedule.ts";
 import { type ReplacedStream, replaceStream } from "./replace/replace-stream.ts";
-import type { SafetyPlace } from "./replace/safety-place.ts";
+import type { SafetyBackupOptions } from "./replace/safety-backup.ts";
 
-export interface ReplaceCopiesOptions {
-  readonly safety: SafetyPlace;
-  readonly tool: string;
+export interface ReplaceCopiesOptions extends SafetyBackupOptions {
   readonly pending: PendingRestores;
-  readonly signal?: AbortSignal | undefined;
-  readonly onEvent?: ((event: StreamRestoreEvent) => void) | undefined;
   readonly verify: (item: PreparedRestore) => Promise<PreparedRestore>;
   /** Called if a stream could not be replaced; it is unchanged. */
   readonly onFailure: (item: PreparedRestore, error: unknown) => void;

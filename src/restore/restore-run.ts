@@ -44,6 +44,8 @@ export interface RunOptions extends RestoreOptions, LogOptions, SafetyPlaceOptio
   readonly pending?: PendingRestores | undefined;
   /** The repository that the backups are from. It gets the record, and the safety snapshots and notes of a merge. */
   readonly repository?: Repository | undefined;
+  /** A replacement takes its safety backup as a held snapshot in `repository`. Default: only if it can write no directory. */
+  readonly safetySnapshot?: boolean | undefined;
   /** A merge: messages of a work queue or an interest stream come back although its consumers may have had them all. */
   readonly evenIfConsumed?: boolean | undefined;
   /** One log for several calls that belong to one restore. The caller disposes it. */

@@ -7,11 +7,15 @@ import type { PreparedRestore } from "./plan/prepare-restore.ts";
 import type { LoggedStream } from "./restore-log.ts";
 
 /** What a creation or a replacement did, for the repository. Pure. */
-export function restoredStream({ source, options }: PreparedRestore, { plan, info }: ExecutedRestore): LoggedStream {
+export function restoredStream(
+  { source, options }: PreparedRestore,
+  { plan, info, safetySnapshot }: ExecutedRestore,
+): LoggedStream {
   return {
     ...{ stream: plan.stream, action: plan.action === "replace" ? "replace" : "create" },
     ...{ source: sourceText(source, plan.stream), returned: info.state.messages, after: restoredState(info) },
     backups: source.whole?.stream === plan.stream && options.cut === undefined ? [source.whole.takenAt] : [],
+    safety: safetySnapshot,
     backupsOf: source.whole?.account,
   };
 }

@@ -31,6 +31,8 @@ import { type StoredInRun, storeStream } from "./store-stream.ts";
 export type { FailedAccount } from "./named-accounts.ts";
 
 export interface RepositoryBackupOptions extends BackupSelection, ProgressOptions {
+  /** Marks the snapshot as the safety backup of a replacement. */
+  readonly beforeReplacing?: true | undefined;
   /** Accounts that could not be connected to. The snapshot says so, and keeps the entries of their streams. */
   readonly unreachable?: readonly FailedAccount[] | undefined;
   readonly tool: string;
@@ -115,7 +117,7 @@ export async function backupToRepository(
   const stored = new Set(results.map(keyOf));
   const server = accounts[0]?.session.api.serverVersion.text ?? "";
   return {
-    snapshot: await run.commit({ tool, server, site, blocked, ...content }),
+    snapshot: await run.commit({ tool, server, site, blocked, beforeReplacing: options.beforeReplacing, ...content }),
     results,
     failedAccounts,
     postponed,

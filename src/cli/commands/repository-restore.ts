@@ -1,6 +1,7 @@
 import { dirname, join, resolve } from "node:path";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { ExitCode } from "../../errors.ts";
+import type { Repository } from "../../repository/repository.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import { timeIn } from "../../repository/times.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
@@ -24,6 +25,7 @@ interface Flags extends RestoreFlags, OneStreamFlags, RepositoryFlags {
   readonly at?: Date;
   readonly force?: boolean;
   readonly salvage?: boolean;
+  readonly safetySnapshot?: boolean;
 }
 
 export function registerRepositoryRestore(parent: Command): void {
@@ -45,6 +47,11 @@ export function registerRepositoryRestore(parent: Command): void {
       { one: "a stream", all: "the streams", safety: "the current one" },
     ),
   )
+    .addOption(
+      new Option("--safety-snapshot", "keep a replaced stream as a held snapshot, not as a directory").conflicts(
+        "safetyDir",
+      ),
+    )
     .option("--salvage", salvageHelp)
     .option("--dry-run", "say what would happen; change nothing")
     .addHelpText(
@@ -79,7 +86,7 @@ export function registerRepositoryRestore(parent: Command): void {
       // Backups go on meanwhile, and take the streams that are not back yet for deleted.
       const { times } = journal;
       times.at ??= (flags.at ?? timeIn(snapshot))?.toISOString();
-      times.latestAt ??= (await repository.snapshots()).at(-1)?.time.toISOString();
+      times.latestAt ??= (await latestTime(repository, flags.ifExists === "merge"))?.toISOString();
       const [at, latestAt] = [times.at, times.latestAt].map((time) => (time ? new Date(time) : undefined));
       const selection = { snapshot, at, latestAt, streams, account };
       const isLatestMerge = flags.ifExists === "merge" && snapshot === "latest" && !at;
@@ -96,6 +103,7 @@ export function registerRepositoryRestore(parent: Command): void {
           repository,
           journal,
           safetyDirectory,
+          safetySnapshot: flags.safetySnapshot,
           details: streams.length > 0,
           account: states[0]?.entry.account,
         },
@@ -167,6 +175,16 @@ export function registerExportDirectory(parent: Command): void {
       return exitCode;
     });
   });
+}
+
+/** "latest" must not mean the state that a replacement took away: the same command is run again after a kill. */
+async function latestTime(repository: Repository, withSafety: boolean): Promise<Date | undefined> {
+  const names = (await repository.snapshots()).toReversed();
+  for (const name of names) {
+    // The restore itself reports a snapshot that cannot be read.
+    if (withSafety || !(await repository.readSnapshot(name).catch(() => undefined))?.beforeReplacing) return name.time;
+  }
+  return names[0]?.time;
 }
 
 const exitCodeOfSalvage = (lost: readonly LostMessages[]): ExitCode =>

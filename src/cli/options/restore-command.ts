@@ -2,6 +2,7 @@ import { resolve } from "node:path";
 import type { Command, Option } from "commander";
 import { type Environment, expandPath } from "../../jetstream/connection/file-reference.ts";
 import { selectedContext } from "../../jetstream/connection/nats-context.ts";
+import { type RestoredFrom, restoreWords } from "../../restore/pending/pending-restore.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { connectionHeading, connectionVariables } from "./connection-options.ts";
 
@@ -13,6 +14,9 @@ const files = new Set([
 ]);
 /** Options of the restore itself, which the new command does not repeat. */
 const notRepeated = new Set(["ifExists", "safetyDir", "updateStreams", "progress", "json", "dryRun"]);
+
+const opensRepository = ({ option }: Typed): boolean =>
+  ["repository", "passwordFile", "identity"].includes(option.attributeName());
 
 interface Typed {
   readonly option: Option;
@@ -29,21 +33,25 @@ export function restoreCommand(
   words?: readonly string[],
   environment: Environment = process.env,
   source?: readonly string[],
-): (directory: string, ifExists: string, allFlags: boolean) => string {
+): (from: RestoredFrom, ifExists: string, allFlags: boolean) => string {
   const typed = typedOptions(command, words);
   const hasPassword = environment.NATS_PASSWORD || typed.some(({ option }) => option.long === "--password");
   // A user without a password is a token.
   const hidden = hasPassword ? secret : new Set([...secret, "user"]);
   const isConnection = ({ option }: Typed): boolean => option.helpGroupHeading === connectionHeading;
   const connection = [...typed.filter(isConnection), ...fromEnvironment(command, typed, hidden, environment)];
-  return (directory, ifExists, allFlags) => {
+  return (from, ifExists, allFlags) => {
+    const isSnapshot = typeof from !== "string";
     const others = typed.filter(
-      (one) => allFlags && !isConnection(one) && !notRepeated.has(one.option.attributeName()),
+      (one) =>
+        (allFlags || (isSnapshot && opensRepository(one))) &&
+        !isConnection(one) &&
+        !notRepeated.has(one.option.attributeName()),
     );
     const repeated = allFlags ? source : undefined;
-    const repository = repeated ? repositoryOf(command, typed, environment) : [];
+    const repository = repeated || isSnapshot ? repositoryOf(command, typed, environment) : [];
     const flags = [...others, ...repository, ...connection].flatMap((one) => wordsOf(one, hidden, environment));
-    const words = repeated ? ["restore", ...repeated] : ["stream", "restore", resolve(directory)];
+    const words = repeated ? ["restore", ...repeated] : restoreWords(from);
     return shellCommand`relight ${words} --if-exists ${ifExists} ${{ typed: flags }}`;
   };
 }

@@ -21,7 +21,7 @@ export function restoreReporter(
 ): (event: StreamRestoreEvent) => void {
   if (json) return jsonEvents(["checking", "sending"]);
   return (event) => {
-    if (isJob && event.kind !== "safety-backup" && event.kind !== "put-back" && event.kind !== "putting-back") return;
+    if (isJob && !["safety-backup", "safety-snapshot", "put-back", "putting-back"].includes(event.kind)) return;
     if (event.kind === "checking" || event.kind === "sending") {
       progress.update({ label: event.stream, phase: event.kind, done: event.bytes, total: event.totalBytes });
       return;
@@ -39,6 +39,8 @@ function eventText(event: Exclude<StreamRestoreEvent, { kind: "checking" | "send
       return "proven on its leader; the other replicas catch up";
     case "safety-backup":
       return `making a safety backup of the live stream in ${event.directory}`;
+    case "safety-snapshot":
+      return `${event.because ? `${event.because}; ` : ""}making a safety backup of the live stream in the repository`;
     case "blocking":
       return "publishers get errors from now on";
     case "opened":
@@ -82,6 +84,9 @@ export function printRestoreResult(
         printText(`Consumers: ${exact} of ${plan.expected.consumers.length} exactly where they were\n`);
       }
       if (done.safety) printText(`The stream that was replaced is in ${done.safety}\n`);
+      if (done.safetySnapshot)
+        printText(`The stream that was replaced is in the held snapshot ${done.safetySnapshot}\n`);
+      printRelease(done.safetySnapshot);
       if (details) printText(`\n${renderStreamInfo(done.info)}`);
       return;
     }

@@ -1,16 +1,14 @@
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { History } from "../../source/merge/history.ts";
+import type { SavedPlace } from "../replace/safety-backup.ts";
 
 /** A live stream in a safe place. */
 export interface SavedStream {
   /** Every message of it was read back. */
   readonly history: History;
-  readonly place: SafetyPlaceOf;
+  readonly place: SavedPlace;
 }
-
-/** Where a stream was saved. */
-export type SafetyPlaceOf = { readonly directory: string } | { readonly snapshot: string };
 
 /** A merge that has begun. */
 export interface BegunMerge {

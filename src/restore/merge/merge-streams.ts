@@ -10,6 +10,7 @@ import { refusal } from "../plan/prepare-restore.ts";
 import type { RestorePlan, RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { inStages, runStage } from "../plan/schedule.ts";
 import { requireRestorable } from "../replace/may-restore.ts";
+import { placeFields } from "../replace/safety-backup.ts";
 import { SafetyPlace } from "../replace/safety-place.ts";
 import type { RestoreLog } from "../restore-log.ts";
 import type { RunOptions, StreamRestoreResult } from "../restore-run.ts";
@@ -24,7 +25,7 @@ import type { PlannedMerge } from "./plan-merge.ts";
 import { RelatedMerges } from "./related-merges.ts";
 import { SnapshotSafety } from "./snapshot-safety.ts";
 import type { SwapOptions } from "./swap.ts";
-import { placeFields, Swap } from "./swap.ts";
+import { Swap } from "./swap.ts";
 
 export interface MergeStreamsOptions extends RunOptions {
   /** Several of one stream are merged in their order, oldest first. */

@@ -1,5 +1,4 @@
 import { accountName } from "../../backup/repository/account-name.ts";
-import { backupToRepository } from "../../backup/repository/backup-to-repository.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { holdSnapshot } from "../../repository/holds.ts";
@@ -12,40 +11,14 @@ import { readRestores } from "../../repository/restore-records.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { StreamState } from "../../source/choose-state.ts";
-import type { History } from "../../source/merge/history.ts";
-import { openHistory, readOnly } from "../../source/merge/history.ts";
-import { drain } from "../../source/read-edited.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
+import {
+  readBackSnapshot,
+  type SafetySnapshot,
+  type SnapshotOptions,
+  takeSafetySnapshot,
+} from "../replace/safety-snapshot.ts";
 import type { BegunMerge, MergeSafety, SavedStream, UnfinishedMerge } from "./merge-safety.ts";
-
-export interface SnapshotOptions {
-  readonly tool: string;
-  readonly signal?: AbortSignal | undefined;
-}
-
-/** Live streams in a snapshot. */
-export interface SafetySnapshot {
-  readonly id: string;
-  readonly entries: ReadonlyMap<string, StreamEntry>;
-}
-
-/**
- * Backs up these streams into the repository, and says nothing of the account's other streams. The caller holds the
- * snapshot. Throws what a backup throws, also if only one stream fails.
- */
-export async function takeSafetySnapshot(
-  repository: Repository,
-  session: Session,
-  listed: readonly StreamInfo[],
-  options: SnapshotOptions,
-): Promise<SafetySnapshot> {
-  const { snapshot, results } = await backupToRepository(repository, session, { ...options, listed });
-  const entries = results.map((result) => {
-    if (result.status === "failed") throw result.error;
-    return [result.stream, result.entry] as const;
-  });
-  return { id: snapshot.id, entries: new Map(entries) };
-}
 
 interface Earlier {
   readonly info: StreamInfo;
@@ -107,7 +80,7 @@ export class SnapshotSafety implements MergeSafety {
     if (live.length === 0) return;
     const snapshot = await takeSafetySnapshot(this.#repository, this.#session, live, this.#options);
     for (const info of live) {
-      const { lastSequence: verified } = await this.#readBack(snapshot, info.config.name, 0);
+      const { lastSequence: verified } = await readBackSnapshot(this.#repository, snapshot, info.config.name, 0);
       this.#earlier.set(info.config.name, { info, snapshot, verified });
     }
   }
@@ -123,7 +96,7 @@ export class SnapshotSafety implements MergeSafety {
         ? earlier.snapshot
         : await takeSafetySnapshot(this.#repository, this.#session, [info], { tool: this.#options.tool });
     const [history] = await Promise.all([
-      this.#readBack(snapshot, name, earlier && isSameStream ? earlier.verified : 0),
+      readBackSnapshot(this.#repository, snapshot, name, earlier && isSameStream ? earlier.verified : 0),
       holdSnapshot(this.#repository, snapshot.id),
       this.#note([merge], [snapshot.entries.get(name) as StreamEntry]),
     ]);
@@ -167,14 +140,6 @@ export class SnapshotSafety implements MergeSafety {
     });
     for (const note of notes) this.#notes.set(note.stream, note);
     this.#reports.push(await writeMergeNotes(this.#repository, notes));
-  }
-
-  async #readBack({ entries }: SafetySnapshot, stream: string, after: number): Promise<History> {
-    const history = await openHistory(
-      new RepositorySource(this.#repository, { entry: entries.get(stream) as StreamEntry }),
-    );
-    await drain(readOnly(history.source, history.sequences.above(after), () => {}));
-    return history;
   }
 }
 

@@ -17,6 +17,7 @@ import { limitsFor } from "../plan/account-limits.ts";
 import { prepareRestore, refusal } from "../plan/prepare-restore.ts";
 import { verifyRestore } from "../plan/read-content.ts";
 import { replicaWait } from "../plan/replicas-behind.ts";
+import { placeFields } from "../replace/safety-backup.ts";
 import { isStub } from "../send/remove-half-made.ts";
 import { verifiesWhileSending } from "../send/send-backup.ts";
 import { blockPublishers, isBlockable, openStream, stillChanging } from "./block-publishers.ts";
@@ -251,9 +252,6 @@ export class Swap {
     }
   }
 }
-
-export const placeFields = (place: SavedStream["place"]): Pick<ExecutedRestore, "safety" | "safetySnapshot"> =>
-  "directory" in place ? { safety: place.directory } : { safetySnapshot: place.snapshot };
 
 const againHint = "Run the same command again: it goes on from there.";
 

@@ -1,3 +1,4 @@
+import { resolve } from "node:path";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { ServerMark } from "../../jetstream/connected-as.ts";
 import { visibleJson, visibleText } from "../../visible-text.ts";
@@ -41,8 +42,10 @@ export interface LastMessage {
 export interface OriginalStream extends LastMessage {
   readonly created: string | null;
   readonly messages: number;
-  /** The directory of its safety backup. */
+  /** The directory of its safety backup, or its location in a repository. */
   readonly backup: string;
+  /** Set if the safety backup is a held snapshot. */
+  readonly snapshot?: string | undefined;
 }
 
 export interface RestoredInstead extends LastMessage {
@@ -109,3 +112,10 @@ export function unfinishedText(pending: Iterable<PendingRestore>): string {
     })
     .join("");
 }
+
+/** A directory, or a stream in a snapshot of the run's repository. */
+export type RestoredFrom = string | { readonly snapshot: string; readonly stream: string };
+
+/** The words of the command that restores it. Pure. */
+export const restoreWords = (from: RestoredFrom): readonly string[] =>
+  typeof from === "string" ? ["stream", "restore", resolve(from)] : ["restore", from.snapshot, from.stream];

@@ -14,7 +14,9 @@ import {
   formatNote,
   type OriginalStream,
   type PendingRestore,
+  type RestoredFrom,
   type RestoredInstead,
+  restoreWords,
   unfinished,
 } from "./pending-restore.ts";
 import { type StreamProgress, streamProgress } from "./stream-progress.ts";
@@ -24,8 +26,8 @@ export interface PendingRestoresOptions {
   readonly registry?: string | undefined;
   /** Paths that this run reads or writes. Notes in them or next to them are read too. */
   readonly near?: readonly string[];
-  /** The command that restores a directory to the same account. `anew`: with all options of this run. */
-  readonly command?: (directory: string, ifExists: "skip" | "replace" | "merge", anew: boolean) => string;
+  /** The command that restores a backup to the same account. `anew`: with all options of this run. */
+  readonly command?: (from: RestoredFrom, ifExists: "skip" | "replace" | "merge", anew: boolean) => string;
   /** Called once a note is written, before its stream is touched. */
   readonly onNote?: (restore: PendingRestore) => void;
 }
@@ -48,8 +50,8 @@ export interface OpenNote {
 /** A restore on another machine cannot be checked: it counts as ended after this time. */
 const longestMs = 24 * 3_600_000;
 
-const plainCommand = (directory: string, ifExists: string): string =>
-  shellCommand`relight stream restore ${directory} --if-exists ${ifExists}`;
+const plainCommand = (from: RestoredFrom, ifExists: string): string =>
+  shellCommand`relight ${restoreWords(from)} --if-exists ${ifExists}`;
 
 /** The pending of one account: those of earlier runs, and new ones, which are written before a stream is deleted. */
 export class PendingRestores {
@@ -96,7 +98,7 @@ export class PendingRestores {
       (this.#found.find((one) => one.restore.stream === stream && one.restore.before)?.restore.before ?? before);
     const restore: PendingRestore = {
       id: randomBytes(8).toString("hex"),
-      note: before ? notePath(before.backup) : null,
+      note: before && !before.snapshot ? notePath(before.backup) : null,
       stream,
       server,
       account: account ?? null,
@@ -106,7 +108,7 @@ export class PendingRestores {
       merge,
       command:
         stood && !merge
-          ? command(stood.backup, "skip", false)
+          ? command(stood.snapshot ? { snapshot: stood.snapshot, stream } : stood.backup, "skip", false)
           : command(after.backup, merge ? "merge" : "replace", true),
       process: { host: await hostMark(), pid: process.pid },
     };

@@ -203,6 +203,8 @@ export type StreamRestoreEvent =
   | CheckingEvent
   | { readonly kind: "planned"; readonly plan: RestorePlan }
   | { readonly kind: "safety-backup"; readonly stream: string; readonly directory: string }
+  /** `because`: why no directory could be written, unless the snapshot was asked for. */
+  | { readonly kind: "safety-snapshot"; readonly stream: string; readonly because?: string | undefined }
   | { readonly kind: "sending"; readonly stream: string; readonly bytes: number; readonly totalBytes: number }
   /** All bytes were sent; the server creates the stream. */
   | { readonly kind: "finishing"; readonly stream: string }

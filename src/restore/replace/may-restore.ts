@@ -1,12 +1,11 @@
 import { nuid } from "@nats-io/nats-core";
-import { readBackup } from "../../archive/read-backup.ts";
 import { isRelightError } from "../../errors.ts";
 import { requestError } from "../../jetstream/api-error.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { interimNames, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { DirectorySource } from "../../source/directory-source.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
 import { formatBytes } from "../../text.ts";
 import { unpackedBytes } from "../plan/choose-route.ts";
 import { configToSend, lateConsumers } from "../plan/interest-last.ts";
@@ -30,19 +29,17 @@ export async function requireRestorable(session: Session, prepared: PreparedRest
   if (reason) throw refusal({ ...prepared, plan: { ...prepared.plan, refusals: [reason] } });
 }
 
-/** The same for the safety backup in a directory, which also gets all checks of a plan. */
-export async function requireWayBack(session: Session, directory: string): Promise<void> {
+/** The same for the safety backup, which also gets all checks of a plan. */
+export async function requireWayBack(session: Session, source: BackupSource): Promise<void> {
   const { api } = session;
-  const [stored] = await readBackup(directory);
-  if (!stored?.config || !stored.manifest || restoreLeftover(stored.config)) return;
-  const { config } = stored;
+  const backup = await source.describe();
+  const { config, facts: content } = backup;
+  if (restoreLeftover(config)) return;
   const [account, existing] = await Promise.all([api.accountInfo(), api.streamInfo(config.name)]);
   const target = { ...serverOf(api), account, streams: [existing], missing: [] };
-  const { content } = stored.manifest;
   const facts = content.format === "v1" ? content : { ...content, decodedBytes: existing.state.bytes };
   const plan = planWayBack({ config, facts, expired: 0 }, target);
-  const source = new DirectorySource(stored);
-  const described = prepareRestore(source, await source.describe(), target, { ifExists: "replace" });
+  const described = prepareRestore(source, backup, target, { ifExists: "replace" });
   const back = { ...described, facts, plan, isMaxBytesLast: setsMaxBytesLast(plan, facts, target) };
   if (plan.refusals.length > 0) throw refusal(back);
   await requirePermissions(session, back);

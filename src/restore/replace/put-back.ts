@@ -1,6 +1,5 @@
-import { readBackup } from "../../archive/read-backup.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { DirectorySource } from "../../source/directory-source.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
 import { observeTarget } from "../plan/observe-target.ts";
 import { type PreparedRestore, prepareRestore, refusal, setsMaxBytesLast } from "../plan/prepare-restore.ts";
 import { verifyRestore } from "../plan/read-content.ts";
@@ -28,13 +27,10 @@ export interface PutBackOptions {
 /** Restores a safety backup. There is no signal, because a cancelled command must still put the stream back. */
 export async function putBackStream(
   session: Session,
-  directory: string,
+  source: BackupSource,
   { tool, origins, restore }: PutBackOptions,
 ): Promise<void> {
-  const [stored] = await readBackup(directory);
-  if (!stored) return;
   const target = await observeTarget(session);
-  const source = new DirectorySource(stored);
   const prepared = await verifyRestore(
     prepareRestore(source, await source.describe(), target, { ifExists: "fail" }),
     {},

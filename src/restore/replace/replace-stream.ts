@@ -1,20 +1,24 @@
 import { resolve } from "node:path";
-import { backupStream } from "../../backup/stream/backup-stream.ts";
 import { RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { RestoredInstead } from "../pending/pending-restore.ts";
 import type { OpenNote, PendingRestores } from "../pending/pending-restores.ts";
 import { isAsBefore } from "../pending/stream-progress.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
-import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { RestoredOrigins } from "../send/restored-origins.ts";
 import { requireRestorable, requireWayBack } from "./may-restore.ts";
 import { putBackStream, type RestoreAgain } from "./put-back.ts";
-import type { SafetyPlace } from "./safety-place.ts";
+import {
+  placeFields,
+  placeText,
+  type SafetyBackupOptions,
+  type SavedPlace,
+  takeSafetyBackup,
+} from "./safety-backup.ts";
 
 /** A stream that was backed up for safety and then deleted. */
 export interface ReplacedStream {
-  readonly directory: string;
+  readonly place: SavedPlace;
   /** RFC 3339. */
   readonly created: string | undefined;
   readonly lastSequence: number;
@@ -24,14 +28,10 @@ export interface ReplacedStream {
   putBack(error: unknown, origins: RestoredOrigins): Promise<unknown>;
 }
 
-export interface ReplaceOptions {
-  readonly safety: SafetyPlace;
-  readonly tool: string;
+export interface ReplaceOptions extends SafetyBackupOptions {
   readonly pending: PendingRestores;
   /** Restores the safety backup if the stream must be put back. */
   readonly restore: RestoreAgain;
-  readonly signal?: AbortSignal | undefined;
-  readonly onEvent?: ((event: StreamRestoreEvent) => void) | undefined;
 }
 
 /**
@@ -48,42 +48,31 @@ export async function replaceStream(
   options: ReplaceOptions,
 ): Promise<ReplacedStream> {
   const { stream } = prepared.plan;
-  const { signal, tool, safety } = options;
+  const { signal, tool } = options;
   await requireRestorable(session, prepared);
-  const directory = await safety.take(stream, { path: prepared.source.location });
-  options.onEvent?.({ kind: "safety-backup", stream, directory });
-  const { manifest } = await backupStream(session, { stream, directory, tool, signal }).catch(
-    async (error: unknown) => {
-      await safety.release(directory);
-      throw error;
-    },
-  );
-  const { streamLastSequence, lastSequence, lastTime, messages } = manifest.content;
+  const { place, source, original: before } = await takeSafetyBackup(session, prepared, options);
+  const { streamLastSequence } = before;
   const isHalfMade = options.pending.found.some(
     ({ restore, state }) => state === "half-made" && restore.stream === stream,
   );
-  if (!isHalfMade) await requireWayBack(session, directory);
+  if (!isHalfMade) await requireWayBack(session, source);
   const now = await session.api.streamInfo(stream);
-  if (now.created !== manifest.created || now.state.last_seq > streamLastSequence) {
+  if (now.created !== before.created || now.state.last_seq > streamLastSequence) {
     throw new RelightError(
       "SOURCE_CHANGED",
       `"${stream}" was written to after its safety backup (sequence ${streamLastSequence} → ` +
-        `${now.state.last_seq}); nothing was touched, the safety backup is in ${directory}`,
-      { context: { stream, directory }, hint: "Stop the publishers, then run the command again." },
+        `${now.state.last_seq}); nothing was touched, the safety backup is in ${placeText(place)}`,
+      { context: { stream, ...place }, hint: "Stop the publishers, then run the command again." },
     );
   }
-  const before = {
-    ...{ created: now.created, messages, backup: directory },
-    ...{ lastSequence, lastTime: messages === 0 ? null : lastTime, streamLastSequence },
-  };
   const note = await options.pending.note(stream, before, restoredInstead(prepared));
   if (signal?.aborted) {
     await note.remove();
     signal.throwIfAborted();
   }
   const replaced: ReplacedStream = {
-    directory,
-    created: manifest.created,
+    place,
+    created: now.created,
     lastSequence: streamLastSequence,
     remove: note.remove,
     putBack: async (error, origins) => {
@@ -92,7 +81,7 @@ export async function replaceStream(
       const told = (text: string, hint = base.hint): RelightError =>
         new RelightError(base.code, `${base.message}; ${text}`, {
           cause: error,
-          context: { ...base.context, safety: directory },
+          context: { ...base.context, ...placeFields(place) },
           hint,
         });
       try {
@@ -102,9 +91,11 @@ export async function replaceStream(
           await note.remove();
           return told("the original stream was not touched");
         }
-        options.onEvent?.({ kind: "put-back", stream, directory });
-        await putBackStream(session, directory, { tool, origins: origins.originals, restore: options.restore });
-        origins.putBack(stream, manifest);
+        options.onEvent?.(
+          "directory" in place ? { kind: "put-back", stream, ...place } : { kind: "putting-back", stream },
+        );
+        await putBackStream(session, source, { tool, origins: origins.originals, restore: options.restore });
+        origins.putBack(stream, { created: now.created, content: before });
         await note.remove();
         return told("the original stream was put back");
       } catch (second) {
@@ -135,5 +126,6 @@ export function restoredInstead({ plan, facts, source, backup, content }: Prepar
 }
 
 function hintOf({ restore: { before, command } }: OpenNote): string {
-  return `Its safety backup is in ${before?.backup}. Bring it back with: ${command}`;
+  const place = before?.snapshot ? placeText({ snapshot: before.snapshot }) : before?.backup;
+  return `Its safety backup is in ${place}. Bring it back with: ${command}`;
 }

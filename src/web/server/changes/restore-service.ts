@@ -1,9 +1,9 @@
 import { randomBytes } from "node:crypto";
-import { dirname, join } from "node:path";
 import { isRelightError, RelightError } from "../../../errors.ts";
 import type { Session } from "../../../jetstream/session.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import { defaultNotesDirectory } from "../../../restore/pending/note-files.ts";
+import { type RestoredFrom, restoreWords } from "../../../restore/pending/pending-restore.ts";
 import { PendingRestores } from "../../../restore/pending/pending-restores.ts";
 import type { RestorePlan } from "../../../restore/plan/restore-plan.ts";
 import {
@@ -156,19 +156,16 @@ export class RestoreService implements AsyncDisposable {
     { job, signal }: { readonly job: RunningJob; readonly signal: AbortSignal },
   ): Promise<string> {
     const { account } = request;
-    const safetyDirectory = join(dirname(defaultNotesDirectory()), "replaced");
     await using session = await this.#servers.openAccount(account, signal);
-    const command = (directory: string, ifExists: string, anew: boolean): string =>
-      anew
-        ? document.command
-        : shellCommand`relight stream restore ${directory} --if-exists ${ifExists} ${{ typed: this.#servers.connectionOptions({ account }) }}`;
+    const typed = [...this.#servers.repositoryOptions, ...this.#servers.connectionOptions({ account })];
+    const command = (from: RestoredFrom, ifExists: string, anew: boolean): string =>
+      anew ? document.command : shellCommand`relight ${restoreWords(from)} --if-exists ${ifExists} ${{ typed }}`;
     const warnings: string[] = [];
     const [result] = await restoreStreams(session, {
-      ...{ ...this.#optionsOf(request, chosen), safetyDirectory, signal },
+      ...{ ...this.#optionsOf(request, chosen), safetySnapshot: true, signal },
       onUnrecorded: (warning) => warnings.push(`Warning: ${warning}.`),
       pending: await PendingRestores.open(session.api, {
         registry: defaultNotesDirectory(),
-        near: [safetyDirectory],
         command,
       }),
       onEvent: (event) => showEvent(event, job),

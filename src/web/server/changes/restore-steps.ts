@@ -42,7 +42,7 @@ const percent = (done: number, total: number): string => `${Math.floor((100 * do
 export function showEvent(event: StreamRestoreEvent, job: RunningJob): void {
   const last = job.document.steps.length - 1;
   if (event.kind === "checking") job.step(0, percent(event.bytes, event.totalBytes));
-  else if (event.kind === "safety-backup" || event.kind === "blocking") job.step(1);
+  else if (event.kind === "safety-snapshot" || event.kind === "blocking") job.step(1);
   else if (event.kind === "sending") job.step(last - 1, percent(event.bytes, event.totalBytes));
   else if (event.kind === "finishing") job.step(last - 1, "the server builds the stream");
   else if (event.kind === "replicating") job.step(last, "the other replicas catch up");
@@ -54,13 +54,12 @@ export function showEvent(event: StreamRestoreEvent, job: RunningJob): void {
 
 /** What a restore did, in some sentences. Pure. */
 export function resultText(done: ExecutedRestore): string {
-  const { plan, info, outcome, safety, safetySnapshot } = done;
+  const { plan, info, outcome, safetySnapshot } = done;
   if (plan.merge) return linesOf(mergeResultText(done, plan.merge, true)).join(" ");
   const { messages } = info.state;
   return [
     `${countText(messages, "message")} ${messages === 1 ? "is" : "are"} back in ${info.config.name}.`,
     ...(safetySnapshot ? [`The stream that was replaced is in the held snapshot ${safetySnapshot}.`] : []),
-    ...(safety ? [`The stream that was replaced is in ${safety} on the page's host.`] : []),
     ...outcome.notes.map((note) => `Note: ${note}.`),
   ].join(" ");
 }
