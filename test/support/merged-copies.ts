@@ -148,6 +148,26 @@ export const mergedCopies = {
     await assertAllBack(site, "K");
   },
 
+  "leaves room for what a new stream gets between the plan and the swap": async (site) => {
+    const many = numbered("new", 50);
+    await site.create("G");
+    await site.publish("G.a", old);
+    await site.backUp();
+    await site.session.api.deleteStream("G");
+    await site.create("G");
+    await site.create("G_MIRROR", { mirror: { name: "G" } });
+    await site.publish("G.a", many.slice(0, 5));
+    const agree = async (): Promise<boolean> => {
+      await site.publish("G.a", many.slice(5));
+      await site.holds("G_MIRROR", many);
+      return true;
+    };
+    const plan = (await merge(site, ["G"], { agree })).get("G")?.plan;
+    assert.deepEqual(plan?.merge?.renumbered, { messages: 50, firstSequence: 51, lastSequence: 100, by: 50 });
+    assert.match(plan?.warnings.join("\n") ?? "", /mirror "G_MIRROR" .* from 51 on, so it will hold some twice/);
+    await site.holds("G", [...old, ...many]);
+  },
+
   "undoes the loss of a mirror or an aggregate alone": async (site) => {
     const { api } = site.session;
     const copies = { A_MIRROR: { mirror: { name: "A" } }, A_TOTALS: { sources: [{ name: "A" }] } };

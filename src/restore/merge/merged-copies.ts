@@ -1,6 +1,7 @@
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { History } from "../../source/merge/history.ts";
+import { nameList } from "../../text.ts";
 import { setCopyStarts, wakeCopies } from "../copies/continue-copies.ts";
 import { copiesNow, type LiveCopy } from "../plan/live-copies.ts";
 import { copyText, keepsCreated, planCopies } from "../plan/plan-copies.ts";
@@ -22,12 +23,25 @@ export class MergedCopies {
 
   /** The plan of the merge, with what each copy will hold. */
   get plan(): RestorePlan {
-    const { prepared, renumbering, merged, live } = this.#planned;
+    const { prepared, renumbering, merged, merge, live, copies } = this.#planned;
     const { plan } = prepared;
     const last = renumbering
       ? merged.sequences.upTo(renumbering.last).last
       : Math.max(merged.sequences.last, live?.lastSequence ?? 0);
     const texts = this.#copies.map((copy) => copyText(copy, plan.stream, last));
+    // Merging a stream with sources helps only if it has the new messages from the first on.
+    const isNew = (name: string): boolean =>
+      copies.some(
+        ({ info }) =>
+          info.config.name === name &&
+          Date.parse(info.created) > Date.parse(merge.older.description.facts.firstTime ?? ""),
+      );
+    const mended = this.#copies.filter(
+      ({ getsAgain, kind, stream }) => getsAgain && (kind === "mirror" || isNew(stream)),
+    );
+    const streams = [plan.stream, ...new Set(mended.map(({ stream }) => stream))];
+    if (mended.length > 0)
+      texts.push(`no message is doubled if ${nameList(streams)} are merged in one run, with --if-exists merge`);
     return texts.length === 0 ? plan : { ...plan, copies: this.#copies, warnings: [...plan.warnings, ...texts] };
   }
 

@@ -7,7 +7,7 @@ for (const title of [
   "takes what a purge left only in a mirror, from those that keep the subjects",
   "gives copies that were created again with their origin each message once",
 ] as const) {
-  it(`a merge ${title}`, async () => {
+  it(`MG-11, MG-12: a merge ${title}`, async () => {
     await using site = await CopiedOrders.start("2.15");
     await mergedCopies[title](site);
   });

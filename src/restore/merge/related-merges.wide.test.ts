@@ -5,7 +5,9 @@ import { mergedCopies } from "../../../test/support/merged-copies.ts";
 for (const version of ["2.10", "2.14", "2.15"]) {
   for (const replicas of [1, 3] as const) {
     // Copies look for their origin again only after 10 to 30 s, so the cases wait side by side.
-    describe(`a merge with copies on ${version}, R${replicas}`, { concurrency: replicas === 1 ? 6 : 2 }, () => {
+    describe(`MG-11, MG-12, MG-13, MG-14: a merge with copies on ${version}, R${replicas}`, {
+      concurrency: replicas === 1 ? 6 : 2,
+    }, () => {
       for (const [title, run] of Object.entries(mergedCopies)) {
         it(title, async () => {
           await using site = await CopiedOrders.start(version, replicas);
