@@ -91,7 +91,8 @@ export async function executeRestore(
     origins.wasRestored(prepared, replaced);
     await (replaced ?? begun)?.remove();
     await pending?.settle(stream);
-    if ((info.config.num_replicas ?? 1) > 1) notes.push(...(await replicaNotes(session, stream, options)));
+    // A merge opens its stream first.
+    if (action !== "merge") notes.push(...(await replicaNotes(session, info, options)));
     notes.push(...(await wakeCopies(session.api, copies, prepared.live.copies)));
     return {
       plan: prepared.plan,
@@ -177,11 +178,12 @@ function withDeletions(found: ReadBack, { facts }: PreparedRestore, since: numbe
 }
 
 /** Waits for the replicas. The stream is restored already, so an error here is only a note. */
-async function replicaNotes(
+export async function replicaNotes(
   { api }: Session,
-  stream: string,
-  { wait, signal, onEvent }: ExecuteOptions,
+  { config: { name: stream, num_replicas = 1 } }: StreamInfo,
+  { wait, signal, onEvent }: Pick<ExecuteOptions, "wait" | "signal" | "onEvent">,
 ): Promise<string[]> {
+  if (num_replicas <= 1) return [];
   try {
     const behind = await replicasBehind(api, stream, wait, {
       signal,

@@ -59,6 +59,31 @@ export function summaryOf(
 const aboveFloor = (info: ConsumerInfo | undefined): number =>
   info && info.num_ack_pending > 0 ? info.delivered.consumer_seq - info.ack_floor.consumer_seq : 0;
 
+/** The consumers of a stream that a merge has deleted. */
+interface DeletedConsumers {
+  readonly saved: Merged["consumers"];
+  /** As they were just before the deletion. */
+  readonly last: readonly ConsumerInfo[];
+  /** If somebody had created that stream during the swap: what merging it in meant for them. */
+  readonly outcomes: Merged["outcomes"];
+}
+
+/** Adds the messages that consumers had not acknowledged when they were saved, and those that they got later. Pure. */
+export function withLateRepeats(summary: MergePlan, deleted: readonly DeletedConsumers[]): MergePlan {
+  const more = new Map<string, number>();
+  const add = (name: string, count: number): unknown => more.set(name, (more.get(name) ?? 0) + Math.max(0, count));
+  for (const { saved, last, outcomes } of deleted) {
+    const states = new Map(saved.map(({ name, state }) => [name, state]));
+    for (const { name, delivered } of last) {
+      const state = states.get(name);
+      add(name, delivered.consumer_seq - (state?.delivered.consumer ?? 0) + (state?.pending.length ?? 0));
+    }
+    for (const { name, twice, gets } of outcomes) add(name, twice - gets);
+  }
+  const consumers = summary.consumers.map((one) => ({ ...one, twice: one.twice + (more.get(one.name) ?? 0) }));
+  return { ...summary, consumers };
+}
+
 export const spanOf = ({ count, first, last }: SequenceRanges): MessageSpan => ({
   messages: count,
   firstSequence: first,

@@ -131,7 +131,13 @@ export async function planMerge(
   const decided: RestorePlan =
     work === "swap"
       ? { ...plan, changes, warnings, merge: summary }
-      : { ...plan, action: work === "open" ? "merge" : "skip", warnings: [], refusals: [], merge: summary };
+      : {
+          ...plan,
+          action: work === "open" ? "merge" : "skip",
+          warnings: [],
+          refusals: [],
+          merge: { ...summary, consumers: [] },
+        };
   return {
     prepared: { ...prepared, plan: decided },
     config: plan.config,

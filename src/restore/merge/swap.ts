@@ -12,11 +12,11 @@ import type { Merged } from "../../source/merge/merge-histories.ts";
 import { applyMerge, findMerge, mergeHistories } from "../../source/merge/merge-histories.ts";
 import { countText } from "../../text.ts";
 import type { ExecutedRestore, ExecuteOptions } from "../execute-restore.ts";
-import { executeRestore } from "../execute-restore.ts";
+import { executeRestore, replicaNotes } from "../execute-restore.ts";
 import { limitsFor } from "../plan/account-limits.ts";
 import { prepareRestore, refusal } from "../plan/prepare-restore.ts";
 import { verifyRestore } from "../plan/read-content.ts";
-import { replicaWait } from "../plan/replicas-behind.ts";
+import { awaitQuorum, replicaWait } from "../plan/replicas-behind.ts";
 import { placeFields } from "../replace/safety-backup.ts";
 import { isStub } from "../send/remove-half-made.ts";
 import { verifiesWhileSending } from "../send/send-backup.ts";
@@ -25,7 +25,7 @@ import type { Latecomer } from "./latecomers.ts";
 import { withLatecomers } from "./latecomers.ts";
 import { findLed, noHistory, reportedConsumers } from "./live-history.ts";
 import type { MergeSafety, SavedStream } from "./merge-safety.ts";
-import { summaryOf } from "./merge-summary.ts";
+import { summaryOf, withLateRepeats } from "./merge-summary.ts";
 import { MergedCopies } from "./merged-copies.ts";
 import type { PlannedMerge } from "./plan-merge.ts";
 
@@ -61,7 +61,8 @@ export class Swap {
   /** What has to be restored. Undefined while the planned live stream is still there. */
   #merged: History | undefined;
   #first: Merged;
-  readonly #deleted: Taken[] = [];
+  /** `consumers`: as they were just before the deletion. */
+  readonly #deleted: (Taken & { readonly consumers: readonly ConsumerInfo[] })[] = [];
   #blockedAt: number | undefined;
   #refusals = 0;
   readonly #copies: MergedCopies;
@@ -94,12 +95,18 @@ export class Swap {
     const kept = live && first && { ...live, ...first.saved.history, reported: [] };
     const { fromCopies = [] } = prepared.plan.merge ?? {};
     const summary = summaryOf({ merge, merged: this.#first, live: kept, consumed: 0, fromCopies }, prepared.target);
-    const notes = others.map((one) => latecomerNote(one?.saved.history.sequences.count ?? 0));
+    const repeats = this.#deleted.map((one) => ({
+      ...{ saved: one.saved.history.consumers, last: one.consumers },
+      outcomes: one === first ? [] : one.merged.outcomes,
+    }));
+    const late = others.reduce((sum, one) => sum + (one?.saved.history.sequences.count ?? 0), 0);
+    const notes = others.length > 0 ? [latecomerNote(late)] : [];
+    notes.push(...(await replicaNotes(this.#session, info, { ...this.#options, wait: replicaWait() })));
     notes.push(...(await this.#copies.wake()));
     const place = this.#deleted[0]?.saved.place;
     return {
       ...{ ...done, info, seconds: (Date.now() - started) / 1000, refusedSeconds },
-      plan: { ...this.#copies.plan, expected: done.plan.expected, merge: summary },
+      plan: { ...this.#copies.plan, expected: done.plan.expected, merge: withLateRepeats(summary, repeats) },
       outcome: { ...done.outcome, notes: [...notes, ...done.outcome.notes] },
       ...(place && placeFields(place)),
     };
@@ -182,7 +189,10 @@ export class Swap {
   /** Deletes a stream, if all that it has is saved. */
   async #delete(taken: Taken): Promise<void> {
     const { sequences, lastSequence } = taken.saved.history;
-    const now = await findLed(this.#session, this.#stream);
+    const [now, consumers] = await Promise.all([
+      findLed(this.#session, this.#stream),
+      reportedConsumers(this.#session, taken.info),
+    ]);
     if (now?.created !== taken.info.created) throw stillChanging(this.#stream);
     const isBlocked = !isBlockable(now.config) || asideStage(now.config) === "blocked";
     const isSaved = now.state.last_seq <= lastSequence && now.state.messages <= sequences.count;
@@ -190,7 +200,7 @@ export class Swap {
     if (this.#deleted.length === 0) this.#options.signal?.throwIfAborted();
     if (!this.#merged) this.#first = taken.merged;
     this.#merged = taken.merged;
-    this.#deleted.push(taken);
+    this.#deleted.push({ ...taken, consumers });
     await this.#session.api.deleteStream(this.#stream);
   }
 
@@ -218,6 +228,8 @@ export class Swap {
 
   async #open(config: StreamConfig): Promise<StreamInfo> {
     try {
+      if ((config.num_replicas ?? 1) > 1)
+        await awaitQuorum(this.#session.api, this.#stream, replicaWait()).catch(() => {});
       return await openStream(this.#session, config);
     } catch (error) {
       throw told(error, `"${this.#stream}" is complete, but takes no messages yet`, againHint);
@@ -296,4 +308,4 @@ function withConsumers(saved: History, reported: readonly ConsumerInfo[]): Histo
 }
 
 const latecomerNote = (messages: number): string =>
-  `somebody created the stream again during the merge; the ${countText(messages, "message")} that it got follow the others`;
+  `somebody created the stream again during the merge${messages > 0 ? `; the ${countText(messages, "message")} that it got follow the others` : ""}`;

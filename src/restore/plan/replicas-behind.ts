@@ -49,6 +49,19 @@ export async function replicasBehind(
   }
 }
 
+/**
+ * Waits until a restored stream can take messages: a publisher gets no answer while most replicas lack the older ones.
+ * Gives up in silence when the time is over.
+ */
+export async function awaitQuorum(api: JetStreamApi, stream: string, { leftMs }: WaitBudget): Promise<void> {
+  for (let [until, pause] = [Date.now() + leftMs, 10]; Date.now() < until; pause = Math.min(pauseMs, pause * 1.3)) {
+    const { cluster } = await api.streamInfo(stream);
+    const followers = cluster?.replicas?.length ?? 0;
+    if (followersBehind(cluster).length <= followers / 2) return;
+    await sleep(pause);
+  }
+}
+
 /** Which replicas are behind, and whether waiting can help: not if all of them are offline. Pure. */
 export function replicaLag(
   { cluster }: Pick<StreamInfo, "cluster">,

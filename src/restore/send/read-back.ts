@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError, RelightError } from "../../errors.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
@@ -26,14 +27,17 @@ export async function proveRestored(session: Session, prepared: PreparedRestore)
 async function readBack(session: Session, { plan, facts }: PreparedRestore): Promise<ReadBack> {
   const { api } = session;
   const probe = async (): Promise<ReadBack> => {
+    const asked = api.streamInfo(plan.stream);
+    // The consumers of a queue explain the messages that are gone, so they are asked last.
+    if ((plan.config.retention ?? "limits") !== "limits") await asked;
     const listing = plan.expected.consumers.length > 0 ? api.consumers(plan.stream) : { consumers: [] };
-    const [{ consumers }, info] = await Promise.all([listing, api.streamInfo(plan.stream)]);
+    const [{ consumers }, info] = await Promise.all([listing, asked]);
     return { info, outcome: verifyRestored(plan, facts, info, consumers) };
   };
   let { info, outcome } = await probe();
   // A cluster assigns consumers and deletes expired messages shortly after it has answered.
-  for (let attempt = 1; attempt < 20 && outcome.mismatches.length > 0; attempt++) {
-    await new Promise((resolve) => setTimeout(resolve, 250));
+  for (let attempt = 1; attempt < 24 && outcome.mismatches.length > 0; attempt++) {
+    await sleep(Math.min(250, 10 * 2 ** attempt));
     ({ info, outcome } = await probe());
   }
   if (outcome.arrived > 0) {

@@ -7,17 +7,19 @@ import { type RestoreOutcome, verifyRestored } from "./verify-restored.ts";
 
 const plan = {
   stream: "S",
+  config: {},
   expected: { messages: 10, atLeast: 10, firstSequence: 1, lastSequence: 10, streamLastSequence: 12, consumers: ["c"] },
 } as unknown as RestorePlan;
 
 interface Seen {
+  readonly retention?: "workqueue";
   readonly state?: Partial<StreamInfo["state"]>;
   readonly consumer?: Partial<ConsumerInfo>;
   readonly config?: Partial<ConsumerInfo["config"]>;
 }
 
 /** The result for a stream with ten messages, and a consumer with four delivered and six pending ones. */
-function outcomeOf({ state, consumer, config }: Seen): RestoreOutcome {
+function outcomeOf({ retention, state, consumer, config }: Seen): RestoreOutcome {
   const position = { delivered: { consumer_seq: 4, stream_seq: 4 }, ack_floor: { consumer_seq: 2, stream_seq: 2 } };
   const archived = { name: "c", config: { durable_name: "c" }, state: { ...position, pending: 2 } };
   const facts = { consumers: [archived] } as unknown as ArchiveFacts;
@@ -29,7 +31,7 @@ function outcomeOf({ state, consumer, config }: Seen): RestoreOutcome {
     num_pending: 6,
     ...consumer,
   } as ConsumerInfo;
-  return verifyRestored(plan, facts, info, [live]);
+  return verifyRestored({ ...plan, config: { name: "S", ...(retention && { retention }) } }, facts, info, [live]);
 }
 
 describe("a restored stream, compared with the plan and the archive", () => {
@@ -52,6 +54,13 @@ describe("a restored stream, compared with the plan and the archive", () => {
     ] as const) {
       assert.match(outcomeOf(seen).mismatches.join(), text);
     }
+  });
+
+  it("lets a queue lack as many messages as its consumers have got since, and no more", () => {
+    const consumer = { delivered: { consumer_seq: 7, stream_seq: 7 } };
+    const left = (messages: number): Seen => ({ retention: "workqueue", state: { messages }, consumer });
+    assert.deepEqual(outcomeOf(left(5)).mismatches, []);
+    assert.match(outcomeOf(left(4)).mismatches.join(), /the stream has 4 messages/);
   });
 
   it("has notes about new messages, and consumers that are behind or ahead", () => {

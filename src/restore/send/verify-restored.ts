@@ -25,7 +25,9 @@ export function verifyRestored(
   const { expected } = plan;
   const { state } = info;
   const arrived = Math.max(0, state.last_seq - expected.streamLastSequence);
-  if (state.messages < expected.atLeast) {
+  const anew = plan.route === "by-message" || plan.route === "through-mirror";
+  const isQueue = (plan.config.retention ?? "limits") !== "limits";
+  if (state.messages < expected.atLeast - (isQueue ? deliveriesSince(anew ? [] : facts.consumers, consumers) : 0)) {
     mismatches.push(`the stream has ${state.messages} messages, but the archive has ${expected.messages}`);
   } else if (state.messages < expected.messages) {
     notes.push(
@@ -43,7 +45,6 @@ export function verifyRestored(
   if (state.messages === expected.messages && expected.messages > 0 && state.first_seq !== expected.firstSequence) {
     mismatches.push(`the first sequence is ${state.first_seq}, but was ${expected.firstSequence}`);
   }
-  const anew = plan.route === "by-message" || plan.route === "through-mirror";
   const outcomes = facts.consumers
     .filter(({ name }) => expected.consumers.includes(name))
     .map((consumer) =>
@@ -51,9 +52,20 @@ export function verifyRestored(
     );
   for (const outcome of outcomes) {
     if (outcome.outcome === "missing") mismatches.push(outcome.text);
-    else if (outcome.outcome !== "exact") notes.push(outcome.text);
+    // The clients of a merged stream keep running.
+    else if (outcome.outcome !== "exact" && (outcome.outcome !== "ahead" || plan.action !== "merge"))
+      notes.push(outcome.text);
   }
   return { mismatches, notes, consumers: outcomes, arrived };
+}
+
+/** Clients that are connected take messages from a queue as soon as it is there. Each needs a delivery. */
+function deliveriesSince(archived: ArchiveFacts["consumers"], consumers: readonly ConsumerInfo[]): number {
+  const floors = new Map(archived.map(({ name, state }) => [name, state?.ack_floor.consumer_seq]));
+  return consumers.reduce(
+    (sum, { name, delivered }) => sum + Math.max(0, delivered.consumer_seq - (floors.get(name) ?? 0)),
+    0,
+  );
 }
 
 /**

@@ -63,7 +63,9 @@ async function hasNext(api: JetStreamApi, info: StreamInfo, { config, delivered 
   for (const filter of filters) {
     try {
       const next = { seq: delivered.stream_seq + 1, next_by_subj: filter };
-      if (await findMessage(api, info, next)) return true;
+      // A message that was published just now proves nothing.
+      const found = await findMessage(api, info, next);
+      if (found && found.seq <= info.state.last_seq) return true;
     } catch (error) {
       if (!isRelightError(error, "SNAPSHOT_UNSUPPORTED")) throw error;
     }
