@@ -1,0 +1,122 @@
+import { isDeepStrictEqual } from "node:util";
+import type { LeaderContents, LeaderMessage } from "../ask-leader.ts";
+import { versionAtLeast } from "../stream-info.ts";
+import { messageBytes, type Round } from "./plan-round.ts";
+import type { Sent } from "./publisher.ts";
+import type { Worker } from "./worker.ts";
+
+/** What the application has noted. Times are those of `performance.now()`. */
+export interface Evidence {
+  readonly round: Round;
+  readonly sent: readonly Sent[];
+  readonly workers: readonly Worker[];
+  /** The stream before the accident, and before the undo if there was one. */
+  readonly seen: readonly LeaderContents[];
+  readonly backupBegan: number;
+  readonly accidentBegan: number;
+  readonly accidentEnded: number;
+  readonly undoEnded: number;
+  /** Times whose acknowledgements no result can count: around a deletion, and during a run that was killed. */
+  readonly uncounted: readonly (readonly [from: number, to: number])[];
+}
+
+export const textOf = ({ data = "" }: LeaderMessage): string => Buffer.from(data, "base64").toString();
+
+/** One fault for all texts, or none if there are no texts. */
+const fault = (texts: readonly string[], what: string): string[] =>
+  texts.length === 0 ? [] : [`${texts.length} ${what}: ${texts.slice(0, 6).join(", ")}`];
+
+const wants = ({ plan: { filter } }: Worker, subject: string): boolean => !filter || subject.endsWith(`.${filter}`);
+
+/** The acknowledged messages, without those that came after the backup and that the accident may have hit. */
+function owed({ round, sent, backupBegan, accidentEnded }: Evidence): Sent[] {
+  const isSpared = ({ subject }: Sent): boolean =>
+    round.accident === "overwritten keys" || (round.accident === "filtered purge" && !subject.endsWith(".a"));
+  return sent.filter((one) => one.seq > 0 && (one.ended < backupBegan || one.began > accidentEnded || isSpared(one)));
+}
+
+/** The faults of one replica, after publishers and consumers have stopped. Pure. */
+export function judgeStream(evidence: Evidence, contents: LeaderContents): string[] {
+  const { round, sent, seen, accidentBegan, undoEnded } = evidence;
+  const copies = Map.groupBy(contents.messages, textOf);
+  const stored = (text: string): LeaderMessage | undefined => copies.get(text)?.[0];
+  const texts = (some: readonly Sent[]): string[] => some.map(({ text, seq }) => `${text} (${seq})`);
+  const present = sent.filter(({ text }) => copies.has(text));
+  const acknowledged = present.filter(({ seq }) => seq > 0);
+  // Only a stream that began again gives new sequences, and a controller may have made one during the undo.
+  const keepsSequence = ({ began, ended }: Sent): boolean =>
+    ended < accidentBegan || began > undoEnded || (round.accident !== "re-creation" && !round.controllerMs);
+  const keepsTimes = round.config.storage === "file" || versionAtLeast(`${round.setting.version}.0`, "2.12.0");
+  const earlier = keepsTimes ? seen.flatMap(({ messages }) => messages) : [];
+  const mayBeGone = excuses(evidence, contents);
+  return [
+    ...fault(texts(owed(evidence).filter((one) => !copies.has(one.text) && !mayBeGone(one))), "messages are missing"),
+    ...fault(texts(present.filter(({ text }) => copies.get(text)?.length !== 1)), "messages are doubled"),
+    ...fault(texts(present.filter(({ outcome }) => outcome === "refused")), "refused messages were stored"),
+    ...fault(texts(present.filter((one) => stored(one.text)?.subject !== one.subject)), "subjects changed"),
+    ...fault(
+      texts(acknowledged.filter((one) => keepsSequence(one) && stored(one.text)?.seq !== one.seq)),
+      "sequences changed",
+    ),
+    ...fault(
+      earlier.filter((one) => (stored(textOf(one))?.time ?? one.time) !== one.time).map(textOf),
+      "times changed",
+    ),
+    ...fault(texts(overtaken(acknowledged, contents)), "messages follow one that was sent after them"),
+    ...fault(changedSettings(seen[0]?.info.config ?? {}, contents.info.config), "settings changed"),
+  ];
+}
+
+/** Messages that lie behind one that was sent after their acknowledgement. */
+function overtaken(acknowledged: readonly Sent[], { messages }: LeaderContents): Sent[] {
+  const byText = new Map(acknowledged.map((one) => [one.text, one]));
+  const found: Sent[] = [];
+  let latest = 0;
+  for (const one of messages.flatMap((message) => byText.get(textOf(message)) ?? [])) {
+    if (one.ended < latest) found.push(one);
+    latest = Math.max(latest, one.firstBegan);
+  }
+  return found;
+}
+
+/** Whether the stream's own rules explain that a message is gone. */
+function excuses({ round, sent, workers }: Evidence, { info, messages }: LeaderContents): (one: Sent) => boolean {
+  const { retention = "limits", max_msgs, max_bytes, max_msgs_per_subject } = round.config;
+  if (retention !== "limits")
+    return ({ text, subject }) => workers.every((worker) => !wants(worker, subject) || worker.answered.has(text));
+  const byText = new Map(sent.map((one) => [one.text, one]));
+  const bySubject = Map.groupBy(messages, ({ subject }) => subject);
+  const isFull = messages.length === max_msgs || info.state.bytes + 2 * messageBytes > Number(max_bytes);
+  return (one) => {
+    const own = bySubject.get(one.subject) ?? [];
+    const [oldest] = isFull ? messages : own.length === max_msgs_per_subject ? own : [];
+    return oldest !== undefined && one.firstBegan < (byText.get(textOf(oldest))?.ended ?? 0);
+  };
+}
+
+function changedSettings(before: object, after: object): string[] {
+  const [was, is] = [new Map(Object.entries(before)), new Map(Object.entries(after))];
+  return [...new Set([...was.keys(), ...is.keys()])]
+    .filter((key) => !isDeepStrictEqual(was.get(key), is.get(key)))
+    .map((key) => `${key} from ${JSON.stringify(was.get(key))} to ${JSON.stringify(is.get(key))}`);
+}
+
+/** The faults of a consumer that has nothing left to deliver. `twice`: what the command said of it. Pure. */
+export function judgeWorker(evidence: Evidence, worker: Worker, { messages }: LeaderContents, twice: number): string[] {
+  const { name } = worker.plan;
+  const isQueue = "retention" in evidence.round.config;
+  const all = [...messages.map((one) => ({ ...one, text: textOf(one) })), ...(isQueue ? owed(evidence) : [])];
+  const missed = all.filter(({ text, subject }) => wants(worker, subject) && !worker.answered.has(text));
+  const foreign = evidence.sent.filter(({ text, subject }) => !wants(worker, subject) && worker.got.has(text));
+  const repeats = worker.repeats
+    .filter(({ confirmed }) => !evidence.uncounted.some(([from, to]) => from <= confirmed && confirmed <= to))
+    .map(({ text }) => text);
+  return [
+    ...fault([...new Set(missed.map(({ text }) => text))], `messages were never acknowledged by ${name}`),
+    ...fault(
+      foreign.map(({ text }) => text),
+      `messages outside its filter reached ${name}`,
+    ),
+    ...fault(repeats.length > twice ? repeats : [], `messages, not ${twice}, reached ${name} twice`),
+  ];
+}

@@ -1,0 +1,103 @@
+import { mkdir } from "node:fs/promises";
+import { join } from "node:path";
+import { AgentProcess } from "../agent-process.ts";
+import { type RelightRun, runRelight, startRelight } from "../relight-process.ts";
+import { type KillPoint, runUntil } from "./run-until.ts";
+
+/** Runs the commands of a round, each as on another host, and notes what they say. */
+export class Operator {
+  readonly story: string[] = [];
+  readonly #directory: string;
+  readonly #account: string;
+  readonly #port: number;
+  readonly #repository: string;
+  /** The last plan of each run of a merge. */
+  readonly #plans: { readonly consumers: readonly { readonly name: string; readonly twice: number }[] }[] = [];
+  #homes = 0;
+
+  constructor(directory: string, account: string, port: number) {
+    this.#directory = directory;
+    this.#account = account;
+    this.#port = port;
+    this.#repository = join(directory, "repository");
+  }
+
+  async init(): Promise<void> {
+    const words = ["init", "--no-encryption", "--repository", this.#repository];
+    this.#check(["init"], await runRelight(await this.#home(), words), [0]);
+  }
+
+  /** Throws unless it ends with one of these exit codes. */
+  async backUp(codes: readonly number[] = [0]): Promise<void> {
+    this.#check(["backup"], await runRelight(await this.#home(), ["backup", ...this.#flags]), codes);
+  }
+
+  async startAgent(): Promise<AgentProcess> {
+    const home = await this.#home();
+    return new AgentProcess(home, join(home, "relight.yaml"), [
+      ...[`server: ${this.#urlOf(this.#port)}`, `repository: ${this.#repository}`],
+      ...["listen: 0", "lose at most: 10s", "drill: {every: never}"],
+    ]);
+  }
+
+  /** Throws unless it ends with 0. */
+  async undo(words: readonly string[]): Promise<void> {
+    const run = await startRelight(await this.#home(), [...words, "--yes", "--json", ...this.#flags]).ended;
+    this.#notePlan(run);
+    this.#check(words, run, [0]);
+  }
+
+  /** Returns whether it was killed. Throws if it fails before that. */
+  async undoUntil(words: readonly string[], point: KillPoint): Promise<boolean> {
+    const all = [...words, "--yes", "--json", "--repository", this.#repository];
+    const command = { home: await this.#home(), words: all, port: this.#port };
+    const run = await runUntil(point, command, (port) => this.#urlOf(port));
+    this.#notePlan(run);
+    if (run.killedAt === undefined) this.#check(words, run, [0]);
+    else this.story.push(`${words.join(" ")}: killed ${point.isSent ? "after" : "before"} ${run.killedAt}`);
+    return run.killedAt !== undefined;
+  }
+
+  /** How many messages a consumer may get twice, as the commands said. */
+  twice(consumer: string): number {
+    const said = this.#plans.flatMap(({ consumers }) => consumers).filter(({ name }) => name === consumer);
+    return said.reduce((sum, { twice }) => sum + twice, 0);
+  }
+
+  #notePlan({ stdout, stderr }: RelightRun): void {
+    if (stderr) this.story.push(`  stderr: ${stderr.trim()}`);
+    let last: unknown;
+    const notes = new Set<string>();
+    const note = (key: string, value: unknown): unknown => {
+      if (key === "merge") last = value;
+      if (key === "notes" && Array.isArray(value)) for (const text of value) notes.add(`  note: ${text}`);
+      return value;
+    };
+    for (const line of stdout.split("\n").slice(0, -1)) JSON.parse(line, note);
+    this.story.push(...notes);
+    if (!last) return;
+    this.#plans.push(last as never);
+    this.story.push(`  plan: ${JSON.stringify(last)}`);
+  }
+
+  #check(words: readonly string[], { code, stdout, stderr }: RelightRun, codes: readonly number[]): void {
+    this.story.push(`${words.join(" ")}: exit code ${code}`);
+    if (!codes.includes(code ?? -1)) throw new Error(`${words[0]} failed: ${stderr.trim()} ${errorsIn(stdout)}`);
+  }
+
+  get #flags(): readonly string[] {
+    return ["--repository", this.#repository, "--server", this.#urlOf(this.#port)];
+  }
+
+  #urlOf(port: number): string {
+    return `nats://${this.#account}:${this.#account}@127.0.0.1:${port}`;
+  }
+
+  async #home(): Promise<string> {
+    const home = join(this.#directory, `home-${++this.#homes}`);
+    await mkdir(home, { recursive: true });
+    return home;
+  }
+}
+
+const errorsIn = (stdout: string): string => /"error":.*/.exec(stdout)?.[0] ?? stdout.slice(-1_000);

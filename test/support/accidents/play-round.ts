@@ -1,0 +1,106 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { connect } from "@nats-io/transport-node";
+import type { LocalServer } from "../../../src/drill/servers/local-server.ts";
+import { askLeader, type LeaderContents } from "../ask-leader.ts";
+import { patiently, requestMs } from "../histories/patiently.ts";
+import { Application } from "./application.ts";
+import { type Evidence, judgeStream, judgeWorker } from "./judge-round.ts";
+import { Operator } from "./operator.ts";
+import { judgeKeys } from "./overwrite-keys.ts";
+import type { Round } from "./plan-round.ts";
+import { readReplicas } from "./read-replicas.ts";
+
+export interface PlayedRound {
+  readonly round: Round;
+  readonly faults: readonly string[];
+  /** The commands, and what they said. */
+  readonly story: readonly string[];
+  readonly wasKilled: boolean;
+  /** How many messages were acknowledged. */
+  readonly acknowledged: number;
+}
+
+/** The account of a round. Its user and password are the same word. */
+export const accountOf = ({ number }: Round): string => `round${number}`;
+
+/** The exit code of a backup that finds a loss. */
+const diverged = 16;
+/** How long a consumer may still work between the last look at it and the end of its stream. */
+const deletionMs = 100;
+
+/** Plays a round in its account. Whatever goes wrong is a fault. */
+export async function playRound(
+  round: Round,
+  servers: readonly LocalServer[],
+  directory: string,
+): Promise<PlayedRound> {
+  const account = accountOf(round);
+  const serverAt = (at: number): LocalServer => servers[(round.number + at) % servers.length] as LocalServer;
+  const login = { user: account, pass: account, timeout: 60_000 };
+  await using nc = await connect({ servers: serverAt(0).url, ...login });
+  await using other = await connect({ servers: serverAt(1).url, ...login });
+  await using application = new Application(round, [nc, other]);
+  const { stream, publishers, workers, bucket } = application;
+  const operator = new Operator(directory, account, serverAt(2).port);
+  const read = (): Promise<LeaderContents> => patiently(() => askLeader(nc, stream, requestMs));
+  const goOn = (): Promise<unknown> => Promise.all(publishers.map((one) => one.acknowledged(5)));
+  const isGone = round.accident === "deletion";
+  const faults: string[] = [];
+  let wasKilled = false;
+  try {
+    await Promise.all([operator.init(), application.start()]);
+    const backupBegan = performance.now();
+    await operator.backUp();
+    const seen = [await read()];
+    const moment = new Date().toISOString();
+    await goOn();
+
+    const accidentBegan = performance.now();
+    await application.haveAccident();
+    const accidentEnded = performance.now();
+    application.resume("accident");
+    if (!isGone) await goOn();
+    if (round.witness === "backup") await operator.backUp([0, diverged]);
+    await using agent = round.witness === "agent" ? await operator.startAgent() : undefined;
+    await agent?.says("backup");
+    if (!isGone) seen.push(await read());
+
+    const words =
+      round.command === "restore"
+        ? ["restore", "latest", "--if-exists", "merge"]
+        : ["undo", stream, ...(bucket ? ["--to", moment, "--key", "db.*"] : [])];
+    application.resume("undo");
+    const uncounted: [number, number][] = [];
+    const noteDeletion = (): void =>
+      void uncounted.push([performance.now() - deletionMs, performance.now() + deletionMs]);
+    nc.subscribe(`$JS.API.STREAM.DELETE.${stream}`, { callback: noteDeletion });
+    if (round.kill) {
+      const began = performance.now();
+      wasKilled = await operator.undoUntil(words, round.kill);
+      // A controller and the publishers get their chance.
+      await sleep(300);
+      if (wasKilled) uncounted.push([began, performance.now()]);
+    }
+    await operator.undo(words);
+    const undoEnded = performance.now();
+    await goOn();
+    await agent?.stop();
+    await application.rest();
+    await operator.backUp().catch((error: Error) => faults.push(`the next ${error.message}`));
+
+    const times = { backupBegan, accidentBegan, accidentEnded, undoEnded, uncounted };
+    const evidence: Evidence = { round, sent: application.sent, workers, seen, ...times };
+    const replicas = await readReplicas(nc, stream);
+    for (const [server, contents] of replicas)
+      faults.push(...judgeStream(evidence, contents).map((fault) => `${server}: ${fault}`));
+    if (bucket) faults.push(...(await judgeKeys(bucket)));
+    const [contents] = replicas.values();
+    await Promise.all(workers.map((worker) => application.drain(worker)));
+    for (const worker of workers)
+      faults.push(...judgeWorker(evidence, worker, contents as LeaderContents, operator.twice(worker.plan.name)));
+  } catch (error) {
+    faults.push(error instanceof Error ? error.message : String(error));
+  }
+  const acknowledged = application.sent.filter(({ seq }) => seq > 0).length;
+  return { round, faults, story: operator.story, wasKilled, acknowledged };
+}
