@@ -1,4 +1,5 @@
 import type { RepositoryBackup } from "../backup/repository/backup-to-repository.ts";
+import type { RelightError } from "../errors.ts";
 import { reportOf } from "../maintenance/overview/facts.ts";
 import { nextNewStreams, streamsWithoutBackup } from "../maintenance/overview/new-streams.ts";
 import { keyOf } from "../repository/latest-entries.ts";
@@ -93,8 +94,8 @@ export class Backups {
     const isLate = view.alarms.some(({ kind }) => kind === "no-backup" || kind === "stream-not-backed-up");
     const isComplete = results.length > 0 && this.#first.size === 0 && streamsWithoutBackup(view.facts).length === 0;
     if (settings.heartbeat !== undefined && isComplete && !isLate && snapshot.unexpected.length === 0) {
-      await request(settings.heartbeat).catch((error: Error) => {
-        report("trouble", `the heartbeat did not arrive: ${error.message}`);
+      await request(settings.heartbeat, { method: "GET" }).catch(({ message, hint }: RelightError) => {
+        report("trouble", `the heartbeat did not arrive: ${message}`, hint);
       });
     }
     return true;

@@ -1,6 +1,7 @@
 import type { Repository } from "../repository/repository.ts";
 import type { AccountLine } from "./account-line.ts";
 import type { AgentSettings, RepositorySettings } from "./configuration/settings.ts";
+import type { AlarmOrigin } from "./notifications/messages.ts";
 import type { RepositoryView } from "./repository-view.ts";
 
 /** Something that the agent did or found, for its log. */
@@ -22,6 +23,8 @@ export interface AgentEvent {
     | "restore"
     | "alarm"
     | "alarm-ended"
+    /** A receiver that had failed has got its alarms. */
+    | "delivered"
     | "reloaded"
     /** The agent could not do something, and tries again. */
     | "trouble";
@@ -30,9 +33,16 @@ export interface AgentEvent {
   /** A sentence for a person. */
   readonly text: string;
   readonly hint?: string | undefined;
+  /** The drill, verification or copy has ended, but found something wrong. */
+  readonly failed?: boolean | undefined;
 }
 
-export type Report = (kind: AgentEvent["kind"], text: string, hint?: string) => void;
+export type Report = (
+  kind: AgentEvent["kind"],
+  text: string,
+  hint?: string,
+  outcome?: Pick<AgentEvent, "failed">,
+) => void;
 
 export type JobName = "backup" | "first-backup" | "verification" | "retention" | "drill" | "copy";
 
@@ -44,6 +54,7 @@ export interface JobContext {
   readonly lines: readonly AccountLine[];
   readonly tool: string;
   readonly report: Report;
+  readonly origin: AlarmOrigin;
   /** Resolves only if this process still has the lease. Throws LEASE_LOST. */
   readonly confirm: () => Promise<void>;
   /** For copies. Nothing is written there without the lease. */

@@ -4,6 +4,7 @@ import { jsonIn } from "../formats/json/server-json.ts";
 import { Lease, leasePrefix } from "../repository/lease.ts";
 import { guardedStore } from "../repository/store/guarded-store.ts";
 import type { Store } from "../repository/store/store.ts";
+import { strictestLossMs } from "../repository/targets.ts";
 import { systemClock } from "../system/clock.ts";
 import { AccountLine } from "./account-line.ts";
 import { type AgentHost, openConfigured } from "./agent-host.ts";
@@ -12,6 +13,9 @@ import type { AgentSettings } from "./configuration/settings.ts";
 import { Metrics } from "./http/metrics.ts";
 import { serveStatus } from "./http/status-server.ts";
 import type { AgentEvent, JobContext, Report } from "./job-context.ts";
+import { channelsOf, publishOnce } from "./notifications/channels.ts";
+import { alarmOrigin } from "./notifications/messages.ts";
+import { StartAlarm } from "./notifications/start-alarm.ts";
 import { RepositoryView } from "./repository-view.ts";
 import { Scheduler } from "./scheduler.ts";
 import { workUnderLease } from "./work-under-lease.ts";
@@ -24,6 +28,8 @@ export interface RunOptions {
 
 /** An agent that stands by reads the repository this often, for its metrics. */
 const standByMs = 30_000;
+/** An agent that starts has this long to reach the lease, before it raises an alarm. */
+const startMs = 60_000;
 /** The agent's loop looks at everything more often than this, unless the store is very slow. */
 const hangingMs = 15 * 60_000;
 
@@ -33,8 +39,8 @@ const hangingMs = 15 * 60_000;
  */
 export async function runAgent(settings: AgentSettings, host: AgentHost, options: RunOptions): Promise<void> {
   const { signal, onEvent } = options;
-  const report: Report = (kind, text, hint) => {
-    onEvent({ kind, at: new Date().toISOString(), text, ...(hint === undefined ? {} : { hint }) });
+  const report: Report = (kind, text, hint, outcome) => {
+    onEvent({ kind, at: new Date().toISOString(), text, ...(hint === undefined ? {} : { hint }), ...outcome });
   };
   const confirm = async (): Promise<void> => await lease?.confirm();
   let lease: Lease | undefined;
@@ -64,6 +70,9 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
     readiness: () => (view.isRead && !view.trouble ? undefined : "the repository has not been read, or cannot be read"),
   });
   report("page", `the page is at ${prepared.address(server.port)}`);
+  const origin = alarmOrigin(settings, prepared.address(server.port));
+  const channels = channelsOf(settings.alarms, origin, publishOnce(settings, signal));
+  const startAlarm = new StartAlarm(channels, report, Math.min(startMs, strictestLossMs(settings.targets)));
   const standBy = async (): Promise<void> => {
     while (!signal.aborted) {
       if (!scheduler) await view.refresh().catch(() => {});
@@ -76,13 +85,14 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
     {
       signal,
       onTrouble: ({ message, hint }) => report("trouble", message, hint),
+      onAsked: (error) => startAlarm.see(error),
       onWait: (other) => report("waiting", `another agent works: ${nameOf(other)}`),
     },
     async (held) => {
       report("working", `working on ${repository.store.address}`);
       const lines = settings.accounts.map((account) => new AccountLine(account));
       const context: JobContext = {
-        ...{ settings, repository, view, lines, tool: host.tool, report, confirm },
+        ...{ settings, repository, view, lines, tool: host.tool, report, origin, confirm },
         openRepository: (other) => openConfigured(host, other, (store) => guardedStore(store, confirm)),
         onDone: (job, seconds, ok) => metrics.done(job, seconds, ok),
       };

@@ -29,6 +29,7 @@ async function prepareScheduler(story: RepositoryStory, more: string, watch: Wat
   const repository = await story.open(watchedStore(story.store, watch));
   const log: string[] = [];
   const context: JobContext = {
+    origin: { installation: "test", host: "here", page: "http://127.0.0.1/" },
     ...{ settings, repository, view: new RepositoryView(repository), tool: "test", onDone: () => {} },
     ...{ confirm: async () => {}, openRepository: async () => repository },
     lines: settings.accounts.map((account) => new AccountLine(account)),

@@ -3,7 +3,7 @@ import { createServer } from "node:net";
 import { accountName } from "../backup/repository/account-name.ts";
 import { probeAsSystem } from "../cluster/observe/system-view.ts";
 import { isKnown } from "../cluster/state/known.ts";
-import { asRelightError, RelightError } from "../errors.ts";
+import { RelightError } from "../errors.ts";
 import { connect } from "../jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../jetstream/connection/resolve-connection-settings.ts";
 import type { Repository } from "../repository/repository.ts";
@@ -12,16 +12,7 @@ import { countText } from "../text.ts";
 import { type AgentHost, openAccount, openConfigured } from "./agent-host.ts";
 import { type AgentSettings, accountEnvironment, type RepositorySettings } from "./configuration/settings.ts";
 import { openCopy } from "./copies.ts";
-import { plainMessage } from "./notifications/messages.ts";
-import { publishAlarms, reasonOf } from "./notifications/request.ts";
-
-/** Something that the configuration names, and what came of trying it. */
-export interface Tried {
-  readonly what: string;
-  /** "account APP, 38 streams"; of a failure its message. */
-  readonly text: string;
-  readonly error: RelightError | undefined;
-}
+import { type Attempt, receiverChecks, type Tried, tryAll } from "./try-receivers.ts";
 
 /** Tries all that the settings name. It makes no backup, raises no alarm, and does not count as a heartbeat. */
 export async function trySettings(
@@ -29,13 +20,13 @@ export async function trySettings(
   host: AgentHost,
   signal: AbortSignal,
 ): Promise<readonly Tried[]> {
-  const { accounts, systemContext, alarms, heartbeat, listen, copies } = settings;
+  const { accounts, systemContext, listen, copies } = settings;
   const open = (one: RepositorySettings): Promise<Repository> => openConfigured(host, one);
   let source: Repository | undefined;
   const found: Found[] = [];
   const patterns = [...(settings.targets.streams ?? []), ...settings.targets.exceptions.map(({ match }) => match)];
-  const { subject } = alarms;
-  const attempts: (readonly [what: string, attempt: () => Promise<string>])[] = [
+  const preparing = host.preparePage(settings);
+  const attempts: readonly Attempt[] = [
     [
       "repository",
       async () => {
@@ -51,26 +42,12 @@ export async function trySettings(
       return [account.label, () => tryAccount(settings, account, found, signal)] as const;
     }),
     ...(patterns.length === 0 ? [] : [["stream names", async () => tryNames(patterns, found)] as const]),
-    ...(subject === undefined ? [] : [["alarm subject", () => trySubject(settings, subject, signal)] as const]),
     ...(systemContext === undefined ? [] : [["system context", () => trySystem(systemContext, signal)] as const]),
-    ...[...(alarms.slack ?? []), ...(alarms.alertmanager ?? []), ...(alarms.webhook ?? [])].map((address, index) => {
-      return [`alarms ${index + 1}`, () => tryAddress(address, signal)] as const;
-    }),
-    ...(heartbeat === undefined ? [] : [["heartbeat", () => tryAddress(heartbeat, signal)] as const]),
+    ...receiverChecks(settings, (await preparing.catch(() => undefined))?.address(listen.port) ?? "", signal),
     ["listen", () => tryPort(listen)],
-    ["page", async () => (await host.preparePage(settings)).address(listen.port)],
+    ["page", async () => (await preparing).address(listen.port)],
   ];
-  const tried: Tried[] = [];
-  for (const [what, attempt] of attempts) {
-    try {
-      tried.push({ what, text: await attempt(), error: undefined });
-    } catch (thrown) {
-      signal.throwIfAborted();
-      const error = asRelightError(thrown);
-      tried.push({ what, text: error.message, error });
-    }
-  }
-  return tried;
+  return await tryAll(attempts, signal);
 }
 
 async function tryRepository(repository: Repository): Promise<string> {
@@ -96,13 +73,6 @@ function tryNames(patterns: readonly string[], found: readonly Found[]): string 
   // A pattern is often meant for streams that will be created later.
   if (unused.every((pattern) => pattern.includes("*"))) return `${message} yet`;
   throw new RelightError("STREAM_NOT_FOUND", message, { hint: "Correct the names in `streams` and `targets`." });
-}
-
-/** Only a publish shows whether the user may publish, so this sends a message that lists no alarms. */
-async function trySubject({ accounts }: AgentSettings, subject: string, signal: AbortSignal): Promise<string> {
-  await using session = await openAccount(accounts[0] as AgentSettings["accounts"][number], signal);
-  await publishAlarms(session, subject, JSON.stringify(plainMessage({ began: [], ended: [] })));
-  return `the agent may publish to ${subject}`;
 }
 
 /** Adds the streams of the account to `found`. */
@@ -139,21 +109,6 @@ async function trySystem(context: string, signal: AbortSignal): Promise<string> 
     throw new RelightError("PERMISSION_DENIED", "its user sees no servers: it does not belong to the system account");
   } finally {
     await connection.close();
-  }
-}
-
-/** Sends OPTIONS, which has no side effects. Any answer below 500 shows that the receiver is reachable. */
-async function tryAddress(address: string, signal: AbortSignal): Promise<string> {
-  const { host } = new URL(address);
-  try {
-    const limit = AbortSignal.any([signal, AbortSignal.timeout(10_000)]);
-    const { status } = await fetch(address, { method: "OPTIONS", redirect: "manual", signal: limit });
-    if (status < 500) return `${host} answers`;
-    throw new Error(`status ${status}`);
-  } catch (error) {
-    throw new RelightError("CONNECT_FAILED", `${host} cannot be reached: ${reasonOf(error)}`, {
-      hint: "Check the address, and that this host can reach it.",
-    });
   }
 }
 

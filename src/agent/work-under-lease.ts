@@ -7,6 +7,8 @@ export interface LeaseOptions {
   readonly signal: AbortSignal;
   /** The store does not answer. The work goes on, unless another agent takes over. */
   readonly onTrouble?: ((error: RelightError) => void) | undefined;
+  /** Called after each request for the lease, with its error if it failed. */
+  readonly onAsked?: ((error: RelightError | undefined) => void) | undefined;
   /** Called once for each time that another agent has the lease, with what it wrote. */
   readonly onWait?: ((holder: Uint8Array | undefined) => void) | undefined;
   readonly clock?: Clock | undefined;
@@ -18,22 +20,23 @@ export interface LeaseOptions {
  */
 export async function workUnderLease(
   lease: Lease,
-  { signal, onTrouble, onWait, clock = systemClock }: LeaseOptions,
+  { signal, onTrouble, onAsked, onWait, clock = systemClock }: LeaseOptions,
   work: (signal: AbortSignal) => Promise<void>,
 ): Promise<void> {
   let tenure: Tenure | undefined;
   let isWaiting = false;
   try {
     while (!signal.aborted) {
-      const isHeld = await lease.ask().catch((error: unknown) => {
-        onTrouble?.(asRelightError(error));
-        return tenure !== undefined;
-      });
+      const answer = await lease.ask().catch(asRelightError);
+      const error = typeof answer === "boolean" ? undefined : answer;
+      if (error) onTrouble?.(error);
+      onAsked?.(error);
+      const isHeld = error ? tenure !== undefined : answer === true;
       if (isHeld && !signal.aborted) tenure ??= new Tenure(work);
       else await tenure?.end();
       if (!isHeld) tenure = undefined;
-      if (!isHeld && !isWaiting) onWait?.(await lease.holder().catch(() => undefined));
-      isWaiting = !isHeld;
+      if (answer === false && !isWaiting) onWait?.(await lease.holder().catch(() => undefined));
+      if (!error) isWaiting = !isHeld;
       const pause = clock.sleep(isHeld ? renewEveryMs : askEveryMs, signal);
       await (tenure ? tenure.unlessFailed(pause) : pause);
     }

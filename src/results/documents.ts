@@ -28,9 +28,9 @@ export interface Documents {
   "account-backup": EventJson<StreamBackupEvent> | BackupResultJson | Ended<"account backup">;
   /** Events, a result for each stream, and a summary last. @title relight account restore --json */
   "account-restore": EventJson<StreamRestoreEvent> | AccountRestoreJson | Ended<"account restore">;
-  /** A line for each event. With --check it is one summary. @title relight agent --json */
+  /** A line for each event. With --check and test-alarm it is one summary. @title relight agent --json */
   "agent-events":
-    | ({ readonly type: AgentEvent["kind"]; readonly time: string } & Pick<AgentEvent, "text" | "hint">)
+    | ({ readonly type: AgentEvent["kind"]; readonly time: string } & Pick<AgentEvent, "text" | "hint" | "failed">)
     | Ended<"agent">;
   /** A summary, after a result for each stream of an account's backup. @title relight archive edit|convert --json */
   "archive-edit": ConvertedStreamJson | Ended<"archive edit" | "archive convert">;

@@ -1,4 +1,4 @@
-import type { Tried } from "../agent/try-settings.ts";
+import type { Tried } from "../agent/try-receivers.ts";
 import type { DrillReport } from "../drill/cluster/drill-report.ts";
 import { ExitCode, type RelightError } from "../errors.ts";
 import type { Manifest } from "../formats/directory/manifest.ts";

@@ -1,9 +1,10 @@
 import { once } from "node:events";
-import { createServer } from "node:http";
+import { createServer, type IncomingHttpHeaders } from "node:http";
 import type { AddressInfo } from "node:net";
 
 export interface ReceivedCall {
   readonly path: string;
+  readonly headers: IncomingHttpHeaders;
   readonly body: string;
 }
 
@@ -11,19 +12,21 @@ export interface HookServer extends AsyncDisposable {
   /** Without a trailing slash. */
   readonly url: string;
   /** What arrived so far. */
-  readonly calls: readonly ReceivedCall[];
+  readonly calls: ReceivedCall[];
   /** Answers with this status from now on. */
   status: number;
 }
 
-/** Takes whatever is sent to it over HTTP on loopback. */
+/** Takes whatever is sent to it over HTTP on loopback. A path such as /301?to=/new gets that status and redirect. */
 export async function startHooks(): Promise<HookServer> {
   const calls: ReceivedCall[] = [];
   const server = createServer(async (request, response) => {
     let body = "";
     for await (const part of request) body += part;
-    if (hooks.status === 200) calls.push({ path: request.url ?? "", body });
-    response.writeHead(hooks.status).end();
+    const { pathname, searchParams } = new URL(request.url ?? "", hooks.url);
+    const status = Number(/^\/(\d{3})\b/.exec(pathname)?.[1] ?? hooks.status);
+    if (status === 200) calls.push({ path: request.url ?? "", headers: request.headers, body });
+    response.writeHead(status, { location: searchParams.get("to") ?? "/" }).end();
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   const hooks: HookServer = {

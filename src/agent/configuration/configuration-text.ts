@@ -27,7 +27,10 @@ export class ConfigurationText {
   constructor(text: string, path: string) {
     this.path = path;
     this.#document = parseDocument(text, { lineCounter: this.#lines, prettyErrors: false });
-    for (const { code, message, pos } of this.#document.errors) this.#add(pos[0], plainer[code] ?? message);
+    for (const { code, message, pos } of this.#document.errors) {
+      // After a colon the parser quotes the file, which may be a password.
+      this.#add(pos[0], plainer[code] ?? message.replace(/: .*$/s, ""));
+    }
     visit(this.#document, {
       Alias: (_key, alias) => {
         if (!alias.resolve(this.#document)) this.wrong(alias, plainer.BAD_ALIAS ?? "");

@@ -1,4 +1,5 @@
 import { type Keys, list, named, optional, required, section, usual, type Values } from "./kinds.ts";
+import { receiver } from "./receiver.ts";
 import * as of from "./scalars.ts";
 
 /** When something is done. */
@@ -51,7 +52,7 @@ export const keys = {
     "A context of the system account. With it the agent also watches the servers and replicas of the cluster.",
   ),
 
-  repository: required(of.path, "/backups/nats", "A directory or s3://bucket/prefix. `relight init` makes it."),
+  repository: required(of.place, "/backups/nats", "A directory or s3://bucket/prefix. `relight init` makes it."),
   ...repositoryKeys,
 
   streams: optional(list(of.text), '[ORDERS, "KV_*"]', "Only these streams; default: all. `*` stands for any letters."),
@@ -111,7 +112,7 @@ export const keys = {
     named(
       "offsite",
       section({
-        repository: required(of.path, "s3://backups-dr/nats", "Has its own keys. `relight init` makes it."),
+        repository: required(of.place, "s3://backups-dr/nats", "Has its own keys. `relight init` makes it."),
         "s3 profile": optional(of.text, "backups-dr", "AWS profile with its credentials; default: $AWS_PROFILE."),
         ...repositoryKeys,
         "password file": optional(of.path, "offsite-password", "Default: what opens the repository above."),
@@ -127,16 +128,22 @@ export const keys = {
 
   alarms: usual(
     section({
-      slack: optional(list(of.webAddress), "$SLACK_WEBHOOK", "Incoming webhook; $NAME is a variable."),
-      alertmanager: optional(list(of.webAddress), "http://127.0.0.1:9093", "Alertmanagers of Prometheus."),
-      webhook: optional(list(of.webAddress), "https://example.com/relight", "Gets each alarm and its end as JSON."),
+      name: optional(of.text, "prod-eu", "Names this installation in alarms; default: its account and repository."),
+      link: optional(
+        of.link,
+        "https://relight.example.com",
+        "Alarms link to the page here; default: where it listens.",
+      ),
+      slack: optional(list(receiver), "$SLACK_WEBHOOK", "Incoming webhook; $NAME is a variable."),
+      alertmanager: optional(list(receiver), "http://127.0.0.1:9093", "Alertmanagers of Prometheus."),
+      webhook: optional(list(receiver), "https://example.com/relight", "Gets each alarm and its end as JSON."),
       subject: optional(of.subject, "relight.alarms", "The same, on this subject of the first account."),
     }),
     "",
-    "Who is told when something is wrong, and when it is over.",
+    "Who is told when something is wrong, and when it is over. An address with credentials: {url: ..., token: $TOKEN}",
   ),
   heartbeat: optional(
-    of.webAddress,
+    receiver,
     "https://example.com/ping",
     "The agent calls this address after each fully successful backup. Have it alert you when the calls stop.",
   ),
@@ -148,7 +155,7 @@ export const keys = {
       certificate: optional(of.path, "tls.crt", "Turns on TLS, which access from other hosts requires."),
       "certificate key": optional(of.path, "tls.key", ""),
       "behind proxy": optional(
-        of.webAddress,
+        of.link,
         "https://relight.example.com",
         "The page's public address, if a proxy provides TLS.",
       ),

@@ -1,7 +1,8 @@
 import { Cron } from "croner";
 import { requireDuration } from "../../duration.ts";
+import { hasUserInfo } from "../../redact-url.ts";
 import { parseListenAddress } from "../listen.ts";
-import { nearestName, scalar } from "./kinds.ts";
+import { type Kind, nearestName, scalar } from "./kinds.ts";
 
 export const text = scalar("a text", { type: "string" }, (typed) => typed);
 
@@ -64,12 +65,32 @@ export const timeZone = scalar("a time zone such as Europe/Berlin", { type: "str
   }
 });
 
-/** `$NAME` takes it from the environment, as many of these are secrets. */
-export const webAddress = scalar("an address such as https://example.com/hook", { type: "string" }, (typed) => {
-  const [, variable] = /^\$\{?(\w+)\}?$/.exec(typed) ?? [];
-  const address = variable === undefined ? typed : process.env[variable];
-  if (address === undefined) throw new TypeError(`the variable ${variable} is not set`);
-  return /^https?:$/.test(URL.parse(address)?.protocol ?? "") ? address : undefined;
+/** A value that no error may show. `$NAME` takes it from the environment. */
+export function secretText(wanted: string, parse = (given: string): string | undefined => given): Kind<string> {
+  return scalar(wanted, { type: "string" }, (typed) => {
+    const [, variable] = /^\$\{?(\w+)\}?$/.exec(typed) ?? [];
+    const given = variable === undefined ? typed : process.env[variable];
+    if (given === undefined) throw new TypeError(`the variable ${variable} is not set`);
+    const value = parse(given);
+    if (value === undefined)
+      throw new TypeError(`${variable === undefined ? "this" : `$${variable}`} is not ${wanted}`);
+    return value;
+  });
+}
+
+export const webAddress = secretText("an address such as https://example.com/hook", (address) =>
+  /^https?:$/.test(URL.parse(address)?.protocol ?? "") ? address : undefined,
+);
+
+/** An address that others get to see. */
+export const link = secretText("an address without a password, such as https://relight.example.com", (address) =>
+  /^https?:$/.test(URL.parse(address)?.protocol ?? "") && !hasUserInfo(address) ? address : undefined,
+);
+
+/** Of a repository. Logs, alarms and reports show it. */
+export const place = scalar("a path", { type: "string" }, (typed, file) => {
+  if (!hasUserInfo(typed)) return file.resolvePath(typed);
+  throw new TypeError("this address holds credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY instead");
 });
 
 export const subject = scalar("a subject such as relight.alarms", { type: "string" }, (typed) =>

@@ -29,7 +29,7 @@ export interface AgentSettings {
   readonly retention: { readonly when: Schedule; readonly policy: ForgetPolicy };
   readonly copies: readonly CopySettings[];
   readonly alarms: Configuration["alarms"];
-  readonly heartbeat: string | undefined;
+  readonly heartbeat: Configuration["heartbeat"];
   readonly listen: Configuration["listen"];
   readonly page: PageSettings;
 }
@@ -211,7 +211,7 @@ function accountsOf(given: Configuration, text: ConfigurationText): readonly Acc
   if (context !== undefined && server !== undefined) text.wrong(["server"], "a context names its servers itself");
   if (creds !== undefined && server === undefined) text.wrong(["creds"], "`creds` need a `server`");
   // A password does not belong into logs and reports.
-  const withoutUser = (server ?? "").replace(/\/\/[^/@]*@/g, "//");
+  const withoutUser = (server ?? "").replace(/(^|,)(\s*(?:[a-z]+:\/\/)?)(?:(?!:\/\/)[^@]|@(?=[^,]*@))*@/gi, "$1$2");
   const users: readonly (string | undefined)[] = creds ?? [undefined];
   const accounts: readonly AccountSettings[] = context
     ? context.map((name) => ({ label: `context ${name}`, connection: { context: name } }))

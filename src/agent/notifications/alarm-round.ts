@@ -4,12 +4,14 @@ import type { Alarm, AlarmChanges, RaisedAlarm } from "../../maintenance/overvie
 import { alarmChanges } from "../../maintenance/overview/alarms.ts";
 import { type AgentReports, reportOf } from "../../maintenance/overview/facts.ts";
 import { strictestLossMs } from "../../repository/targets.ts";
+import { ageOf } from "../../repository/times.ts";
 import type { AccountLine } from "../account-line.ts";
 import type { ClusterWatch } from "../cluster-watch.ts";
 import { endsWithin } from "../ends-within.ts";
 import type { JobContext } from "../job-context.ts";
 import { RestoreNews } from "../restore-news.ts";
-import { AlarmService } from "./alarm-service.ts";
+import { AlarmService, resolvedMs } from "./alarm-service.ts";
+import { channelsOf } from "./channels.ts";
 import { publishAlarms } from "./request.ts";
 
 /** An alarm waits this long for the store to confirm it. */
@@ -40,7 +42,7 @@ export class AlarmRound {
     const publish = async (subject: string, message: string): Promise<void> => {
       await publishAlarms(await (context.lines[0] as AccountLine).session(signal), subject, message);
     };
-    this.#service = new AlarmService(context.settings.alarms, publish, context.report);
+    this.#service = new AlarmService(channelsOf(context.settings.alarms, context.origin, publish), context.report);
   }
 
   /** Sends and records alarms until the scheduler ends. Never throws. */
@@ -59,12 +61,13 @@ export class AlarmRound {
 
   /** Never throws: alarms matter most while the repository does not answer. */
   async tell(): Promise<void> {
-    const { view, report, confirm } = this.#context;
+    const { view, confirm } = this.#context;
     if (this.#written === undefined && view.isRead) {
-      const { lasting = [], unsent = {} } = view.facts.newest.alarms?.content ?? {};
+      const { at = "", content } = view.facts.newest.alarms ?? {};
+      const { lasting = [], ended = [], unsent = {} } = content ?? {};
       this.#written = { lasting, unsent };
       this.#lasting = [...new Map([...lasting, ...(this.#lasting ?? [])].map((one) => [one.id, one])).values()];
-      this.#service.takeOver(unsent);
+      this.#service.takeOver(unsent, ageOf(at, view.now) < resolvedMs ? ended : []);
     }
     this.#restores.tell(view.facts);
     const seen = this.#changes();
@@ -78,13 +81,9 @@ export class AlarmRound {
     }
     this.#restores.tell(view.facts);
     const changes = this.#changes();
-    const { lasting, began, ended } = changes;
-    if (began.length + ended.length === 0) return;
-    this.#lasting = lasting;
-    this.#ended.push(...ended);
-    for (const { text, cure } of began) report("alarm", text, cure);
-    for (const { text } of ended) report("alarm-ended", `over: ${text}`);
-    this.#service.tell(changes);
+    this.#lasting = changes.lasting;
+    this.#ended.push(...changes.ended);
+    this.#service.announce(changes);
   }
 
   /** Records open, ended and undelivered alarms in the repository. Throws what the repository throws. */

@@ -1,89 +1,75 @@
-import type { AlarmChanges, AlarmNews, UnsentAlarms } from "../../maintenance/overview/alarm.ts";
-import { visibleJson } from "../../visible-text.ts";
-import type { AgentSettings } from "../configuration/settings.ts";
+import { asRelightError } from "../../errors.ts";
+import type { AlarmChanges, AlarmNews, RaisedAlarm, UnsentAlarms } from "../../maintenance/overview/alarm.ts";
 import type { Report } from "../job-context.ts";
-import { alertmanagerAlerts, plainMessage, slackMessage } from "./messages.ts";
-import { request } from "./request.ts";
+import { alarmsInMessage, type Channel } from "./channels.ts";
 
-interface Channel {
-  /** Stays the same when a person corrects the address. */
-  readonly key: string;
-  /** For people, without secrets. */
-  readonly name: string;
-  readonly send: (news: AlarmNews) => Promise<void>;
-  /** It forgets alarms that are not repeated. */
-  readonly repeats?: true;
+interface Queue {
+  readonly channel: Channel;
   /** What has not arrived yet. */
   readonly waiting: AlarmNews[];
+  /** Ends that have arrived and are still repeated, by the alarm's id, each with the time of its first delivery. */
+  readonly resolved: Map<string, { readonly alarm: RaisedAlarm; readonly at: number }>;
   /** What is being sent now. */
   sending: Promise<void> | undefined;
-  /** When it failed last; undefined: it works. */
-  failedAt: number | undefined;
+  sentAt: number;
+  /** Its last failure; undefined: it works. */
+  failure: { readonly at: number; readonly text: string } | undefined;
 }
 
-/** How often open alarms are sent again to receivers that forget them. */
-const repeatEveryMs = 10 * 60_000;
+/** Alertmanager keeps alerts only in memory. It wants them repeated, also for five minutes after their end. */
+const repeatEveryMs = 30_000;
+export const resolvedMs = 5 * 60_000;
 const retryMs = 10_000;
 /** A receiver that has missed more messages gets a summary instead. */
 const mostWaiting = 50;
-/** This many alarms fit well into the default `max_payload` of NATS. */
-const alarmsInMessage = 500;
 
 /** Sends alarms to all receivers in the background, and retries until they arrive. */
 export class AlarmService {
-  readonly #channels: readonly Channel[];
+  readonly #queues: readonly Queue[];
   readonly #report: Report;
+  readonly #now: () => number;
   #lasting: AlarmChanges["lasting"] = [];
-  #repeatedAt = Number.NEGATIVE_INFINITY;
 
-  /** `publish`: sends to a subject of NATS. */
-  constructor(
-    { slack = [], alertmanager = [], webhook = [], subject }: AgentSettings["alarms"],
-    publish: (subject: string, message: string) => Promise<void>,
-    report: Report,
-  ) {
+  /** `now`: a monotonic clock, in ms. */
+  constructor(channels: readonly Channel[], report: Report, now = (): number => performance.now()) {
     this.#report = report;
-    const channel = (key: string, name: string, send: Channel["send"]): Channel => ({
-      ...{ key, name, send, waiting: [], sending: undefined, failedAt: undefined },
-    });
-    const hooks = (kind: string, urls: readonly string[], body: (news: AlarmNews) => object): readonly Channel[] =>
-      urls.map((url, index) => channel(`${kind} ${index}`, nameOf(kind, url), (news) => post(url, body(news))));
-    const alertUrls = alertmanager.map((url) => `${url.replace(/\/$/, "")}/api/v2/alerts`);
-    const alerts = (news: AlarmNews): object => alertmanagerAlerts({ ...news, lasting: this.#lasting }, new Date());
-    const publishParts = async (to: string, { began, ended }: AlarmNews): Promise<void> => {
-      for (let from = 0; from < Math.max(began.length, ended.length); from += alarmsInMessage) {
-        const end = from + alarmsInMessage;
-        await publish(to, visibleJson(plainMessage({ began: began.slice(from, end), ended: ended.slice(from, end) })));
-      }
-    };
-    this.#channels = [
-      ...hooks("Slack", slack, slackMessage),
-      ...hooks("Alertmanager", alertUrls, alerts).map((one): Channel => ({ ...one, repeats: true })),
-      ...hooks("webhook", webhook, plainMessage),
-      ...(subject === undefined
-        ? []
-        : [channel("subject", `subject ${subject}`, (news) => publishParts(subject, news))]),
-    ];
+    this.#now = now;
+    this.#queues = channels.map((channel) => ({
+      ...{ channel, waiting: [], resolved: new Map(), sending: undefined },
+      ...{ sentAt: Number.NEGATIVE_INFINITY, failure: undefined },
+    }));
   }
 
   /** What the next agent has to send if this one ends now. */
   get unsent(): UnsentAlarms {
     return Object.fromEntries(
-      this.#channels.flatMap(({ key, waiting }) => {
+      this.#queues.flatMap(({ channel, waiting }) => {
         const news = waiting.filter(({ began, ended }) => began.length + ended.length > 0);
-        return news.length > 0 ? [[key, news]] : [];
+        return news.length > 0 ? [[channel.key, news]] : [];
       }),
     );
   }
 
-  /** Queues what the last agent could not deliver. */
-  takeOver(unsent: UnsentAlarms): void {
-    for (const { key, waiting } of this.#channels) waiting.push(...(unsent[key] ?? []));
+  /** Queues what the last agent could not deliver. `ended`: the ends that it was still repeating. */
+  takeOver(unsent: UnsentAlarms, ended: readonly RaisedAlarm[] = []): void {
+    for (const { channel, waiting, resolved } of this.#queues) {
+      waiting.push(...(unsent[channel.key] ?? []));
+      if (channel.repeats) for (const alarm of ended) resolved.set(alarm.id, { alarm, at: this.#now() });
+    }
   }
 
-  tell({ lasting, ...news }: AlarmChanges): void {
+  /** Logs and sends what has changed. Without a change, it does the same as `repeat`. */
+  announce(changes: AlarmChanges): void {
+    const { began, ended } = changes;
+    for (const { text, cure } of began) this.#report("alarm", text, cure);
+    for (const { text } of ended) this.#report("alarm-ended", `over: ${text}`);
+    if (began.length + ended.length > 0) this.#tell(changes);
+    else this.repeat(changes);
+  }
+
+  #tell({ lasting, ...news }: AlarmChanges): void {
     this.#lasting = lasting;
-    for (const { waiting } of this.#channels) {
+    for (const { waiting } of this.#queues) {
       waiting.push(news);
       // The first message stays, because it may be on its way.
       if (waiting.length > mostWaiting) waiting.push(summaryOf(waiting.splice(1)));
@@ -91,47 +77,64 @@ export class AlarmService {
     this.#send();
   }
 
-  /** Call this regularly. It retries failed messages, and repeats open alarms for Alertmanager. */
+  /** Call this regularly. It retries failed messages, and repeats open and ended alarms for Alertmanager. */
   repeat({ lasting }: Pick<AlarmChanges, "lasting">): void {
     this.#lasting = lasting;
-    if (performance.now() - this.#repeatedAt > repeatEveryMs) {
-      this.#repeatedAt = performance.now();
-      for (const { repeats, waiting } of this.#channels) {
-        if (repeats && lasting.length > 0 && waiting.length === 0) waiting.push({ began: [], ended: [] });
-      }
+    for (const { channel, waiting, resolved, sentAt } of this.#queues) {
+      const isDue = channel.repeats && waiting.length === 0 && this.#now() - sentAt >= repeatEveryMs;
+      if (isDue && lasting.length + resolved.size > 0) waiting.push({ began: [], ended: [] });
     }
     this.#send();
   }
 
   /** Resolves when what is being sent now has arrived or failed. */
   async settled(): Promise<void> {
-    await Promise.all(this.#channels.map(({ sending }) => sending));
+    await Promise.all(this.#queues.map(({ sending }) => sending));
   }
 
   #send(): void {
-    for (const channel of this.#channels) {
-      const isSoon = performance.now() - (channel.failedAt ?? Number.NEGATIVE_INFINITY) < retryMs;
-      if (channel.sending || isSoon || channel.waiting.length === 0) continue;
-      channel.sending = this.#sendWaiting(channel).finally(() => {
-        channel.sending = undefined;
+    for (const queue of this.#queues) {
+      const isSoon = this.#now() - (queue.failure?.at ?? Number.NEGATIVE_INFINITY) < retryMs;
+      if (queue.sending || isSoon || queue.waiting.length === 0) continue;
+      queue.sending = this.#sendWaiting(queue).finally(() => {
+        queue.sending = undefined;
       });
     }
   }
 
-  async #sendWaiting(channel: Channel): Promise<void> {
-    const { name, waiting } = channel;
+  async #sendWaiting(queue: Queue): Promise<void> {
+    const { channel, waiting } = queue;
     try {
       for (let next = waiting[0]; next; next = waiting[0]) {
-        await channel.send(next);
+        await (channel.repeats ? this.#sendAll(queue, next) : channel.send(next));
         waiting.shift();
+        queue.sentAt = this.#now();
       }
-      channel.failedAt = undefined;
+      if (queue.failure) this.#report("delivered", `${channel.name} has now got the alarms that it had missed`);
+      queue.failure = undefined;
     } catch (error) {
-      if (channel.failedAt === undefined) {
-        this.#report("trouble", `${name} was not told of an alarm: ${(error as Error).message}`);
+      const { message, hint } = asRelightError(error);
+      if (queue.failure?.text !== message) {
+        this.#report(
+          "trouble",
+          `${channel.name} was not told of an alarm: ${message}`,
+          `${hint} The agent keeps trying.`,
+        );
       }
-      channel.failedAt = performance.now();
+      queue.failure = { at: this.#now(), text: message };
     }
+  }
+
+  /** Sends all open alarms, and all that have ended lately. */
+  async #sendAll({ channel, resolved }: Queue, { ended }: AlarmNews): Promise<void> {
+    for (const { id } of ended) resolved.delete(id);
+    await channel.send({
+      began: this.#lasting,
+      ended: [...[...resolved.values()].map(({ alarm }) => alarm), ...ended],
+    });
+    const now = this.#now();
+    for (const [id, { at }] of resolved) if (now - at >= resolvedMs) resolved.delete(id);
+    for (const alarm of ended) resolved.set(alarm.id, { alarm, at: now });
   }
 }
 
@@ -143,15 +146,5 @@ function summaryOf(messages: readonly AlarmNews[]): AlarmNews {
       began: [...earlier.began.filter(({ id }) => !changed.has(id)), ...began],
       ended: [...earlier.ended.filter(({ id }) => !changed.has(id)), ...ended].slice(-alarmsInMessage),
     };
-  });
-}
-
-const nameOf = (kind: string, url: string): string => `${kind} (${new URL(url).host})`;
-
-async function post(url: string, content: object): Promise<void> {
-  await request(url, {
-    method: "POST",
-    headers: { "content-type": "application/json" },
-    body: visibleJson(content),
   });
 }

@@ -1,56 +1,106 @@
+import { hostname } from "node:os";
 import { hourMs } from "../../duration.ts";
-import type { AlarmChanges, AlarmKind, AlarmNews, RaisedAlarm } from "../../maintenance/overview/alarm.ts";
+import type { AlarmKind, RaisedAlarm } from "../../maintenance/overview/alarm.ts";
+import { timeText } from "../../text.ts";
 import { visibleText } from "../../visible-text.ts";
+import type { AgentSettings } from "../configuration/settings.ts";
+
+/** Which installation an alarm is from. */
+export interface AlarmOrigin {
+  /** The same for all agents of a repository. */
+  readonly installation: string;
+  readonly host: string;
+  /** The address of the page. */
+  readonly page: string;
+}
+
+/** `served`: the address at which this agent serves its page. */
+export function alarmOrigin({ alarms, repository, accounts }: AgentSettings, served: string): AlarmOrigin {
+  const host = hostname();
+  return {
+    // Many installations have the same path, so the account is part of the name.
+    installation: alarms.name ?? `${accounts[0]?.label} to ${repository.repository}`,
+    host,
+    // Nobody can follow a link to "all addresses".
+    page: alarms.link ?? served.replace(/\/\/(?:0\.0\.0\.0|\[::\]):/, `//${host}:`),
+  };
+}
+
+/** A real alarm, or that of `relight agent test-alarm`. */
+export type SentAlarm = Omit<RaisedAlarm, "kind"> & { readonly kind: AlarmKind | "test" };
+
+export interface SentNews {
+  readonly began: readonly SentAlarm[];
+  readonly ended: readonly SentAlarm[];
+}
+
+/** These can wait until the morning; deploy/prometheus says the same. */
+export const lesser: readonly AlarmKind[] = ["slow-restore", "no-drill", "no-verification", "no-copy", "no-retention"];
+
+const severityOf = ({ kind }: SentAlarm): "warning" | "critical" =>
+  lesser.some((one) => one === kind) ? "warning" : "critical";
 
 /** Longer messages are cut by Slack, and read by nobody. */
-const linesShown = 20;
+const alarmsShown = 20;
 
 /** For an incoming webhook of Slack, and of what understands the same, such as Mattermost. */
-export function slackMessage({ began, ended }: AlarmNews): object {
+export function slackMessage({ began, ended }: SentNews, { installation, host, page }: AlarmOrigin): object {
+  // A phone shows only the first line.
+  const urgentFirst = began.toSorted((a, b) => severityOf(a).localeCompare(severityOf(b)));
   const lines = [
-    ...began.map(({ text, cure }) => `:red_circle: ${escaped(text)}\n      ${escaped(cure)}`),
-    ...ended.map(({ text }) => `:white_check_mark: over: ${escaped(text)}`),
+    ...urgentFirst.map((alarm, index) => {
+      const mark = severityOf(alarm) === "critical" ? ":red_circle:" : ":warning:";
+      const isCureNext = index + 1 < alarmsShown && urgentFirst[index + 1]?.cure === alarm.cure;
+      return `${mark} ${escaped(alarm.text)}${isCureNext ? "" : `\n      ${escaped(alarm.cure)}`}`;
+    }),
+    ...ended.map(({ text, since }) => `:white_check_mark: over: ${escaped(text)} (raised ${timeText(since)})`),
   ];
-  const more = lines.length - linesShown;
-  return { text: [...lines.slice(0, linesShown), ...(more > 0 ? [`and ${more} more`] : [])].join("\n") };
+  const more = lines.length - alarmsShown;
+  const from = `From Relight (${escaped(installation)}) on ${escaped(host)}: <${escaped(page)}|open the page>`;
+  return { text: [...lines.slice(0, alarmsShown), ...(more > 0 ? [`and ${more} more`] : []), from].join("\n") };
 }
 
 /** Names of streams must not become links or mentions. */
 const escaped = (text: string): string =>
   visibleText(text).replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;");
 
-/** These can wait until the morning; deploy/prometheus says the same. */
-export const lesser: readonly AlarmKind[] = ["slow-restore", "no-drill", "no-verification", "no-copy", "no-retention"];
-
-/** An alert that is not repeated ends by itself, so this is longer than the agent's pause between two repetitions. */
+/** An alert that is not repeated ends by itself. It must outlast the restart of an agent. */
 const alertMs = hourMs;
 
-/** For `/api/v2/alerts` of Prometheus' Alertmanager: all alarms that last, and those that ended. */
-export function alertmanagerAlerts({ lasting, ended }: AlarmChanges, now: Date): readonly object[] {
-  const alert = ({ id, kind, account, stream, text, cure, since }: RaisedAlarm, endsAt: string): object => ({
-    labels: {
-      ...{ alertname: `Relight ${kind}`, severity: lesser.includes(kind) ? "warning" : "critical" },
-      // Alertmanager treats equal labels as one alert, so the end of one alarm would end the others.
-      alarm: visibleText(id),
-      ...(account === null ? {} : { account: visibleText(account) }),
-      ...(stream === null ? {} : { stream: visibleText(stream) }),
-    },
-    annotations: { summary: visibleText(text), description: visibleText(cure) },
-    ...{ startsAt: since, endsAt },
-  });
-  const open = new Set(lasting.map(({ id }) => id));
+/** For `/api/v2/alerts` of Prometheus' Alertmanager. `began`: all open alarms. */
+export function alertmanagerAlerts({ began, ended }: SentNews, origin: AlarmOrigin, now: Date): readonly object[] {
+  const alert = (alarm: SentAlarm, endsInMs: number): object => {
+    const { id, kind, account, stream, text, cure, cause, since } = alarm;
+    return {
+      labels: {
+        ...{ alertname: `Relight ${kind}`, severity: severityOf(alarm) },
+        // Alertmanager treats equal labels as one alert, so the end of one alarm would end the others.
+        ...{ installation: visibleText(origin.installation), alarm: visibleText(id) },
+        ...(account === null ? {} : { account: visibleText(account) }),
+        ...(stream === null ? {} : { stream: visibleText(stream) }),
+      },
+      annotations: {
+        ...{ summary: visibleText(text), description: visibleText(cure), host: origin.host, page: origin.page },
+        ...(cause === undefined ? {} : { cause: visibleText(cause) }),
+      },
+      generatorURL: origin.page,
+      // The store's clock may be ahead, and Alertmanager refuses an alert that ends before it starts.
+      startsAt: new Date(Math.min(Date.parse(since), now.getTime())).toISOString(),
+      endsAt: new Date(now.getTime() + endsInMs).toISOString(),
+    };
+  };
+  const open = new Set(began.map(({ id }) => id));
   return [
-    ...lasting.map((alarm) => alert(alarm, new Date(now.getTime() + alertMs).toISOString())),
-    ...ended.filter(({ id }) => !open.has(id)).map((alarm) => alert(alarm, now.toISOString())),
+    ...began.map((one) => alert(one, one.kind === "test" ? Date.parse(one.until ?? "") - now.getTime() : alertMs)),
+    ...ended.filter(({ id }) => !open.has(id)).map((one) => alert(one, 0)),
   ];
 }
 
 /** For other webhooks, and for NATS. The sentences are for people, and the other fields hold the exact names. */
-export function plainMessage({ began, ended }: AlarmNews): object {
-  const shown = (one: RaisedAlarm): RaisedAlarm => ({
-    ...one,
-    text: visibleText(one.text),
-    cure: visibleText(one.cure),
+export function plainMessage({ began, ended }: SentNews, origin: AlarmOrigin): object {
+  const shown = (one: SentAlarm): object => ({
+    ...{ ...one, severity: severityOf(one), text: visibleText(one.text), cure: visibleText(one.cure) },
+    ...(one.cause === undefined ? {} : { cause: visibleText(one.cause) }),
   });
-  return { type: "alarms", began: began.map(shown), ended: ended.map(shown) };
+  return { type: "alarms", ...origin, began: began.map(shown), ended: ended.map(shown) };
 }

@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import type { AgentHost } from "../../agent/agent-host.ts";
 import type { AgentEvent } from "../../agent/job-context.ts";
+import type { Tried } from "../../agent/try-receivers.ts";
 import { ExitCode } from "../../errors.ts";
 import { errorJson } from "../../results/error-json.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
@@ -43,6 +44,20 @@ export function registerAgent(parent: Command): void {
     await runCommand(command, settings, ({ signal }) => run(flags, signal, reload));
   });
   command
+    .command("test-alarm")
+    .summary("send a real alarm to every receiver")
+    .description(
+      "Sends an alarm that says it is a test to every receiver in the configuration, and prints which ones have accepted it. Whoever\n" +
+        "is on call gets it. It needs no repository and no running agent.",
+    )
+    .option("--config <file>", "the configuration", "relight.yaml")
+    .option("--json", "one JSON document on stdout: schemas/agent-events.json")
+    .addHelpText("after", "\nExamples:\n  relight agent test-alarm --config relight.yaml\n")
+    .action(async (_: unknown, test: Command) => {
+      // `agent` has the same flags, and takes them wherever they stand.
+      await runCommand(test, {}, ({ signal }) => testAlarm(command.opts<AgentFlags>(), signal));
+    });
+  command
     .command("example")
     .description("Prints a configuration with all keys, each with its default or an example and an explanation.")
     .addHelpText("after", "\nExamples:\n  relight agent example > relight.yaml\n")
@@ -77,12 +92,12 @@ async function run(
   signal.addEventListener("abort", () => leaveAfter(endMs.all));
   await keepAgent(config, host, {
     ...{ signal, reload },
-    onEvent: ({ kind, at, text, hint }) => {
-      if (json) return printJson({ type: kind, time: at, text, hint });
+    onEvent: ({ kind, at, text, hint, failed }) => {
+      if (json) return printJson({ type: kind, time: at, text, hint, failed });
       // A log can go on for days, so each line has its date. Further lines are indented, so that no
       // name can pass for an event.
       const lines = (hint ? `${text}\n${hint}` : text).replaceAll("\n", `\n${" ".repeat(21)}`);
-      printText(`${at.slice(0, 19).replace("T", " ")}  ${marks[kind] ?? "ok    "}  ${lines}\n`);
+      printText(`${at.slice(0, 19).replace("T", " ")}  ${marks[failed ? "trouble" : kind] ?? "ok    "}  ${lines}\n`);
     },
   });
   leaveAfter(endMs.rest);
@@ -100,7 +115,18 @@ const marks: Partial<Record<AgentEvent["kind"], string>> = {
 async function check({ config, json = false }: AgentFlags, signal: AbortSignal): Promise<ExitCode> {
   const { loadSettings } = await import("../../agent/configuration/settings.ts");
   const { trySettings } = await import("../../agent/try-settings.ts");
-  const tried = await trySettings(await loadSettings(config), host, signal);
+  return printTried(await trySettings(await loadSettings(config), host, signal), json);
+}
+
+async function testAlarm({ config, json = false }: AgentFlags, signal: AbortSignal): Promise<ExitCode> {
+  const { loadSettings } = await import("../../agent/configuration/settings.ts");
+  const { sendTestAlarm } = await import("../../agent/try-receivers.ts");
+  const settings = await loadSettings(config);
+  const page = (await host.preparePage(settings)).address(settings.listen.port);
+  return printTried(await sendTestAlarm(settings, page, signal), json);
+}
+
+function printTried(tried: readonly Tried[], json: boolean): ExitCode {
   const errors = tried.flatMap(({ error }) => error ?? []);
   const exitCode = exitCodeOf(errors, tried.length);
   if (json) {

@@ -125,13 +125,26 @@ async function givenPassword(
   const password = passwordFile
     ? await readText(passwordFile)
     : passwordCommand
-      ? (await promisify(execFile)("sh", ["-c", passwordCommand])).stdout
+      ? await outputOf(passwordCommand)
       : process.env[variable];
   if (password === undefined) return undefined;
   // Editors and commands add a line ending, which is not part of the password.
   const text = password.replace(/\r?\n$/, "");
   if (text !== "") return text;
   throw new RelightError("USAGE", "the password is empty");
+}
+
+/** The error shows neither the command nor what it printed, because each may hold the password. */
+async function outputOf(command: string): Promise<string> {
+  try {
+    return (await promisify(execFile)("sh", ["-c", command])).stdout;
+  } catch (error) {
+    const { code, signal } = error as { readonly code?: number | string; readonly signal?: string };
+    const how = code === 127 ? "its program was not found" : `it ended with ${signal ?? `exit code ${code}`}`;
+    throw new RelightError("CREDENTIALS_INVALID", `the password command failed: ${how}`, {
+      hint: "Run that command by hand, as the same user, to see why.",
+    });
+  }
 }
 
 /** Reads an age identity file, in which comments begin with "#". */

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { isRelightError, type RelightError } from "../../errors.ts";
-import { parseServers, redactUrl, type ServerAddress } from "./server-url.ts";
+import { redactUrl } from "../../redact-url.ts";
+import { parseServers, type ServerAddress } from "./server-url.ts";
 
 /** As JSON, which leaves out what is undefined. */
 const one = (text: string): ServerAddress => JSON.parse(JSON.stringify(parseServers(text, "--server")[0]));

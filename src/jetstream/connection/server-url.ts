@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { redactUrl } from "../../redact-url.ts";
 
 export type ServerScheme = "nats" | "tls" | "ws" | "wss";
 
@@ -26,11 +27,6 @@ const defaultPorts: Readonly<Record<ServerScheme, number>> = { nats: 4222, tls: 
 const shape =
   /^(?:(?<scheme>[a-z][a-z0-9+.-]*):\/\/)?(?:(?<userInfo>[^/]*)@)?(?<host>\[[^\]\s]+\]|[^:/?#@\s[\]]*)(?::(?<port>\d*))?(?<path>\/\S*)?$/i;
 
-/** Returns a server URL that may be shown: everything before the last @ is hidden, even if the URL is malformed. */
-export function redactUrl(text: string): string {
-  return text.replace(/^([a-z][a-z0-9+.-]*:\/\/)?.*@/i, "$1***@");
-}
-
 /**
  * Parses a list of servers from `--server`, NATS_URL or a context by the rules of the nats CLI. Commas separate the
  * servers. Defaults are the scheme of the first server (nats), the host localhost, and port 4222 (ws 80, wss 443). A
@@ -46,8 +42,11 @@ export function parseServers(text: string, source: string): readonly ServerAddre
     .filter((part) => part !== "");
   if (parts.length === 0) throw new RelightError("USAGE", `${source} names no server`);
   const servers: ServerAddress[] = [];
-  for (const part of parts) {
-    const server = parseServer(part, source, servers[0] && isWebSocket(servers[0]) ? "ws" : "nats");
+  for (const [index, part] of parts.entries()) {
+    // A comma cuts a password in two, so a part before a later @ may be its first half.
+    const mayBeSecret = !part.includes("@") && parts.slice(index + 1).some((later) => later.includes("@"));
+    const shown = mayBeSecret ? "***" : redactUrl(part);
+    const server = parseServer(part, `${source}: "${shown}"`, servers[0] && isWebSocket(servers[0]) ? "ws" : "nats");
     if (servers[0] && isWebSocket(servers[0]) !== isWebSocket(server)) {
       throw new RelightError("USAGE", `${source} mixes WebSocket addresses with others`, {
         hint: "Give only ws:// and wss:// addresses, or only nats:// and tls:// ones.",
@@ -63,9 +62,10 @@ export function isWebSocket(server: ServerAddress): boolean {
   return server.scheme === "ws" || server.scheme === "wss";
 }
 
-function parseServer(text: string, source: string, defaultScheme: ServerScheme): ServerAddress {
+/** `shown` names the address in messages. */
+function parseServer(text: string, shown: string, defaultScheme: ServerScheme): ServerAddress {
   const refuse = (why: string): RelightError =>
-    new RelightError("USAGE", `${source}: "${redactUrl(text)}" is not a server address: ${why}`, {
+    new RelightError("USAGE", `${shown} is not a server address: ${why}`, {
       hint: "An address looks like nats://127.0.0.1:4222, tls://nats.example.com or wss://nats.example.com/path.",
     });
   const groups = shape.exec(text)?.groups;

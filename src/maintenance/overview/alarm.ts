@@ -32,11 +32,26 @@ export interface Alarm {
   readonly stream: string | null;
   /** What is wrong, in a sentence that does not change while it lasts. */
   readonly text: string;
+  /** Why, if that is known. `text` ends with it. */
+  readonly cause?: string;
   /** What to do. */
   readonly cure: string;
   /** It ends then; null: when its reason is gone. */
   readonly until: string | null;
 }
+
+/** Why some work failed, and what to do about it. */
+export interface Failure {
+  readonly text: string;
+  readonly hint: string;
+}
+
+/** The words of an alarm whose cause is known. */
+export const causedBy = (wrong: string, { text, hint }: Failure): Pick<Alarm, "text" | "cause" | "cure"> => ({
+  text: `${wrong}. Cause: ${text}`,
+  cause: text,
+  cure: hint,
+});
 
 export interface RaisedAlarm extends Alarm {
   readonly since: string;

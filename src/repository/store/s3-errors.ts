@@ -1,5 +1,6 @@
 import type { S3ServiceException } from "@aws-sdk/client-s3";
 import { RelightError, type RelightErrorOptions } from "../../errors.ts";
+import { redactUrl } from "../../redact-url.ts";
 
 /** An answer that no S3 server gives. */
 export class NotS3 extends Error {}
@@ -47,7 +48,8 @@ export function otherRegion(cause: unknown): string | undefined {
 }
 
 /** Converts an S3 failure into an error with a hint. `address` is "s3://bucket/prefix". */
-export function storeError(cause: unknown, address: string, endpoint = "Amazon S3"): RelightError {
+export function storeError(cause: unknown, address: string, server = "Amazon S3"): RelightError {
+  const endpoint = redactUrl(server);
   const error = cause as Failure;
   const { name, message, code = "", $metadata, $response } = error;
   const status = $metadata?.httpStatusCode;
@@ -92,7 +94,7 @@ export function storeError(cause: unknown, address: string, endpoint = "Amazon S
       hint: "Run the command again later.",
     });
   }
-  return failed(`${name}: ${message}`);
+  return failed(`${name}: ${message?.replaceAll(server, endpoint)}`);
 }
 
 /** S3 servers send their errors as XML with a code. */

@@ -2,6 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
 import { RelightError } from "../../../errors.ts";
+import { hasUserInfo, redactUrl } from "../../../redact-url.ts";
 import { fileSystemFailure } from "../../../system/files/file-system-error.ts";
 import { readUsers } from "./passwords.ts";
 
@@ -87,8 +88,11 @@ async function readTls(certificate: string, keyFile: string): Promise<AccessSett
 
 function proxyAddress(typed: string): URL {
   const url = URL.parse(typed);
-  if (url?.protocol === "https:" && url.pathname === "/") return url;
-  throw new RelightError("USAGE", `"${typed}" is not the address of a proxy, such as https://relight.example.com`);
+  if (url?.protocol === "https:" && url.pathname === "/" && !hasUserInfo(typed)) return url;
+  throw new RelightError(
+    "USAGE",
+    `"${redactUrl(typed)}" is not the address of a proxy, such as https://relight.example.com`,
+  );
 }
 
 const read = (path: string): Promise<string> => readFile(path, "utf8").catch(fileSystemFailure(`cannot read ${path}`));

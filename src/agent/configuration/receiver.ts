@@ -1,0 +1,68 @@
+import { readFileSync } from "node:fs";
+import { unescape as percentDecoded } from "node:querystring";
+import { isMap } from "yaml";
+import { type Kind, named, optional, required, scalar, section } from "./kinds.ts";
+import { path, secretText, webAddress } from "./scalars.ts";
+
+/** An HTTP server that the agent calls. Only the host of `url` may be shown: its path is often a secret, too. */
+export interface Receiver {
+  /** Without a user and a password. */
+  readonly url: string;
+  /** The credentials and other headers, by their names in small letters. */
+  readonly headers: Readonly<Record<string, string>>;
+}
+
+/** `fetch` refuses other characters, with an error that shows the value. */
+const isHeaderValue = (text: string): boolean => /^[\t\x20-\x7e]+$/.test(text);
+const inHeader = (text: string): string | undefined => (isHeaderValue(text.trim()) ? text.trim() : undefined);
+const headerValue = secretText("one line of ASCII characters", inHeader);
+
+const secretFile = scalar("a path", path.schema, (typed, file) => {
+  try {
+    return readFileSync(file.resolvePath(typed), "utf8").trim();
+  } catch (error) {
+    // Not the path, which may be the secret itself under the wrong key.
+    throw new TypeError(`this file cannot be read (${(error as NodeJS.ErrnoException).code})`);
+  }
+});
+
+const withCredentials = section({
+  url: required(webAddress, "", "Where to send."),
+  token: optional(headerValue, "", "A bearer token."),
+  "token file": optional(secretFile, "", "File with a bearer token."),
+  user: optional(secretText("a text"), "", "For basic authentication."),
+  password: optional(secretText("a text"), "", "The password of `user`."),
+  "password file": optional(secretFile, "", "File with the password of `user`."),
+  headers: optional(
+    named("X-Api-Key", headerValue, { pattern: "^[A-Za-z0-9_.-]+$", wanted: "letters, digits and hyphens" }),
+    "",
+    "Further headers of each request.",
+  ),
+});
+
+/** An address, which may hold `user:password@`, or keys with an address and its credentials. */
+export const receiver: Kind<Receiver> = {
+  schema: { anyOf: [webAddress.schema, { ...withCredentials.schema, type: "object" }] },
+  read(node, text) {
+    const given: Partial<ReturnType<typeof withCredentials.read>> = isMap(text.follow(node))
+      ? withCredentials.read(node, text)
+      : { url: webAddress.read(node, text) as string };
+    if (given?.url === undefined) return undefined;
+    const url = new URL(given.url);
+    const user = given.user ?? percentDecoded(url.username);
+    const password = given.password ?? given["password file"] ?? percentDecoded(url.password);
+    const token = given.token ?? given["token file"];
+    const headers = new Map([...(given.headers ?? [])].map(([name, value]) => [name.toLowerCase(), value]));
+    const ways = [
+      ...(user || password ? [`Basic ${Buffer.from(`${user}:${password}`).toString("base64")}`] : []),
+      ...(token === undefined ? [] : [`Bearer ${token}`]),
+      ...[headers.get("authorization") ?? []].flat(),
+    ];
+    if (ways.length > 1) return text.wrong(node, "give only one of a user, a token and an Authorization header");
+    if (token !== undefined && !isHeaderValue(token)) return text.wrong(node, "the token has to be one line of ASCII");
+    if (ways[0] !== undefined) headers.set("authorization", ways[0]);
+    url.username = "";
+    url.password = "";
+    return { url: url.href, headers: Object.fromEntries(headers) };
+  },
+};

@@ -1,0 +1,85 @@
+import { visibleJson } from "../../visible-text.ts";
+import { openAccount } from "../agent-host.ts";
+import type { Receiver } from "../configuration/receiver.ts";
+import type { AccountSettings, AgentSettings } from "../configuration/settings.ts";
+import { type AlarmOrigin, alertmanagerAlerts, plainMessage, type SentNews, slackMessage } from "./messages.ts";
+import { publishAlarms, request } from "./request.ts";
+
+/** The way to one receiver of alarms. */
+export interface Channel {
+  /** Stays the same when a person corrects the address. */
+  readonly key: string;
+  /** For people, without secrets. */
+  readonly name: string;
+  /** It forgets alarms that are not repeated, so each message has all open alarms in `began`. */
+  readonly repeats: boolean;
+  /** Resolves when the receiver has accepted the news. News without alarms tests the way, and alerts nobody. */
+  send(news: SentNews): Promise<void>;
+}
+
+/** This many alarms fit well into the default `max_payload` of NATS. */
+export const alarmsInMessage = 500;
+
+type Publish = (subject: string, message: string) => Promise<void>;
+
+/** A channel for each receiver in the configuration. `publish` sends to a subject of NATS. */
+export function channelsOf(
+  { slack = [], alertmanager = [], webhook = [], subject }: Omit<AgentSettings["alarms"], "name" | "link">,
+  origin: AlarmOrigin,
+  publish: Publish,
+): readonly Channel[] {
+  const hooks = (kind: string, all: readonly Receiver[], send: (to: Receiver, news: SentNews) => Promise<void>) =>
+    all.map(
+      (to, index): Channel => ({
+        key: `${kind} ${index}`,
+        name: `${kind}${all.length > 1 ? ` ${index + 1}` : ""} (${new URL(to.url).host})`,
+        repeats: kind === "Alertmanager",
+        send: (news) => send(to, news),
+      }),
+    );
+  const post = (to: Receiver, content: object): Promise<void> => request(to, { method: "POST", content });
+  const publishParts = async (to: string, { began, ended }: SentNews): Promise<void> => {
+    for (let from = 0; from < Math.max(1, began.length, ended.length); from += alarmsInMessage) {
+      const part = {
+        began: began.slice(from, from + alarmsInMessage),
+        ended: ended.slice(from, from + alarmsInMessage),
+      };
+      await publish(to, visibleJson(plainMessage(part, origin)));
+    }
+  };
+  return [
+    ...hooks("Slack", slack, (to, news) => {
+      if (news.began.length + news.ended.length > 0) return post(to, slackMessage(news, origin));
+      // Slack posts no message without text. It answers 400 to that only at a webhook that exists.
+      return request(to, { method: "POST", content: {}, accepted: [400] });
+    }),
+    ...hooks("Alertmanager", alertmanager, (to, news) =>
+      post(alertsOf(to), alertmanagerAlerts(news, origin, new Date())),
+    ),
+    ...hooks("webhook", webhook, (to, news) => post(to, plainMessage(news, origin))),
+    ...(subject === undefined
+      ? []
+      : [
+          {
+            key: "subject",
+            name: `subject ${subject}`,
+            repeats: false,
+            send: (news: SentNews) => publishParts(subject, news),
+          },
+        ]),
+  ];
+}
+
+function alertsOf(alertmanager: Receiver): Receiver {
+  const url = new URL(alertmanager.url);
+  url.pathname = url.pathname.replace(/(?:\/api\/v2\/alerts)?\/*$/, "/api/v2/alerts");
+  return { ...alertmanager, url: url.href };
+}
+
+/** For a process that has no connection yet: it connects for each message. */
+export function publishOnce({ accounts }: AgentSettings, signal: AbortSignal): Publish {
+  return async (subject, message) => {
+    await using session = await openAccount(accounts[0] as AccountSettings, signal);
+    await publishAlarms(session, subject, message);
+  };
+}

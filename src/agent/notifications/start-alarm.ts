@@ -1,0 +1,36 @@
+import type { RelightError } from "../../errors.ts";
+import { type Alarm, causedBy, type RaisedAlarm } from "../../maintenance/overview/alarm.ts";
+import { alarmChanges } from "../../maintenance/overview/alarms.ts";
+import type { Report } from "../job-context.ts";
+import { AlarmService } from "./alarm-service.ts";
+import type { Channel } from "./channels.ts";
+
+/**
+ * The alarm of an agent that cannot even ask for the lease when it starts. All other alarms come from the agent that
+ * has the lease, and in a repository that nobody can write to there is none.
+ */
+export class StartAlarm {
+  readonly #service: AlarmService;
+  /** When the alarm is due, by `performance.now()`; Infinity: the store has answered. */
+  #dueAt: number;
+  #lasting: readonly RaisedAlarm[] = [];
+
+  constructor(channels: readonly Channel[], report: Report, afterMs: number) {
+    this.#service = new AlarmService(channels, report);
+    this.#dueAt = performance.now() + afterMs;
+  }
+
+  /** Call it after each request for the lease, with its error if it failed. */
+  see(error: RelightError | undefined): void {
+    if (error === undefined) this.#dueAt = Number.POSITIVE_INFINITY;
+    const open = error && performance.now() >= this.#dueAt ? [alarmOf(error)] : [];
+    const changes = alarmChanges(this.#lasting, open, new Date().toISOString());
+    this.#lasting = changes.lasting;
+    this.#service.announce(changes);
+  }
+}
+
+const alarmOf = ({ message, hint }: RelightError): Alarm => ({
+  ...{ id: "no-start", kind: "no-backup", account: null, stream: null, until: null },
+  ...causedBy("the agent makes no backups, because it cannot use the repository", { text: message, hint }),
+});

@@ -1,0 +1,89 @@
+import { asRelightError, RelightError } from "../errors.ts";
+import type { AgentSettings } from "./configuration/settings.ts";
+import { channelsOf, publishOnce } from "./notifications/channels.ts";
+import { alarmOrigin, type SentAlarm } from "./notifications/messages.ts";
+import { request } from "./notifications/request.ts";
+
+/** Something that the configuration names, and what came of trying it. */
+export interface Tried {
+  readonly what: string;
+  /** "account APP, 38 streams"; of a failure its message. */
+  readonly text: string;
+  readonly error: RelightError | undefined;
+}
+
+/** `attempt` returns the text of a success. */
+export type Attempt = readonly [what: string, attempt: () => Promise<string>];
+
+/** Makes the attempts in turn. Throws only if the signal is aborted. */
+export async function tryAll(attempts: readonly Attempt[], signal: AbortSignal): Promise<readonly Tried[]> {
+  const tried: Tried[] = [];
+  for (const [what, attempt] of attempts) {
+    try {
+      tried.push({ what, text: await attempt(), error: undefined });
+    } catch (thrown) {
+      signal.throwIfAborted();
+      const error = asRelightError(thrown);
+      tried.push({ what, text: error.message, error });
+    }
+  }
+  return tried;
+}
+
+/** Only a real request shows whether a receiver takes it, so these send a message that lists no alarms. */
+export function receiverChecks(settings: AgentSettings, page: string, signal: AbortSignal): readonly Attempt[] {
+  const { alarms, heartbeat } = settings;
+  const channels = channelsOf(alarms, alarmOrigin(settings, page), publishOnce(settings, signal));
+  const attempts = channels.map(({ key, name, send }, index): Attempt => {
+    const isSubject = key === "subject";
+    return [
+      isSubject ? "alarm subject" : `alarms ${index + 1}`,
+      async () => {
+        await send({ began: [], ended: [] }).catch(isSubject ? undefined : failureOf(name));
+        return isSubject ? `the agent may publish to ${alarms.subject}` : `${name} answers`;
+      },
+    ];
+  });
+  if (heartbeat === undefined) return attempts;
+  const { host } = new URL(heartbeat.url);
+  const tryHeartbeat = async (): Promise<string> => {
+    // A GET would count as a heartbeat. A server that does not know OPTIONS has answered, too.
+    await request(heartbeat, { method: "OPTIONS", accepted: [400, 405, 501], signal }).catch(failureOf(host));
+    return `${host} answers`;
+  };
+  return [...attempts, ["heartbeat", tryHeartbeat]];
+}
+
+const failureOf =
+  (name: string) =>
+  ({ code, message, hint, context }: RelightError): never => {
+    throw new RelightError(code, `${name}: ${message}`, { hint, context });
+  };
+
+/** Alertmanager waits a while before it passes an alert on, so the test must last. */
+const testMs = 5 * 60_000;
+
+/** Sends a real alarm to every receiver. It needs no repository. Throws USAGE if there is no receiver. */
+export async function sendTestAlarm(
+  settings: AgentSettings,
+  page: string,
+  signal: AbortSignal,
+): Promise<readonly Tried[]> {
+  const channels = channelsOf(settings.alarms, alarmOrigin(settings, page), publishOnce(settings, signal));
+  if (channels.length === 0) {
+    throw new RelightError("USAGE", "the configuration names no receiver of alarms", {
+      hint: "Add `slack`, `alertmanager`, `webhook` or `subject` below `alarms`.",
+    });
+  }
+  const since = new Date().toISOString();
+  const alarm: SentAlarm = {
+    ...{ id: `test ${since}`, kind: "test", account: null, stream: null, since },
+    until: new Date(Date.now() + testMs).toISOString(),
+    text: "this is a test of Relight's alarms, and nothing is wrong",
+    cure: "Do nothing. Somebody has run `relight agent test-alarm`.",
+  };
+  const deliveries = channels.map(({ name, send }): Attempt => {
+    return [name, () => send({ began: [alarm], ended: [] }).then(() => "it has accepted the alarm")];
+  });
+  return await tryAll(deliveries, signal);
+}

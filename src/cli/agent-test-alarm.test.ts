@@ -1,0 +1,95 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { startHooks } from "../../test/support/hook-server.ts";
+import { type RelightRun, runRelight, summaryOf } from "../../test/support/relight-process.ts";
+import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
+import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
+import { freePorts } from "../drill/servers/local-cluster.ts";
+
+const [closed] = await freePorts(1);
+
+/** Runs `relight agent` with these keys. There is neither a server nor a repository. */
+async function agent(keys: object, ...args: readonly string[]): Promise<RelightRun> {
+  return await inTemporaryDirectory(async (home) => {
+    const file = join(home, "other.yaml");
+    writeFileSync(join(home, "token"), "from-file\n");
+    writeFileSync(file, JSON.stringify({ server: `nats://127.0.0.1:${closed}`, repository: "none", ...keys }));
+    return await runRelight(home, ["agent", ...args, "--config", file]);
+  });
+}
+
+describe("relight agent test-alarm", () => {
+  it("reaches each kind of receiver with its credentials, and says where the alarm is from", async () => {
+    await using hooks = await startHooks();
+    const link = "https://relight.example.com/";
+    const alarms = {
+      ...{ name: "prod-eu", link, slack: { url: `${hooks.url}/slack`, "token file": "token" } },
+      alertmanager: hooks.url.replace("//", "//ops:p%40ss@"),
+      webhook: [
+        { url: `${hooks.url}/one`, token: "abc", headers: { "X-Api-Key": "key" } },
+        { url: `${hooks.url}/two`, user: "ops", password: "a:b/c" },
+      ],
+    };
+    const run = await agent({ alarms }, "test-alarm", "--json");
+    assert.equal(run.code, 0, run.stdout + run.stderr);
+    new ShippedSchemas().check("agent-events", summaryOf(run));
+    assert.deepEqual(
+      hooks.calls.map(({ path, headers }) => [path, headers.authorization, headers["x-api-key"]]),
+      [
+        ["/slack", "Bearer from-file", undefined],
+        ["/api/v2/alerts", `Basic ${btoa("ops:p@ss")}`, undefined],
+        ["/one", "Bearer abc", "key"],
+        ["/two", `Basic ${btoa("ops:a:b/c")}`, undefined],
+      ],
+    );
+    const [slack, [alert], plain] = hooks.calls.map(({ body }) => JSON.parse(body));
+    assert.match(slack.text, /this is a test.*\(prod-eu\).*<https:\/\/relight\.example\.com\/\|/s);
+    assert.deepEqual([alert.labels.installation, alert.generatorURL], ["prod-eu", link]);
+    assert.ok(Date.parse(alert.endsAt) > Date.now() + 60_000);
+    assert.deepEqual([plain.installation, plain.page, plain.began[0].kind], ["prod-eu", link, "test"]);
+  });
+
+  it("counts only a 2xx to the POST, and keeps credentials from other servers", async () => {
+    await using hooks = await startHooks();
+    await using other = await startHooks();
+    const paths = ["301", "302", "303", "401", "404", "500", "308?to=/moved", `307?to=${other.url}`];
+    const alarms = { webhook: paths.map((path) => ({ url: `${hooks.url}/${path}`, token: "abc" })) };
+    const { code, stdout } = await agent({ alarms }, "test-alarm");
+    assert.equal(code, 3);
+    assert.deepEqual(stdout.match(/(?<=^FAILED.*status )\d+|^ok/gm), [...paths.slice(0, 6), "ok", "ok"]);
+    const arrived = [...hooks.calls, ...other.calls].map(({ headers, body }) => [
+      headers.authorization,
+      /test/.test(body),
+    ]);
+    assert.deepEqual(arrived, [
+      ["Bearer abc", true],
+      [undefined, true],
+    ]);
+  });
+
+  it("fails without a receiver", async () => {
+    const { code, stderr } = await agent({}, "test-alarm");
+    assert.deepEqual([code, /names no receiver/.test(stderr)], [2, true]);
+  });
+});
+
+it("relight agent --check refuses redirects and unknown addresses, and alerts nobody", async () => {
+  await using hooks = await startHooks();
+  const at = (...paths: readonly string[]): readonly string[] => paths.map((path) => `${hooks.url}/${path}`);
+  const alarms = { slack: at("400", "302"), alertmanager: at("good", "301"), webhook: at("good", "404", "400") };
+  const { stdout } = await agent({ alarms, heartbeat: at("404")[0], listen: "127.0.0.1:0" }, "--check");
+  assert.deepEqual(stdout.match(/^\w+(?= +(?:alarms|heartbeat))/gm), [
+    "ok",
+    "FAILED",
+    "ok",
+    "FAILED",
+    "ok",
+    "FAILED",
+    "FAILED",
+    "FAILED",
+  ]);
+  const [alerts, plain] = hooks.calls.map(({ body }) => JSON.parse(body));
+  assert.deepEqual([alerts, plain.began, plain.ended], [[], [], []]);
+});
