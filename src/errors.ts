@@ -291,6 +291,12 @@ export const catalogue = {
     meaning: "The server reported success, but the stream differs from the archive.",
     hint: "Look at the differences in the message before you use the stream.",
   },
+  KEYS_LEFT: {
+    exit: ExitCode.incomplete,
+    meaning:
+      "Some keys or objects were left alone: they changed meanwhile, or cannot be written. The others are written.",
+    hint: "Look at the reason that is listed with each, then run the same command again.",
+  },
   PARTIAL: {
     exit: ExitCode.incomplete,
     meaning: "Some of the streams succeeded and some failed.",

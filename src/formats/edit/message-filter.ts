@@ -30,6 +30,8 @@ const Verdict = { unknown: 0, keep: 1, drop: 2 } as const;
 export class MessageFilter {
   readonly #selection: MessageSelection;
   readonly #keepsAll: boolean;
+  /** Subjects without wildcards, of which there may be thousands. */
+  readonly #named: ReadonlySet<string>;
   readonly #wanted: readonly SubjectPattern[];
   readonly #unwanted: readonly SubjectPattern[];
   readonly #payloads: readonly RegExp[];
@@ -44,7 +46,11 @@ export class MessageFilter {
   constructor(selection: MessageSelection) {
     this.#selection = selection;
     this.#keepsAll = Object.values(selection).every((value) => value === undefined);
-    this.#wanted = (selection.subjects ?? []).map((text) => new SubjectPattern(text));
+    const { named = [], wild = [] } = Object.groupBy(selection.subjects ?? [], (text) =>
+      /[*>]/.test(text) ? "wild" : "named",
+    );
+    this.#named = new Set(named);
+    this.#wanted = wild.map((text) => new SubjectPattern(text));
     this.#unwanted = (selection.excludeSubjects ?? []).map((text) => new SubjectPattern(text));
     this.#payloads = (selection.payloads ?? []).map(stateless);
     this.#unwantedPayloads = (selection.excludePayloads ?? []).map(stateless);
@@ -63,7 +69,7 @@ export class MessageFilter {
     // This runs for every message. Nothing here grows the kernels' memory, so the columns are fetched once.
     const { firstSequence = 0, lastSequence = Number.POSITIVE_INFINITY, after, before } = this.#selection;
     const byTime = after !== undefined || before !== undefined;
-    const bySubject = this.#wanted.length + this.#unwanted.length > 0;
+    const bySubject = this.#named.size + this.#wanted.length + this.#unwanted.length > 0;
     let kept = 0;
     for (let row = 0; row < count; row++) {
       const next = sequence[row] as number;
@@ -88,7 +94,10 @@ export class MessageFilter {
     if (this.#verdicts[number] === Verdict.unknown) {
       const subject = this.#subjects.text(number);
       const unwanted = this.#unwanted.some((pattern) => pattern.covers(subject));
-      const wanted = this.#wanted.length === 0 || this.#wanted.some((pattern) => pattern.covers(subject));
+      const wanted =
+        this.#named.size + this.#wanted.length === 0 ||
+        this.#named.has(subject) ||
+        this.#wanted.some((pattern) => pattern.covers(subject));
       this.#verdicts[number] = wanted && !unwanted ? Verdict.keep : Verdict.drop;
     }
     return this.#verdicts[number] === Verdict.keep;

@@ -8,9 +8,9 @@ import { getMessage } from "../../jetstream/capture/read-by-message-get.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { linkLimit, maxPayloadOf, messageGetBytes } from "../../jetstream/link-limit.ts";
 import { parseAck, permissionDenied } from "../../jetstream/permission-denied.ts";
+import type { LeftKey } from "../plan/keys-plan.ts";
 import { rawHeaders } from "../publish/message-publisher.ts";
 import { entryPrefix } from "./bucket-entry.ts";
-import type { LeftKey } from "./keys-plan.ts";
 
 /** Why a write was not stored. Undefined: it was. */
 export type NotWritten = Omit<LeftKey, "key"> | undefined;
@@ -29,6 +29,13 @@ const busy: readonly unknown[] = [
 ];
 const noAnswer = ["TIMEOUT", "JETSTREAM_UNAVAILABLE", "CONNECTION_LOST", "STREAM_OFFLINE"] as const;
 
+export interface WriterOptions {
+  readonly kind: BucketKind;
+  readonly signal: AbortSignal | undefined;
+  /** Gets the size of each payload that the server has acknowledged. */
+  readonly onStored: (bytes: number) => void;
+}
+
 /** Publishes to a live bucket, next to its other clients. */
 export class BucketWriter {
   readonly #api: JetStreamApi;
@@ -36,14 +43,15 @@ export class BucketWriter {
   readonly #entries: string;
   /** What comes before a subject. Servers keep the subjects of keys inside a domain, and map this form to them. */
   readonly #route: string;
-  readonly #signal: AbortSignal | undefined;
+  readonly #options: WriterOptions;
 
-  constructor(api: JetStreamApi, info: StreamInfo, kind: BucketKind, signal: AbortSignal | undefined) {
+  constructor(api: JetStreamApi, info: StreamInfo, options: WriterOptions) {
+    const { kind } = options;
     this.#api = api;
     this.#info = info;
     this.#entries = entryPrefix(kind, info.config.name);
     this.#route = kind === "key-value" && api.prefix !== "$JS.API" ? `${api.prefix}.` : "";
-    this.#signal = signal;
+    this.#options = options;
   }
 
   /**
@@ -62,7 +70,7 @@ export class BucketWriter {
         if (!error || !busy.includes(error.err_code)) return refusalOf(error);
         if (Date.now() >= until) throw new RelightError("TIMEOUT", `the server stays busy: ${error.description}`);
       } catch (error) {
-        const isOver = Date.now() >= until || this.#signal?.aborted || this.#api.connection.isClosed();
+        const isOver = Date.now() >= until || this.#options.signal?.aborted || this.#api.connection.isClosed();
         if (isOver || !noAnswer.some((code) => isRelightError(error, code))) throw error;
         mayBeStored = true;
       }
@@ -86,9 +94,11 @@ export class BucketWriter {
         throw this.#explained(requestError(subject, error, connection.isClosed()));
       });
     const ack = ackIn(answer.string());
-    if (ack.error || ack.stream === name) return ack.error;
-    // A program that listens to the bucket's subjects has answered first.
-    throw new RelightError("TIMEOUT", `the answer to ${subject} is not from "${name}"`);
+    if (ack.error) return ack.error;
+    // A program that listens to the bucket's subjects may answer first.
+    if (ack.stream !== name) throw new RelightError("TIMEOUT", `the answer to ${subject} is not from "${name}"`);
+    this.#options.onStored(payload.length);
+    return undefined;
   }
 
   /** The user needs the permission for all keys, not for the first one. */

@@ -1,8 +1,8 @@
 import { asRelightError, RelightError } from "../../errors.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { countText, groupDigits } from "../../text.ts";
+import { byKey, entryWord, type KeysOutcome, type KeysPlan, type LeftKey } from "../plan/keys-plan.ts";
 import { BucketWriter } from "./bucket-writer.ts";
-import { byKey, entryWord, type KeysOutcome, type KeysPlan, type LeftKey } from "./keys-plan.ts";
 import type { KeysRun } from "./keys-run.ts";
 import type { PreparedKeys } from "./prepare-keys.ts";
 import { writeObjects } from "./write-objects.ts";
@@ -10,8 +10,12 @@ import { writeValues } from "./write-values.ts";
 
 export interface ExecuteKeysOptions {
   readonly signal?: AbortSignal | undefined;
-  /** Is called after each key. */
-  readonly onProgress?: ((done: number, total: number) => void) | undefined;
+  /** Is called with the bytes of values that the server has stored. */
+  readonly onProgress?: ((bytes: number, totalBytes: number) => void) | undefined;
+}
+
+export interface ExecutedKeys extends KeysOutcome {
+  readonly notes: readonly string[];
 }
 
 /**
@@ -22,24 +26,29 @@ export async function executeKeys(
   api: JetStreamApi,
   prepared: PreparedKeys,
   { signal, onProgress }: ExecuteKeysOptions = {},
-): Promise<KeysOutcome> {
+): Promise<ExecutedKeys> {
   const { plan, writes } = prepared;
   const { stream, kind } = plan;
-  if (plan.refusals.length > 0) throw keysRefusal(plan);
+  if (prepared.refusals.length > 0) throw keysRefusal(prepared);
   const info = await api.streamInfo(stream);
   if (info.created !== prepared.info.created) {
     // A new bucket counts its revisions from 1, so a write could meet the expected one by chance.
     throw new RelightError("PLAN_OUTDATED", `"${stream}" was created again after the plan was made`);
   }
   const written = { "change-back": 0, "bring-back": 0, delete: 0, expired: 0, impossible: 0 };
-  const left: LeftKey[] = plan.keys.flatMap(({ key, reason }) => (reason ? [{ key, outcome: "failed", reason }] : []));
-  let done = 0;
+  const left = impossibleKeys(plan);
+
   const settle: KeysRun["settle"] = ({ planned: { key, action } }, notWritten) => {
     if (notWritten) left.push({ key, ...notWritten });
     else written[action]++;
-    onProgress?.(++done, writes.length);
   };
-  const run = { api, prepared, info, signal, settle, writer: new BucketWriter(api, info, kind, signal) };
+  const totalBytes = writes.reduce((sum, { old }) => sum + (old?.entry.bytes ?? 0), 0);
+  let stored = 0;
+  const onStored = (bytes: number): void => {
+    stored += bytes;
+    if (stored <= totalBytes && bytes > 0) onProgress?.(stored, totalBytes);
+  };
+  const run = { api, prepared, info, signal, settle, writer: new BucketWriter(api, info, { kind, signal, onStored }) };
   try {
     const notes = kind === "objects" ? await writeObjects(run) : await writeValues(run).then(() => []);
     const counts = { changedBack: written["change-back"], broughtBack: written["bring-back"], deleted: written.delete };
@@ -58,9 +67,12 @@ export async function executeKeys(
   }
 }
 
+export const impossibleKeys = ({ keys }: KeysPlan): LeftKey[] =>
+  keys.flatMap(({ key, reason }) => (reason ? [{ key, outcome: "failed", reason }] : []));
+
 /** The error for a plan with refusals. Pure. */
-export function keysRefusal({ stream, refusals }: KeysPlan): RelightError {
-  const [texts, hints] = [refusals.map(({ text }) => text), refusals.map(({ hint }) => hint)];
+export function keysRefusal({ plan: { stream }, refusals }: PreparedKeys): RelightError {
+  const [texts, hints] = [refusals.map(({ text }) => text), refusals.map(({ cure }) => cure)];
   return new RelightError("RESTORE_REFUSED", texts.join("; "), {
     context: { stream, refusals },
     hint: hints.join(" "),
@@ -71,14 +83,18 @@ export function keysRefusal({ stream, refusals }: KeysPlan): RelightError {
  * The error for an outcome that is not what the plan wanted. Where only missing keys come back, a key that somebody has
  * written meanwhile is as it should be. Pure.
  */
-export function keysShortfall({ stream, kind, to }: KeysPlan, { left }: KeysOutcome): RelightError | undefined {
+export function keysShortfall({ stream, kind, to }: KeysPlan, left: readonly LeftKey[]): RelightError | undefined {
   const short = left.filter(({ outcome }) => outcome === "failed" || to !== null);
   if (short.length === 0) return undefined;
   const verb = short.length === 1 ? "was" : "were";
-  return new RelightError("PARTIAL", `${countText(short.length, entryWord(kind))} of "${stream}" ${verb} left alone`, {
-    context: { stream, left: short.length },
-    hint: short.every(({ outcome }) => outcome === "changed")
-      ? "To overwrite the newer values too, run the same command again."
-      : "Correct what is listed with each, then run the same command again.",
-  });
+  return new RelightError(
+    "KEYS_LEFT",
+    `${countText(short.length, entryWord(kind))} of "${stream}" ${verb} left alone`,
+    {
+      context: { stream, left: short.length },
+      hint: short.every(({ outcome }) => outcome === "changed")
+        ? "To overwrite the newer values too, run the same command again."
+        : "Correct what is listed with each, then run the same command again.",
+    },
+  );
 }

@@ -16,8 +16,8 @@ import { StoryServer } from "../../../test/support/story-server.ts";
 import { purgeStream } from "../../../test/support/stream-setup.ts";
 import { LocalServer } from "../../drill/servers/local-server.ts";
 import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import type { KeysOutcome } from "../plan/keys-plan.ts";
 import { executeKeys } from "./execute-keys.ts";
-import type { KeysOutcome } from "./keys-plan.ts";
 import { type KeysOptions, prepareKeys } from "./prepare-keys.ts";
 
 const undo = async (api: JetStreamApi, stream: string, options: KeysOptions): Promise<KeysOutcome> =>
@@ -125,8 +125,8 @@ for (const version of ["2.10", "2.15"]) {
       const options = { backups: [await bucketBackup(story.session, kv.stream)], to: await thisMoment() };
       await fill(kv, 5_000, "bad");
       let stepDown: Promise<unknown> | undefined;
-      const onProgress = (done: number): void => {
-        if (done === 1_000) stepDown = jsRequest(kv.nc, `STREAM.LEADER.STEPDOWN.${kv.stream}`);
+      const onProgress = (bytes: number): void => {
+        if (bytes > 8_000) stepDown ??= jsRequest(kv.nc, `STREAM.LEADER.STEPDOWN.${kv.stream}`);
       };
       const { changedBack, left } = await executeKeys(api, await prepareKeys(api, kv.stream, options), { onProgress });
       await stepDown;

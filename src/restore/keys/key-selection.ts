@@ -1,17 +1,22 @@
 import type { BucketKind } from "../../archive/read/bucket-content.ts";
 import { RelightError } from "../../errors.ts";
 import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
+import { shortNameList } from "../../text.ts";
+import { entryWord } from "../plan/keys-plan.ts";
+import type { Refusal } from "../plan/restore-plan.ts";
 
 /**
  * Selects keys by subject patterns, and objects by their names. Names of objects have no tokens, so `*` stands for any
  * text there, also with dots and slashes. Without patterns, everything is selected.
  */
 export class KeySelection {
+  readonly #kind: BucketKind;
   readonly #tests: ReadonlyMap<string, (name: string) => boolean>;
   readonly #unmatched: Set<string>;
 
   /** Throws USAGE. */
   constructor(kind: BucketKind, patterns: readonly string[] = []) {
+    this.#kind = kind;
     this.#tests = new Map(patterns.map((text) => [text, kind === "objects" ? nameTest(text) : keyTest(text)]));
     this.#unmatched = new Set(patterns);
   }
@@ -26,13 +31,16 @@ export class KeySelection {
     return isSelected;
   }
 
-  /** The patterns that have matched no name so far. */
-  get unmatched(): readonly string[] {
-    return [...this.#unmatched];
+  /** Set if a pattern has matched no name so far. */
+  refusal(stream: string): Refusal | undefined {
+    if (this.#unmatched.size === 0) return undefined;
+    const patterns = shortNameList([...this.#unmatched].map((pattern) => `"${pattern}"`));
+    const text = `no ${entryWord(this.#kind)} of "${stream}" or its backup matches ${patterns}`;
+    return { code: "no-match", text, cure: patternHint(this.#kind) };
   }
 }
 
-export const patternHint = (kind: BucketKind): string =>
+const patternHint = (kind: BucketKind): string =>
   kind === "objects"
     ? "Give the whole name of an object. A * stands for any text, as in 'reports/*.pdf'."
     : "Dots divide a key into parts. 'db.*' selects one more part, and 'db.>' selects any number.";

@@ -2,10 +2,11 @@ import { type BucketKind, bucketKind } from "../../archive/read/bucket-content.t
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { limitOf } from "../../jetstream/limit-of.ts";
 import { formatBytes, shortNameList } from "../../text.ts";
+import { entryWord } from "../plan/keys-plan.ts";
+import type { Refusal } from "../plan/restore-plan.ts";
 import type { BucketContents } from "./bucket-contents.ts";
 import type { BucketEntry } from "./bucket-entry.ts";
-import { type KeySelection, patternHint } from "./key-selection.ts";
-import { entryWord, type KeysRefusal } from "./keys-plan.ts";
+import type { KeySelection } from "./key-selection.ts";
 
 export interface CheckedWrites {
   readonly kind: BucketKind;
@@ -20,21 +21,15 @@ export interface CheckedWrites {
 const underAnotherName = "Restore the backup under another name with --as, and copy what you need.";
 
 /** Why nothing may be written. Pure. */
-export function keysRefusals(checked: CheckedWrites): readonly KeysRefusal[] {
+export function keysRefusals(checked: CheckedWrites): readonly Refusal[] {
   const { kind, info, backups, selection, writes } = checked;
   const { name, mirror, sealed, no_ack, subject_transform, discard } = info.config;
-  const refuse = (code: KeysRefusal["code"], text: string, hint: string): KeysRefusal[] => [{ code, text, hint }];
+  const refuse = (code: string, text: string, cure: string): Refusal[] => [{ code, text, cure }];
   if (backups.some(({ origin }) => bucketKind(origin.config) !== kind)) {
     return refuse("other-kind", `"${name}" has ${entryWord(kind)}s, but the backup has none`, underAnotherName);
   }
-  if (selection.unmatched.length > 0) {
-    const patterns = shortNameList(selection.unmatched.map((pattern) => `"${pattern}"`));
-    return refuse(
-      "no-match",
-      `no ${entryWord(kind)} of "${name}" or its backup matches ${patterns}`,
-      patternHint(kind),
-    );
-  }
+  const unmatched = selection.refusal(name);
+  if (unmatched) return [unmatched];
   if (writes.length === 0) return [];
   if (mirror) {
     const hint = `Undo the change in "${mirror.name}". The mirror copies what is written there.`;

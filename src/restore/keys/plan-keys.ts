@@ -5,12 +5,13 @@ import { isText } from "../../formats/subjects/subject-text.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { limitOf } from "../../jetstream/limit-of.ts";
 import { groupDigits } from "../../text.ts";
+import { byKey, isWrite, type KeysPlan, type PlannedKey } from "../plan/keys-plan.ts";
+import type { Refusal } from "../plan/restore-plan.ts";
 import type { BucketContents } from "./bucket-contents.ts";
 import { type BucketEntry, endOfLife } from "./bucket-entry.ts";
 import { conditionalHeaders } from "./entry-headers.ts";
 import type { KeySelection } from "./key-selection.ts";
 import { keysRefusals, keysWarnings } from "./keys-checks.ts";
-import { byKey, isWrite, type KeysPlan, type PlannedKey } from "./keys-plan.ts";
 import { momentGap } from "./moment-gap.ts";
 
 /** All that a plan is made from. */
@@ -43,6 +44,9 @@ export interface KeyWrite {
 
 export interface PlannedKeys {
   readonly plan: KeysPlan;
+  readonly warnings: readonly string[];
+  /** With any of these, nothing is written. */
+  readonly refusals: readonly Refusal[];
   readonly writes: readonly KeyWrite[];
 }
 
@@ -78,10 +82,9 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
     to: to?.toISOString() ?? null,
     keys: all.map(({ planned }) => planned).sort(byKey),
     ...kept,
-    warnings: [...(gap ? [gap.warning] : []), ...keysWarnings(checked)],
-    refusals: keysRefusals(checked),
   };
-  return { plan, writes };
+  const warnings = [...(gap ? [gap.warning] : []), ...keysWarnings(checked)];
+  return { plan, warnings, refusals: keysRefusals(checked), writes };
 }
 
 /** The newest entry of each key. Of the same entry in several places, the first that is whole is taken. */

@@ -1,24 +1,27 @@
 import { type BucketKind, bucketKind } from "../../archive/read/bucket-content.ts";
+import type { ReadOptions } from "../../archive/read/message-source.ts";
 import { RelightError } from "../../errors.ts";
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
-import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { maxPayloadOf } from "../../jetstream/link-limit.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
+import type { Refusal } from "../plan/restore-plan.ts";
 import type { BucketContents } from "./bucket-contents.ts";
+import { chunkPrefix, entryPrefix } from "./bucket-entry.ts";
 import { KeySelection } from "./key-selection.ts";
-import type { KeysRefusal } from "./keys-plan.ts";
 import { nanosecondsOf, type PlannedKeys, planKeys } from "./plan-keys.ts";
 import { type BucketBackup, readBackupContents, readLiveContents } from "./read-contents.ts";
 
-export interface KeysOptions {
+export interface KeysOptions extends Pick<ReadOptions, "select" | "signal" | "onRead"> {
   /** Oldest first. For a moment: the last backup before it, and the first one after it. */
   readonly backups: readonly BucketBackup[];
   /** The moment to go back to. Default: only what the bucket has no entry for comes back. */
   readonly to?: Date | undefined;
   /** Patterns; see {@link KeySelection}. Default: all keys. */
   readonly keys?: readonly string[] | undefined;
-  readonly signal?: AbortSignal | undefined;
+  /** Plan as if the bucket had no `max_age`. The caller removes it before the writes. */
+  readonly liftMaxAge?: boolean | undefined;
 }
 
 /** A plan, with what its execution reads from. */
@@ -33,25 +36,55 @@ export interface PreparedKeys extends PlannedKeys {
  * bucket, and what reading the backups and the stream throws.
  */
 export async function prepareKeys(api: JetStreamApi, stream: string, options: KeysOptions): Promise<PreparedKeys> {
-  const { to, signal } = options;
-  const kind = kindOf(await api.streamInfo(stream));
+  const { to, signal, select, onRead } = options;
+  const kind = kindOf((await api.streamInfo(stream)).config);
   const selection = new KeySelection(kind, options.keys);
   const reading = { kind, moment: to && nanosecondsOf(to), signal };
   const sources = new Map<BucketContents, BackupSource>();
-  for (const backup of options.backups) sources.set(await readBackupContents(backup, reading), backup.source);
+  for (const backup of options.backups) {
+    sources.set(await readBackupContents(backup, { ...reading, select, onRead }), backup.source);
+  }
   // The bucket comes last, so that its revisions are as new as they can be.
   const info = await api.streamInfo(stream);
   const live = await readLiveContents(api, info, reading);
-  const situation = { kind, info, live, backups: [...sources.keys()], to, selection };
-  const { plan, writes } = planKeys({ ...situation, now: serverNow(info), maxPayload: maxPayloadOf(api) });
-  const misdirected = kind === "objects" && writes.length > 0 ? await namesakeRefusals(api, info) : [];
-  return { plan: { ...plan, refusals: [...plan.refusals, ...misdirected] }, writes, info, live, sources };
+  const planned = planKeys({
+    ...{ kind, live, backups: [...sources.keys()], to, selection, now: serverNow(info), maxPayload: maxPayloadOf(api) },
+    info: options.liftMaxAge ? { ...info, config: { ...info.config, max_age: 0 } } : info,
+  });
+  const misdirected = kind === "objects" && planned.writes.length > 0 ? await namesakeRefusals(api, info) : [];
+  return { ...planned, refusals: [...planned.refusals, ...misdirected], info, live, sources };
 }
 
 /** Nanoseconds since 1970. Servers before 2.10 do not tell their time. */
 export const serverNow = ({ ts }: StreamInfo): bigint => parseRfc3339(ts ?? "") ?? nanosecondsOf(new Date());
 
-function kindOf({ config }: StreamInfo): BucketKind {
+/**
+ * The subjects of some keys or objects in the backups of a bucket, for a restore of only those. Throws USAGE,
+ * RESTORE_REFUSED, and what reading the backups throws.
+ */
+export async function subjectsOfKeys(
+  backups: readonly BackupSource[],
+  keys: readonly string[],
+  signal: AbortSignal | undefined,
+): Promise<readonly string[]> {
+  const { config } = await (backups.at(-1) as BackupSource).describe(signal);
+  const kind = kindOf(config);
+  const selection = new KeySelection(kind, keys);
+  const stream = config.mirror?.name ?? config.name;
+  const subjects = new Set<string>();
+  for (const source of backups) {
+    for (const { name, tail, object } of (await readBackupContents({ source }, { kind, signal })).newest.values()) {
+      if (!selection.has(name)) continue;
+      subjects.add(entryPrefix(kind, stream) + tail);
+      if (object?.chunks) subjects.add(chunkPrefix(stream) + object.nuid);
+    }
+  }
+  const unmatched = selection.refusal(config.name);
+  if (unmatched) throw new RelightError("RESTORE_REFUSED", unmatched.text, { hint: unmatched.cure });
+  return [...subjects];
+}
+
+function kindOf(config: StreamConfig): BucketKind {
   const kind = bucketKind(config);
   if (kind) return kind;
   throw new RelightError("USAGE", `"${config.name}" is no bucket with keys or objects`, {
@@ -60,7 +93,7 @@ function kindOf({ config }: StreamInfo): BucketKind {
 }
 
 /** The subjects of an object store name no domain, so a store of the same name in ours would get the writes too. */
-async function namesakeRefusals(api: JetStreamApi, { config, created }: StreamInfo): Promise<readonly KeysRefusal[]> {
+async function namesakeRefusals(api: JetStreamApi, { config, created }: StreamInfo): Promise<readonly Refusal[]> {
   const ours = new JetStreamApi(api.connection, { timeoutMs: api.timeoutMs });
   if (ours.prefix === api.prefix) return [];
   // This server may have no JetStream, or none for this user.
@@ -70,7 +103,7 @@ async function namesakeRefusals(api: JetStreamApi, { config, created }: StreamIn
     {
       code: "unwritable",
       text: `another "${config.name}" would get the writes too: the subjects of an object store name no domain`,
-      hint: "Connect to a server that reaches only the object store that you mean.",
+      cure: "Connect to a server that reaches only the object store that you mean.",
     },
   ];
 }

@@ -1,6 +1,7 @@
 import type { BucketKind } from "../../archive/read/bucket-content.ts";
 import type { ReadOptions } from "../../archive/read/message-source.ts";
 import { type Message, messagesOf } from "../../formats/message-batches.ts";
+import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import { subjectText } from "../../formats/subjects/subject-text.ts";
 import { readAhead } from "../../in-parallel.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
@@ -62,11 +63,10 @@ function descriptionFeed(api: JetStreamApi, info: StreamInfo, { signal, further 
   return (use) => feed(async (some) => use((await Array.fromAsync(readAhead(some, atOnce, withPayload))).flat()));
 }
 
-export interface ContentsOptions {
+export interface ContentsOptions extends Pick<ReadOptions, "select" | "signal" | "onRead"> {
   readonly kind: BucketKind;
   /** Nanoseconds since 1970. */
   readonly moment?: bigint | undefined;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /** Reads a bucket from its leader. Throws what `captureStream` throws. */
@@ -92,12 +92,15 @@ export interface BucketBackup {
 /** Reads the whole backup, so that damage shows before anything is written. Throws what the source throws. */
 export async function readBackupContents(
   { source, takenAt }: BucketBackup,
-  { kind, moment, signal }: ContentsOptions,
+  { kind, moment, ...reading }: ContentsOptions,
 ): Promise<BucketContents> {
+  const { signal } = reading;
   const described = await source.describe(signal);
   const { facts } = (await described.archive?.verify({ signal })) ?? described;
   const origin = { config: described.config, created: described.created, lastSequence: facts.streamLastSequence };
-  return await fill(new BucketContents(kind, { ...origin, takenAt }, moment), backupFeed(source, { signal }));
+  // The time of a backup means all of it, although the server's clock may be ahead of the store's.
+  const until = takenAt !== undefined && parseRfc3339(takenAt) === moment ? undefined : moment;
+  return await fill(new BucketContents(kind, { ...origin, takenAt }, until), backupFeed(source, reading));
 }
 
 async function fill(contents: BucketContents, feed: MessageFeed): Promise<BucketContents> {

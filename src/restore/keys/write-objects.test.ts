@@ -5,8 +5,7 @@ import { actionsOf, bucketBackup, thisMoment } from "../../../test/support/keys-
 import { StoryServer } from "../../../test/support/story-server.ts";
 import { purgeStream } from "../../../test/support/stream-setup.ts";
 import { testedVersions } from "../../../test/support/tested-versions.ts";
-import { executeKeys } from "./execute-keys.ts";
-import type { KeysOutcome } from "./keys-plan.ts";
+import { type ExecutedKeys, executeKeys } from "./execute-keys.ts";
 import { type KeysOptions, type PreparedKeys, prepareKeys } from "./prepare-keys.ts";
 import type { BucketBackup } from "./read-contents.ts";
 
@@ -21,7 +20,7 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.11", "2.12", "2
     const backUp = ({ stream }: RawObjectStore): Promise<BucketBackup> => bucketBackup(story.session, stream);
     const prepare = ({ stream }: RawObjectStore, options: KeysOptions): Promise<PreparedKeys> =>
       prepareKeys(story.session.api, stream, options);
-    const execute = (prepared: PreparedKeys): Promise<KeysOutcome> => executeKeys(story.session.api, prepared);
+    const execute = (prepared: PreparedKeys): Promise<ExecutedKeys> => executeKeys(story.session.api, prepared);
 
     it("goes back to a moment, with links and empty objects, and leaves no chunks behind", async () => {
       const store = await RawObjectStore.create(story.nc, "moment");

@@ -6,8 +6,7 @@ import { actionsOf, bucketBackup, thisMoment } from "../../../test/support/keys-
 import { StoryServer } from "../../../test/support/story-server.ts";
 import { createConsumer, createStream, purgeStream } from "../../../test/support/stream-setup.ts";
 import { testedVersions } from "../../../test/support/tested-versions.ts";
-import { executeKeys, keysShortfall } from "./execute-keys.ts";
-import type { KeysOutcome } from "./keys-plan.ts";
+import { type ExecutedKeys, executeKeys, keysShortfall } from "./execute-keys.ts";
 import { type KeysOptions, type PreparedKeys, prepareKeys } from "./prepare-keys.ts";
 import type { BucketBackup } from "./read-contents.ts";
 
@@ -22,7 +21,7 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.11", "2.12", "2
     const backUp = ({ stream }: RawBucket): Promise<BucketBackup> => bucketBackup(story.session, stream);
     const prepare = ({ stream }: RawBucket, options: KeysOptions): Promise<PreparedKeys> =>
       prepareKeys(story.session.api, stream, options);
-    const execute = (prepared: PreparedKeys): Promise<KeysOutcome> => executeKeys(story.session.api, prepared);
+    const execute = (prepared: PreparedKeys): Promise<ExecutedKeys> => executeKeys(story.session.api, prepared);
 
     it("goes back to a moment with new revisions, which a watcher sees, and writes nothing the second time", async () => {
       const kv = await RawBucket.create(story.nc, "moment", { max_msgs_per_subject: 3 });
@@ -53,7 +52,7 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.11", "2.12", "2
         ...{ "db.new": "delete", "db.port": "bring-back", "db.user": "bring-back" },
       };
       assert.deepEqual(actionsOf(prepared.plan), actions);
-      assert.deepEqual([prepared.plan.unchanged, prepared.plan.warnings], [1, []]);
+      assert.deepEqual([prepared.plan.unchanged, prepared.warnings], [1, []]);
       assert.deepEqual(await execute(prepared), { changedBack: 2, broughtBack: 2, deleted: 2, left: [], notes: [] });
       assert.deepEqual(await kv.values(), { ...then, other: "new" });
       assert.equal((await kv.subjects())[`${kv.prefix}db.new`], 2, "the history stays");
@@ -75,7 +74,7 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.11", "2.12", "2
         outcome.left.map(({ key, outcome }) => `${key} ${outcome}`),
         ["a changed", "c changed", "d changed"],
       );
-      assert.equal(keysShortfall(prepared.plan, outcome)?.exitCode, 3);
+      assert.equal(keysShortfall(prepared.plan, outcome.left)?.exitCode, 3);
     });
 
     it("takes a value from the live history that no backup has, and warns of those that are gone", async () => {
@@ -89,7 +88,7 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.11", "2.12", "2
       const prepared = await prepare(kv, { backups, to });
       await execute(prepared);
       assert.deepEqual(await kv.values(), { a: "later", b: "backed up" });
-      assert.match(prepared.plan.warnings.join(), /^1 write /);
+      assert.match(prepared.warnings.join(), /^1 write /);
     });
 
     it("does not delete a key whose old value is older than every backup", async () => {
@@ -142,7 +141,7 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.11", "2.12", "2
       await purgeStream(story.nc, kv.stream);
       await kv.update({ max_msg_size: 1000, max_bytes: 500 });
       const prepared = await prepare(kv, { backups });
-      assert.match(prepared.plan.warnings.join(), /max_bytes/);
+      assert.match(prepared.warnings.join(), /max_bytes/);
       const { left } = await execute(prepared);
       assert.deepEqual(await kv.values(), { small: "1" });
       assert.match(
@@ -163,7 +162,7 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.11", "2.12", "2
       const codes = async (stream: string, keys?: readonly string[]): Promise<readonly string[]> => {
         const prepared = await prepareKeys(story.session.api, stream, { ...options, keys });
         await assert.rejects(execute(prepared), { code: "RESTORE_REFUSED" });
-        return prepared.plan.refusals.map(({ code }) => code);
+        return prepared.refusals.map(({ code }) => code);
       };
       assert.deepEqual(await codes(kv.stream, ["a", "b.*"]), ["no-match"]);
       await createStream(story.nc, { name: "KV_copy", mirror: { name: kv.stream } });

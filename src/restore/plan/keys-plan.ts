@@ -16,13 +16,7 @@ export interface PlannedKey {
   readonly reason?: string | undefined;
 }
 
-export interface KeysRefusal {
-  readonly code: "other-kind" | "mirror" | "sealed" | "unwritable" | "no-room" | "no-match";
-  readonly text: string;
-  readonly hint: string;
-}
-
-/** What is written into a live bucket or object store. */
+/** What is written into a live bucket or object store, which is never deleted or blocked. */
 export interface KeysPlan {
   readonly stream: string;
   readonly kind: BucketKind;
@@ -34,9 +28,6 @@ export interface KeysPlan {
   readonly unchanged: number;
   /** How many selected keys stay as they are, because they were written or deleted after the backup. */
   readonly newer: number;
-  readonly warnings: readonly string[];
-  /** With any of these, nothing is written. */
-  readonly refusals: readonly KeysRefusal[];
 }
 
 /** A key that the plan would have written, and that was left alone. */
@@ -54,7 +45,6 @@ export interface KeysOutcome {
   readonly deleted: number;
   /** Sorted by name. It includes the keys that the plan calls impossible. */
   readonly left: readonly LeftKey[];
-  readonly notes: readonly string[];
 }
 
 export const isWrite = ({ action }: PlannedKey): boolean => action !== "expired" && action !== "impossible";
