@@ -4,6 +4,7 @@ import { streamMatcher } from "../repository/targets.ts";
 import { defaultNotesDirectory } from "../restore/pending/note-files.ts";
 import { RestoreJournal } from "../restore/pending/restore-journal.ts";
 import { type RestoreStreamsOptions, restoreStreams, type StreamRestoreResult } from "../restore/restore-streams.ts";
+import { keysPlanText } from "../restore/undo/keys-report.ts";
 import { mergePlanText } from "../restore/undo/merge-report.ts";
 import { restoreResultJson } from "../results/restore-result-json.ts";
 import { countText, formatBytes } from "../text.ts";
@@ -75,7 +76,10 @@ export async function runRestore(
     },
     agree: async (plans) => {
       progress.clear();
-      if (!json) for (const plan of plans) if (plan.merge) printText(mergePlanText(plan, plan.merge));
+      for (const plan of json ? [] : plans) {
+        if (plan.merge) printText(mergePlanText(plan, plan.merge));
+        if (plan.keys) printText(keysPlanText(plan, plan.keys));
+      }
       return flags.yes === true || (await confirmMerge(plans, signal));
     },
     onEvent: restoreReporter(progress, json, isJob),

@@ -1,12 +1,17 @@
 import { accountName } from "../backup/repository/account-name.ts";
 import { ExitCode, RelightError } from "../errors.ts";
+import { keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
+import type { StreamEntry } from "../repository/snapshot.ts";
+import { isBucketName } from "../restore/merge/merge-with-buckets.ts";
+import { entryWord, type KeysPlan } from "../restore/plan/keys-plan.ts";
 import type { Accident, FoundAccident } from "../restore/undo/find-accidents.ts";
 import { Accidents } from "../restore/undo/find-accidents.ts";
 import { accidentText } from "../restore/undo/merge-report.ts";
 import { exitCodeOf } from "../results/exit-code-of.ts";
 import { restoreResultJson } from "../results/restore-result-json.ts";
 import { shellCommand } from "../shell-command.ts";
+import { statesAt } from "../source/choose-state.ts";
 import type { RemovedAgain } from "../source/merge/within-limits.ts";
 import { repositorySources } from "../source/repository-source.ts";
 import { selectStreams } from "../source/select-streams.ts";
@@ -19,6 +24,7 @@ import { runRestore } from "./run-restore.ts";
 
 export interface UndoFlags extends Pick<RestoreFlags, "liftMaxAge" | "yes" | "dryRun" | "progress" | "json"> {
   readonly to?: Date | undefined;
+  readonly key?: readonly string[] | undefined;
 }
 
 /** `relight undo` without a stream. */
@@ -45,7 +51,7 @@ export async function undoStream(
   flags: UndoFlags,
 ): Promise<ExitCode> {
   const { session } = context;
-  const { to, json } = flags;
+  const { to, key: keys, json } = flags;
   const account = await accountName(session.api);
   const [state, other] = await selectStreams(repository, { snapshot: "latest", at: to, streams: [name], account });
   if (!state || other) {
@@ -57,11 +63,22 @@ export async function undoStream(
   const [last, ...earlier] = accidents;
   if (last && !json) printText(`${accidentText(last)}.\n`);
   // States do not show every loss, so the messages have the last word.
-  const sources = repositorySources(repository, last?.states ?? [state]);
+  const states = last?.states ?? [state];
+  // Of a key, the newest entry counts, also if it is a deletion after the loss.
+  const isLaterWanted =
+    isBucketName(state.entry.stream) && states.every(({ entry }) => entry.takenAt < state.entry.takenAt);
+  const sources = repositorySources(repository, isLaterWanted ? [...states, state] : states);
   const results = await runRestore(
     context,
     { ...flags, ifExists: "merge" },
-    { sources, repository, details: false, evenIfConsumed: to !== undefined, endsLoss: last !== undefined },
+    {
+      sources,
+      repository,
+      bucket: { to, keys },
+      details: false,
+      evenIfConsumed: to !== undefined,
+      endsLoss: last !== undefined,
+    },
   );
   const errors = results.flatMap((result) => ("error" in result ? [result.error] : []));
   const [result] = results;
@@ -75,7 +92,25 @@ export async function undoStream(
       streams: results.map(restoreResultJson),
     });
   printEarlier(earlier);
+  if (!to && !last && result?.status === "skipped" && result.plan.keys)
+    await printWayBack(context, repository, state.entry, result.plan.keys, keys);
   return exitCode;
+}
+
+/** Suggests the last backup that is older than the bucket's last write. */
+async function printWayBack(
+  { session }: SessionContext,
+  repository: Repository,
+  last: StreamEntry,
+  { kind }: KeysPlan,
+  keys: readonly string[] = [],
+): Promise<void> {
+  const { state } = await session.api.streamInfo(last.stream);
+  const before = (await statesAt(repository, new Date(Date.parse(state.last_ts) - 1))).get(keyOf(last));
+  const to = (before?.entry ?? last).takenAt;
+  const command = shellCommand`relight undo ${last.stream} --to ${to} ${{ typed: keys.flatMap((key) => ["--key", key]) }}`;
+  const need = `To undo ${entryWord(kind)}s that were overwritten or deleted, name a time with --to, such as that of a backup:`;
+  printText(suggest(`${need}\n  ${command}\n`));
 }
 
 const accidentJson = ({ states: _states, ...accident }: FoundAccident): Accident => accident;

@@ -4,6 +4,7 @@ import type { Session } from "../jetstream/session.ts";
 import { setCopyStarts, wakeCopies } from "./copies/continue-copies.ts";
 import type { OpenNote, PendingRestores } from "./pending/pending-restores.ts";
 import { configToSend, lateConsumers, setInterestRetention } from "./plan/interest-last.ts";
+import type { KeysOutcome } from "./plan/keys-plan.ts";
 import { withContentNow, withCopiesNow } from "./plan/observe-live.ts";
 import { deletionNotes } from "./plan/plan-lifetimes.ts";
 import { type PreparedRestore, refusal } from "./plan/prepare-restore.ts";
@@ -49,6 +50,8 @@ export interface ExecutedRestore {
   readonly safetySnapshot?: string | undefined;
   /** A merge: how long publishers were blocked. */
   readonly refusedSeconds?: number | undefined;
+  /** A merge into a live bucket: what was written. */
+  readonly keys?: KeysOutcome | undefined;
 }
 
 /**

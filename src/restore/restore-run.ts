@@ -5,6 +5,7 @@ import type { BackupSource } from "../source/backup-source.ts";
 import { GarbageNudge } from "../system/files/garbage-nudge.ts";
 import { type ExecutedRestore, type ExecuteOptions, executeRestore } from "./execute-restore.ts";
 import { JobMeter, type JobProgress } from "./job-meter.ts";
+import type { KeysOptions } from "./keys/prepare-keys.ts";
 import type { PendingRestores } from "./pending/pending-restores.ts";
 import type { RestoreJournal } from "./pending/restore-journal.ts";
 import { type PreparedRestore, refusal } from "./plan/prepare-restore.ts";
@@ -52,6 +53,8 @@ export interface RunOptions extends RestoreOptions, LogOptions, SafetyPlaceOptio
   readonly sharedLog?: RestoreLog | undefined;
   /** A merge that finds nothing to bring back is recorded too, so that the loss ends. */
   readonly endsLoss?: boolean | undefined;
+  /** A merge of one bucket: the moment that a live one goes back to, and patterns of the keys or objects that are meant. */
+  readonly bucket?: Pick<KeysOptions, "to" | "keys"> | undefined;
   /** A merge asks this once, with the plans of all streams that it would change. Default: it goes on. */
   readonly agree?: ((plans: readonly RestorePlan[]) => Promise<boolean>) | undefined;
   readonly tool: string;
@@ -71,6 +74,8 @@ export type StreamRestoreResult =
       readonly stream: string;
       readonly status: "failed" | "refused";
       readonly plan?: RestorePlan | undefined;
+      /** What was written into a bucket, where some keys were left alone. */
+      readonly done?: ExecutedRestore | undefined;
       readonly error: RelightError;
     };
 

@@ -1,7 +1,7 @@
 import type { Session } from "../jetstream/session.ts";
 import type { BackupSource } from "../source/backup-source.ts";
 import { attachLeftSources } from "./copies/continue-copies.ts";
-import { mergeStreams } from "./merge/merge-streams.ts";
+import { mergeWithBuckets } from "./merge/merge-with-buckets.ts";
 import { PendingRestores } from "./pending/pending-restores.ts";
 import { observeTarget } from "./plan/observe-target.ts";
 import type { PreparedRestore } from "./plan/prepare-restore.ts";
@@ -35,7 +35,7 @@ export async function restoreStreams(session: Session, options: RestoreStreamsOp
   const seen = options.target ?? (await observeTarget(session));
   const target = dryRun ? seen : await attachLeftSources(session.api, seen);
   const log = options.sharedLog ?? opened.use(new RestoreLog(session, options));
-  if (options.ifExists === "merge") return await mergeStreams(session, { ...options, pending, target, log });
+  if (options.ifExists === "merge") return await mergeWithBuckets(session, { ...options, pending, target, log });
   const unplanned: StreamRestoreResult[] = [];
   const onFailure = (stream: string, thrown: unknown): void => {
     const error = known(thrown, signal);

@@ -1,5 +1,6 @@
 import type { RelightError } from "../errors.ts";
 import type { StreamInfo } from "../jetstream/api-types.ts";
+import type { KeysOutcome } from "../restore/plan/keys-plan.ts";
 import type { RestorePlan } from "../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../restore/restore-streams.ts";
 import type { ConfigurationRestoreResult } from "../restore/update/restore-configuration.ts";
@@ -11,7 +12,11 @@ export type RestoreResultJson = Result<
   { readonly stream: string } & (
     | RestoredJson
     | { readonly status: "skipped" | "planned"; readonly plan: RestorePlan }
-    | { readonly status: "failed" | "refused"; readonly plan?: RestorePlan | undefined; readonly error: ErrorJson }
+    | ({
+        readonly status: "failed" | "refused";
+        readonly plan?: RestorePlan | undefined;
+        readonly error: ErrorJson;
+      } & Pick<RestoredJson, "keys" | "safety_snapshot">)
   )
 >;
 
@@ -28,6 +33,8 @@ interface RestoredJson {
   readonly safety_snapshot?: string | undefined;
   /** A merge: how long publishers were blocked. */
   readonly refused_seconds?: number | undefined;
+  /** A merge into a live bucket or object store: what was written, and which keys were left alone. */
+  readonly keys?: KeysOutcome | undefined;
 }
 
 /** A stream that was restored, or why it was not. */
@@ -54,9 +61,14 @@ export function restoreResultJson(result: StreamRestoreResult): RestoreResultJso
       safety,
       safety_snapshot,
       refused_seconds,
+      keys: result.done.keys,
     };
   }
-  if ("error" in result) return { stream, status: result.status, plan: result.plan, error: errorJson(result.error) };
+  if ("error" in result) {
+    const { status, plan, done } = result;
+    const written = done && { keys: done.keys, safety_snapshot: done.safetySnapshot };
+    return { stream, status, plan, error: errorJson(result.error), ...written };
+  }
   return { stream, status: result.status, plan: result.plan };
 }
 

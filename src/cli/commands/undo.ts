@@ -10,6 +10,7 @@ import { runWithSession } from "../run-command.ts";
 
 interface Flags extends RepositoryFlags {
   readonly to?: Date;
+  readonly key?: readonly string[];
   readonly liftMaxAge?: boolean;
   readonly yes?: boolean;
   readonly dryRun?: boolean;
@@ -26,9 +27,16 @@ export function registerUndo(parent: Command): void {
       .description(
         "Undoes a stream's last loss: a purge, a deletion, or a stream that was created again. Publishers and consumers\n" +
           "may keep running: no acknowledged message is lost or doubled, and publishers get errors for a moment. It shows\n" +
-          "a plan and asks. Without a stream, it lists the accidents that it can undo.",
+          "a plan and asks. Without a stream, it lists the accidents that it can undo.\n\n" +
+          "A bucket or an object store is never deleted or blocked: its old values are written as new revisions. Keys that\n" +
+          "were overwritten or deleted need --to.",
       )
-      .option("--to <time>", "bring back what the stream had at this time", parseMoment)
+      .option("--to <time>", "bring back what the stream had at this time; a bucket goes back to it", parseMoment)
+      .option(
+        "--key <pattern>",
+        "only these keys or objects, such as 'db.*'; may be repeated",
+        (one, all: readonly string[] = []) => [...all, one],
+      )
       .option("--lift-max-age", "remove the stream's max_age, so that old messages can come back")
       .option("--yes", "do not ask")
       .option("--dry-run", "show the plan; change nothing")
@@ -36,9 +44,14 @@ export function registerUndo(parent: Command): void {
       .option("--json", "JSON lines on stdout, the last one a summary"),
   ).addHelpText(
     "after",
-    examples("undo -r /backups/nats", "undo ORDERS", "undo ORDERS --to 2026-12-18T03:10:00Z --dry-run") +
-      "\nExit codes: 0 undone, or nothing to undo, 1 failed or refused, 2 not asked for lack of a terminal, 11 another\n" +
-      "process merges the stream, 130 cancelled.\n",
+    examples(
+      "undo -r /backups/nats",
+      "undo ORDERS",
+      "undo ORDERS --to 2026-12-18T03:10:00Z --dry-run",
+      "undo KV_conf --to 2h --key 'db.*'",
+    ) +
+      "\nExit codes: 0 undone, or nothing to undo, 1 failed or refused, 2 not asked for lack of a terminal, 3 some keys\n" +
+      "were left alone, 11 another process merges the stream, 130 cancelled.\n",
   );
   addConnectionOptions(command).action(async (stream: string | undefined, flags: Flags) => {
     keepHeapSmall();
@@ -47,6 +60,11 @@ export function registerUndo(parent: Command): void {
       if (stream === undefined && flags.to) {
         throw new RelightError("USAGE", "--to needs the name of a stream", {
           hint: `For all streams: ${shellCommand`relight restore ${flags.to.toISOString()} --if-exists merge`}`,
+        });
+      }
+      if (stream === undefined && flags.key) {
+        throw new RelightError("USAGE", "--key needs the name of a bucket or an object store", {
+          hint: "Give the name of its stream, such as KV_conf or OBJ_files.",
         });
       }
       const repository = await openRepository(flags);

@@ -1,6 +1,8 @@
 import { formatSeconds } from "../../duration.ts";
+import type { KeysPlan } from "../../restore/plan/keys-plan.ts";
 import type { RestorePlan, StreamRestoreEvent } from "../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
+import { keysPlanText, keysResultText } from "../../restore/undo/keys-report.ts";
 import { mergePlanText, mergeResultText } from "../../restore/undo/merge-report.ts";
 import type { ConfigurationRestoreResult } from "../../restore/update/restore-configuration.ts";
 import type { UpdateResult } from "../../restore/update/update-streams.ts";
@@ -58,7 +60,11 @@ export function printRestoreResult(
   result: StreamRestoreResult,
   { details, isPlanShown = false }: { readonly details: boolean; readonly isPlanShown?: boolean },
 ): void {
-  const { merge } = result.plan ?? {};
+  const { merge, keys } = result.plan ?? {};
+  if (keys && result.plan && result.status !== "refused") {
+    printKeysResult(result, result.plan, keys);
+    return;
+  }
   if (merge && !("error" in result)) {
     printText(
       result.status === "restored"
@@ -117,6 +123,16 @@ export function printRestoreResult(
 function printRelease(snapshot: string | undefined): void {
   if (snapshot)
     printText(suggest(`  When you no longer need that snapshot: ${shellCommand`relight release ${snapshot}`}\n`));
+}
+
+function printKeysResult(result: StreamRestoreResult, plan: RestorePlan, keys: KeysPlan): void {
+  const done = "done" in result ? result.done : undefined;
+  if (done?.keys) printText(keysResultText(keys, done.keys, done));
+  // A plan with writes was shown with the question.
+  else if (result.status !== "failed" || plan.action === "skip") printText(keysPlanText(plan, keys));
+  if (result.status === "planned") printText("Nothing was changed.\n");
+  printRelease(done?.safetySnapshot);
+  if ("error" in result) reportError(result.error);
 }
 
 function renderPlan({ stream, action, expected, changes, warnings }: RestorePlan, isVerified: boolean): string {

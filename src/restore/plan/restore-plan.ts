@@ -9,6 +9,8 @@ import type { MergedConsumer } from "../../source/merge/merge-consumers.ts";
 import type { RemovedAgain } from "../../source/merge/within-limits.ts";
 import type { Cut } from "../../source/read-edited.ts";
 
+import type { KeysPlan } from "./keys-plan.ts";
+
 export type IfExists = "fail" | "skip" | "replace" | "merge" | "side-by-side";
 
 /** Options of the user. */
@@ -115,6 +117,8 @@ export interface RestorePlan {
   };
   /** With `--if-exists merge`. `expected` then describes the merged stream. */
   readonly merge?: MergePlan | undefined;
+  /** Instead of `merge`, for a live bucket or object store. `expected` then describes it before the writes. */
+  readonly keys?: KeysPlan | undefined;
   /** The live streams that copy from this one. `warnings` has a sentence about each. */
   readonly copies?: readonly PlannedCopy[];
   /** With `replace`: what leaves the live stream. Missing if that could not be read. */

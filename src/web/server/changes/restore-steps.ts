@@ -1,5 +1,6 @@
 import type { ExecutedRestore } from "../../../restore/execute-restore.ts";
 import type { RestorePlan, StreamRestoreEvent } from "../../../restore/plan/restore-plan.ts";
+import { keysPlanText, keysResultText } from "../../../restore/undo/keys-report.ts";
 import { mergePlanText, mergeResultText } from "../../../restore/undo/merge-report.ts";
 import { countText } from "../../../text.ts";
 import type { RunningJob } from "./jobs.ts";
@@ -8,7 +9,8 @@ const linesOf = (text: string): readonly string[] => text.trim().split(/\n */);
 
 /** What will happen, a line each. Pure. */
 export function planSteps(plan: RestorePlan, account: string): readonly string[] {
-  const { stream, action, config, expected, merge } = plan;
+  const { stream, action, config, expected, merge, keys } = plan;
+  if (keys) return linesOf(keysPlanText({ ...plan, changes: [], warnings: [] }, keys));
   if (merge) {
     // The page shows changes and warnings apart from the steps, and has the stream's name in its title.
     const [head = "", ...lines] = linesOf(mergePlanText({ ...plan, changes: [], warnings: [] }, merge));
@@ -28,6 +30,7 @@ export function planSteps(plan: RestorePlan, account: string): readonly string[]
 /** The steps of the job, in the order of {@link showEvent}. Pure. */
 export function jobSteps(plan: RestorePlan, account: string): readonly string[] {
   const reading = `Read the backup of ${plan.stream}, and check it`;
+  if (plan.keys) return [reading, "Save the bucket as a held snapshot, and write the old values", "Record the result"];
   if (!plan.merge) return [reading, ...planSteps(plan, account)];
   return [
     reading,
@@ -55,6 +58,7 @@ export function showEvent(event: StreamRestoreEvent, job: RunningJob): void {
 /** What a restore did, in some sentences. Pure. */
 export function resultText(done: ExecutedRestore): string {
   const { plan, info, outcome, safetySnapshot } = done;
+  if (plan.keys && done.keys) return linesOf(keysResultText(plan.keys, done.keys, done)).join(" ");
   if (plan.merge) return linesOf(mergeResultText(done, plan.merge, true)).join(" ");
   const { messages } = info.state;
   return [

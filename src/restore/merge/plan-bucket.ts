@@ -1,0 +1,82 @@
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { Session } from "../../jetstream/session.ts";
+import type { Repository } from "../../repository/repository.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
+import { RepositorySource } from "../../source/repository-source.ts";
+import { shortNameList } from "../../text.ts";
+import { type PreparedKeys, prepareKeys } from "../keys/prepare-keys.ts";
+import type { BucketBackup } from "../keys/read-contents.ts";
+import type { RestorePlan } from "../plan/restore-plan.ts";
+import type { RunOptions } from "../restore-run.ts";
+
+/** A planned merge into a live bucket. Nothing has been changed yet. */
+export interface PlannedBucket {
+  /** The plan that people see. */
+  readonly plan: RestorePlan;
+  readonly keys: PreparedKeys;
+  readonly backups: readonly BucketBackup[];
+}
+
+export interface LiveBucket {
+  readonly stream: string;
+  /** Oldest first. */
+  readonly sources: readonly BackupSource[];
+  /** It is a mirror, and the same run writes into its origin. */
+  readonly followsOrigin: boolean;
+}
+
+/** Throws what the sources and the API throw. */
+export async function planBucket(session: Session, bucket: LiveBucket, options: RunOptions): Promise<PlannedBucket> {
+  const { stream, sources, followsOrigin } = bucket;
+  const { signal, liftMaxAge, repository, onEvent, bucket: { to, keys: patterns } = {} } = options;
+  const backups = sources.flatMap((source) => (to && repository ? aroundMoment(source, repository) : [{ source }]));
+  const described = await Array.fromAsync(backups, ({ source }) => source.describe(signal));
+  const totalBytes = described.reduce((most, { storedBytes }) => Math.max(most, storedBytes), 0);
+  const onRead = (bytes: number): void => onEvent?.({ kind: "checking", stream, bytes, totalBytes });
+  const wanted = { backups: followsOrigin ? [] : backups, to, keys: patterns, select: options.cut?.select };
+  const keys = await prepareKeys(session.api, stream, { ...wanted, liftMaxAge, signal, onRead });
+  const { config, state } = keys.info;
+  const action = keys.refusals.length > 0 ? "refuse" : keys.writes.length > 0 ? "merge" : "skip";
+  const lifts = liftMaxAge && action === "merge" && Boolean(config.max_age);
+  const { config: other, replicas, cluster, tags, storage } = options;
+  const durables = described.flatMap(({ facts }) => facts.consumers.filter((one) => one.config.durable_name));
+  const warnings = [
+    ...keys.warnings,
+    ...(followsOrigin ? [`it is a mirror, and copies what comes back in "${config.mirror?.name}"`] : []),
+    ...((other ?? replicas ?? cluster ?? tags?.[0] ?? storage) ? ["a live bucket keeps its settings"] : []),
+    ...(await missingConsumers(session, keys.info, new Set(durables.map(({ name }) => name)))),
+  ];
+  const plan: RestorePlan = {
+    ...{ stream, action, warnings, refusals: keys.refusals, keys: keys.plan },
+    config: lifts ? { ...config, max_age: 0 } : config,
+    changes: lifts ? ["max_age is removed"] : [],
+    ...{ format: "v2", route: "by-message", settleConfig: false },
+    consumerEdit: { leaveOut: [], change: [], dropFields: [] },
+    expected: {
+      ...{ messages: state.messages, atLeast: 0, consumers: [] },
+      ...{ firstSequence: state.first_seq, lastSequence: state.last_seq, streamLastSequence: state.last_seq },
+    },
+  };
+  return { plan, keys, backups };
+}
+
+/** The whole backups before and after a moment. The plan needs to see which sequences came after it. */
+function aroundMoment(source: BackupSource, repository: Repository): readonly BucketBackup[] {
+  if (!(source instanceof RepositorySource)) return [{ source }];
+  const { entry, next } = source.state;
+  return [entry, ...(next ? [next] : [])].map((one) => ({
+    source: new RepositorySource(repository, { entry: one }),
+    takenAt: one.takenAt,
+  }));
+}
+
+/** Their positions mean nothing among the new revisions. */
+async function missingConsumers({ api }: Session, info: StreamInfo, backedUp: ReadonlySet<string>): Promise<string[]> {
+  if (backedUp.size === 0) return [];
+  const { consumers, missing } = await api.consumers(info.config.name);
+  const live = new Set([...consumers.map(({ name }) => name), ...missing]);
+const gone = [...backedUp].filter((name) => !live.has(name));
+  return gone.length > 0
+    ? [`these consumers of the backup are gone, and do not come back: ${shortNameList(gone)}`]
+    : [];
+}
