@@ -83,8 +83,9 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
     keys: all.map(({ planned }) => planned).sort(byKey),
     ...kept,
   };
-  const warnings = [...(gap ? [gap.warning] : []), ...keysWarnings(checked)];
-  return { plan, warnings, refusals: keysRefusals(checked), writes };
+  const refusals = keysRefusals(checked);
+  const warnings = refusals.length > 0 ? [] : [...(gap ? [gap.warning] : []), ...keysWarnings(checked)];
+  return { plan, warnings, refusals, writes };
 }
 
 /** The newest entry of each key. Of the same entry in several places, the first that is whole is taken. */

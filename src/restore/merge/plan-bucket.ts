@@ -75,7 +75,7 @@ async function missingConsumers({ api }: Session, info: StreamInfo, backedUp: Re
   if (backedUp.size === 0) return [];
   const { consumers, missing } = await api.consumers(info.config.name);
   const live = new Set([...consumers.map(({ name }) => name), ...missing]);
-const gone = [...backedUp].filter((name) => !live.has(name));
+  const gone = [...backedUp].filter((name) => !live.has(name));
   return gone.length > 0
     ? [`these consumers of the backup are gone, and do not come back: ${shortNameList(gone)}`]
     : [];

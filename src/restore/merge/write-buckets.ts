@@ -7,11 +7,11 @@ import { restoredState } from "../../repository/restore-records.ts";
 import type { ExecutedRestore } from "../execute-restore.ts";
 import { executeKeys, keysShortfall } from "../keys/execute-keys.ts";
 import type { KeysOutcome } from "../plan/keys-plan.ts";
+import { takeSafetySnapshot } from "../replace/safety-snapshot.ts";
 import type { LoggedStream } from "../restore-log.ts";
 import { known, type StreamRestoreResult } from "../restore-run.ts";
 import type { MergeStreamsOptions } from "./merge-streams.ts";
 import type { PlannedBucket } from "./plan-bucket.ts";
-import { takeSafetySnapshot } from "./snapshot-safety.ts";
 
 const atOnce = 4;
 
@@ -24,14 +24,15 @@ export async function writeBuckets(
   buckets: readonly PlannedBucket[],
   options: MergeStreamsOptions & { readonly onResult: (result: StreamRestoreResult) => void },
 ): Promise<void> {
-  const { repository, tool, signal, onResult } = options;
+  const { repository, tool, signal, log, onResult } = options;
   if (buckets.length === 0) return;
-  let snapshot: string | undefined;
-  if (repository) {
+  const backUp = async (): Promise<string | undefined> => {
+    if (!repository) return undefined;
     const live = await Array.fromAsync(buckets, ({ plan }) => session.api.streamInfo(plan.stream));
-    snapshot = (await takeSafetySnapshot(repository, session, live, { tool, signal })).id;
-    await holdSnapshot(repository, snapshot);
-  }
+    return (await takeSafetySnapshot(repository, session, live, { tool, signal })).id;
+  };
+  const snapshot = await backUp();
+  if (repository && snapshot) await holdSnapshot(repository, snapshot);
   await inParallel(buckets, options.parallel ?? atOnce, async (bucket) => {
     const { plan } = bucket;
     const { stream } = plan;
@@ -42,6 +43,14 @@ export async function writeBuckets(
     } catch (thrown) {
       onResult({ stream, status: "failed", plan, error: withSnapshot(known(thrown, signal), snapshot) });
     }
+  });
+  if (signal?.aborted) return;
+  // Otherwise the last backup has the values that were undone, and the next restore would bring those back.
+  await log.settled();
+  await backUp().catch((error: unknown) => {
+    options.onUnrecorded?.(
+      `no backup has the values that were written, until the next one: ${known(error, signal).message}`,
+    );
   });
 }
 
