@@ -92,7 +92,7 @@ export async function undoStream(
       streams: results.map(restoreResultJson),
     });
   printEarlier(earlier);
-  if (!to && !last && result?.status === "skipped" && result.plan.keys)
+  if (!to && !last && result?.status === "skipped" && result.plan.keys && !result.plan.config.mirror)
     await printWayBack(context, repository, state.entry, result.plan.keys, keys);
   return exitCode;
 }

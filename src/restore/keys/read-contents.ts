@@ -11,6 +11,7 @@ import { chooseMethods, isImported } from "../../jetstream/capture/choose-method
 import { getMessage } from "../../jetstream/capture/read-by-message-get.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
+import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { BucketContents } from "./bucket-contents.ts";
 import { nuidOf } from "./bucket-entry.ts";
 
@@ -24,7 +25,12 @@ export const backupFeed =
     const parts = source.read((batch) => {
       for (const message of messagesOf(batch)) waiting.push(message);
     }, options);
-    for await (const _ of parts) await use(waiting.splice(0));
+    const garbage = new GarbageNudge();
+    for await (const _ of parts) {
+      const bytes = waiting.reduce((sum, { payload }) => sum + payload.length, 0);
+      await use(waiting.splice(0));
+      garbage.used(bytes);
+    }
     await use(waiting);
   };
 

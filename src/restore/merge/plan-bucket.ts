@@ -47,7 +47,8 @@ export async function planBucket(session: Session, bucket: LiveBucket, options: 
     ...(await missingConsumers(session, keys.info, new Set(durables.map(({ name }) => name)))),
   ];
   const plan: RestorePlan = {
-    ...{ stream, action, warnings, refusals: keys.refusals, keys: keys.plan },
+    ...{ stream, action, warnings, refusals: keys.refusals },
+    keys: followsOrigin ? { ...keys.plan, newer: 0 } : keys.plan,
     config: lifts ? { ...config, max_age: 0 } : config,
     changes: lifts ? ["max_age is removed"] : [],
     ...{ format: "v2", route: "by-message", settleConfig: false },
