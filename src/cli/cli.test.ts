@@ -108,7 +108,7 @@ describe("the command line, as a user starts it", () => {
       assert.match(argument.stderr, /missing required argument 'dir'/);
       const value = await run("stream", "restore", "./x", "--if-exists", "perhaps");
       assert.equal(value.code, 2);
-      assert.match(value.stderr, /Allowed choices are fail, skip, replace/);
+      assert.match(value.stderr, /Allowed choices are fail, skip, merge, replace/);
     });
 
     it("ends with 2 for flags that contradict each other, before anything is connected", async () => {

@@ -60,6 +60,8 @@ describe("a cluster whose backups are in a repository", () => {
       const result = await relight(0, "cluster", "apply", "--gone", "n4", "-r", repository, ...system);
       assert.match(result, /Note: APP\/LOG: .*consumer "idle".*--lift-inactive-threshold/);
       assertSameStream(before, (await on.contents("LOG"))[0] ?? assert.fail(), { rolledBackToAckFloor: true });
+      assert.match(await relight(0, "snapshots", "-r", repository), /^RESTORE APP\/LOG .*: created with 400 messages/m);
+      await relight(0, "backup", "-r", repository, "--fail-until-released", ...server);
     });
   }
 });

@@ -29,7 +29,10 @@ describe("--dry-run", () => {
     const stores = ["one", "other"].map((name) => new DiskStore(story.path(name)));
     const [one, other] = stores as [DiskStore, DiskStore];
     const opened = ["--identity", story.path("identity")];
-    const run = checkedJson(story.directory, (command) => (command === "restore" ? "stream-restore" : "repository"));
+    const run = checkedJson(
+      story.directory,
+      (command) => ({ restore: "stream-restore", undo: "undo" })[command ?? ""] ?? "repository",
+    );
     for (const { address } of stores) await run(0, "init", "-r", address, "--recipient", recipient);
     await run(0, "backup", "-r", one.address, ...opened, ...server);
     await run(0, "export-dir", "latest", story.path("all"), "-r", one.address, ...opened);
@@ -42,6 +45,7 @@ describe("--dry-run", () => {
       init: ["--recipient", recipient],
       backup: server,
       restore: ["latest", "ORDERS", "--as", "COPY", ...server],
+      undo: ["ORDERS", ...server],
       forget: ["--keep-last", "1"],
       prune: ["--grace", "0s"],
       "export-dir": ["latest", story.path("new")],

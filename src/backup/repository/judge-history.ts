@@ -1,4 +1,5 @@
 import type { Difference } from "../../repository/differences.ts";
+import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { EarlierStream } from "../../repository/stream-record.ts";
 import { timeText } from "../../text.ts";
 import type { CheckedBackup, LastBackup } from "./check-backup.ts";
@@ -37,9 +38,11 @@ export async function judgeHistory(
   const { checked, isContinued, live } = current;
   const plain = withoutRestores(context, last, current);
   const isSurprise = plain.notes.length > 0 || !isContinued;
-  // The restore may have begun after this run.
-  if (isSurprise) await context.restores.look();
-  if (isSurprise && context.restores.postpones(entry)) return undefined;
+  // A restore may have begun after this run. A backup that overlooks it would hide its record from the next one.
+  if (isSurprise || hasOpenLoss(entry)) {
+    await context.restores.look();
+    if (context.restores.postpones(entry)) return undefined;
+  }
   const restores = await checkRestores(context, last, current);
   if (restores.kind === "none") return plain;
   if (restores.kind === "lost") return plain.pinned ? plain : { ...plain, notes: [restores.loss] };
@@ -60,6 +63,9 @@ export async function judgeHistory(
   const pinned = { isContinued: !hasOthers && keptSequences && lacksNone, reason, restoredAt: restore.at };
   return { notes: [], pinned, beforeLosses };
 }
+
+export const hasOpenLoss = ({ vanishedAt, beforeLosses }: StreamEntry): boolean =>
+  vanishedAt !== null || beforeLosses !== undefined;
 
 function withoutRestores(context: Context, { entry, record }: LastBackup, current: JudgedStream): History {
   const { checked, info } = current;

@@ -3,7 +3,7 @@ import { keyOf } from "../../repository/latest-entries.ts";
 import { listReports } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { type RestoreRecord, readRestores, restoresSince } from "../../repository/restore-records.ts";
-import { type RestoreUnderWay, readUnderWay } from "../../repository/restores-under-way.ts";
+import { readUnderWay } from "../../repository/restores-under-way.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 
 type Named = Pick<StreamEntry, "account" | "stream">;
@@ -21,17 +21,21 @@ export interface WatchOptions {
 
 const attempts = 3;
 
-/** What a run knows of restores: those since the last backups, and those that are under way. */
+/**
+ * What a run knows of restores. Those that had ended before it asked the server can explain a stream. Of a stream that
+ * was restored meanwhile, the run may have seen any stage.
+ */
 export class RestoreWatch {
   readonly #repository: Repository;
   readonly #options: WatchOptions;
-  #underWay: readonly RestoreUnderWay[] = [];
+  /** Streams that a restore has worked on since the first look, by "ACCOUNT/STREAM". */
+  readonly #busy = new Set<string>();
+  #earlier: ReadonlySet<RestoreRecord> | undefined;
   #looking: Promise<void> = Promise.resolve();
   #next: Promise<void> | undefined;
-  /** The records at the first look. */
-  #atFirst: ReadonlySet<RestoreRecord> | undefined;
+  /** As of the last look. */
   records: readonly RestoreRecord[] = [];
-  /** The restores of a stream since this backup of it, oldest first. */
+  /** The restores of a stream between this backup of it and the first look, oldest first. */
   since = restoresSince([]);
   /** Streams that this run leaves as they were at their last backups. */
   readonly postponed = new Map<string, Named>();
@@ -41,7 +45,10 @@ export class RestoreWatch {
     this.#options = options;
   }
 
-  /** Reads the repository again. Streams that ask together share one listing. Throws the store's errors. */
+  /**
+   * Reads the repository. Call it before the server is asked, and again before a stream is judged. Streams that ask
+   * together share one listing. Throws the store's errors.
+   */
   look(): Promise<void> {
     const begin = (): Promise<void> => {
       this.#next = undefined;
@@ -52,9 +59,9 @@ export class RestoreWatch {
     return this.#next;
   }
 
-  /** Whether a restore was working on the stream at the last look. */
-  isBusy({ account, stream }: Named): boolean {
-    return this.#underWay.some((one) => one.account === account && one.streams.includes(stream));
+  /** Whether a restore has worked on the stream during this run. */
+  isBusy(stream: Named): boolean {
+    return this.#busy.has(keyOf(stream));
   }
 
   /** The same, and the stream then counts as postponed. */
@@ -71,27 +78,31 @@ export class RestoreWatch {
   async reallyGone(unlisted: readonly StreamEntry[]): Promise<readonly StreamEntry[]> {
     if (unlisted.length === 0) return [];
     await this.look();
-    return unlisted.flatMap((entry) => {
-      const restores = this.since(entry).filter(({ site }) => !isOtherSite(site, this.#options.site));
-      // It came back after the account was listed.
-      const isBack = restores.some((one) => !this.#atFirst?.has(one));
-      if (isBack) this.postponed.set(keyOf(entry), entry);
-      if (isBack || this.postpones(entry)) return [];
-      return [restores.length > 0 ? { ...entry, vanishedAt: null } : entry];
-    });
+    return unlisted
+      .filter((entry) => !this.postpones(entry))
+      .map((entry) => (this.since(entry).some(this.#isHere) ? { ...entry, vanishedAt: null } : entry));
   }
 
+  readonly #isHere = ({ site }: Pick<RestoreRecord, "site">): boolean => !isOtherSite(site, this.#options.site);
+
   async #read(): Promise<void> {
-    const { known, site, now, isSafety } = this.#options;
-    for (let attempt = 1; ; attempt++) {
-      const reports = await listReports(this.#repository);
-      const underWay = isSafety ? [] : await readUnderWay(this.#repository, reports, new Date(now()));
-      if (underWay === undefined && attempt < attempts) continue;
-      this.records = await readRestores(this.#repository, { after: [...known.values()], reports });
-      this.#atFirst ??= new Set(this.records);
+    const { known, now, isSafety } = this.#options;
+    let reports = await listReports(this.#repository);
+    for (let attempt = 1; !isSafety && attempt <= attempts; attempt++) {
+      const underWay = await readUnderWay(this.#repository, reports, new Date(now()));
+      for (const { account, streams } of underWay?.filter(this.#isHere) ?? []) {
+        for (const stream of streams) this.#busy.add(keyOf({ account, stream }));
+      }
+      if (underWay) break;
+      reports = await listReports(this.#repository);
+    }
+    this.records = await readRestores(this.#repository, { after: [...known.values()], reports });
+    if (this.#earlier === undefined) {
+      this.#earlier = new Set(this.records);
       this.since = restoresSince(this.records);
-      this.#underWay = (underWay ?? []).filter((one) => !isOtherSite(one.site, site));
-      return;
+    }
+    for (const one of isSafety ? [] : this.records) {
+      if (!this.#earlier.has(one) && this.#isHere(one)) this.#busy.add(keyOf(one));
     }
   }
 }

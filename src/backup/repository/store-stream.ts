@@ -13,7 +13,7 @@ import { compareEnd } from "./continue-stream.ts";
 import { sizeDisagrees } from "./disagreement.ts";
 import { comparedInFull } from "./due-slice.ts";
 import { readIntact } from "./intact-record.ts";
-import { judgeHistory } from "./judge-history.ts";
+import { hasOpenLoss, judgeHistory } from "./judge-history.ts";
 import { type SeenStream, seeStream } from "./live-messages.ts";
 import type { StoreContext } from "./store-context.ts";
 import { type StoredMessages, storeAllMessages, storeNewMessages } from "./store-messages.ts";
@@ -51,7 +51,8 @@ export async function storeStream(
       `these consumers do not answer and are stored as they were at the last backup, if at all: ${missing.join(", ")}`,
     );
   }
-  if (disagrees && context.restores.postpones({ account, stream: name })) return undefined;
+  if ((disagrees || (before && hasOpenLoss(before))) && context.restores.postpones({ account, stream: name }))
+    return undefined;
   const isInDoubt = disagrees || (before !== undefined && context.isSuspect(before));
   const early = last && (await checkBackup(context, last, { info: seen.info, isInDoubt }));
   const isRight = early?.kind === "unread" || (early?.kind === "confirmed" && early.record === known);
