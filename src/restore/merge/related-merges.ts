@@ -166,7 +166,13 @@ export class RelatedMerges {
         member.origins.flatMap(({ config: { name }, planned, ended }) => {
           if (!planned || planned.prepared.plan.action === "refuse") return [];
           const merged = planned.work === "swap" && !ended ? planned.merged : undefined;
-          return [[name, { renumbering: planned.renumbering, merged }]];
+          // While the origin runs, its copies have only old sequences, and more of them than its plan has seen.
+          const isRunning = merged !== undefined && planned.live !== undefined;
+          const renumbering =
+            planned.renumbering && isRunning
+              ? { ...planned.renumbering, last: Number.POSITIVE_INFINITY }
+              : planned.renumbering;
+          return [[name, { renumbering, merged }]];
         }),
       ),
     };
