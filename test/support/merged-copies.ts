@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
 import { RelightError } from "../../src/errors.ts";
 import type { StreamConfig } from "../../src/jetstream/api-types.ts";
 import { differingSequence } from "../../src/jetstream/copies/compare-mirror.ts";
@@ -98,6 +99,24 @@ export const mergedCopies = {
     await site.publish("R.a", later);
     for (const stream of ["R", "R_MIRROR", "R_TOTALS"]) await site.holds(stream, [...old, ...lost, ...fresh, ...later]);
     assert.equal((await merge(site, ["R"])).get("R")?.status, "skipped");
+  },
+
+  "takes what a mirror has of a stream that is gone, up to the moment that is asked for": async (site) => {
+    await site.create("D");
+    await site.create("D_MIRROR", { mirror: { name: "D" } });
+    await site.publish("D.a", old);
+    await site.backUp();
+    await site.publish("D.a", lost);
+    await sleep(5);
+    const moment = new Date().toISOString();
+    await sleep(5);
+    await site.publish("D.a", fresh);
+    await site.holds("D_MIRROR", [...old, ...lost, ...fresh]);
+    await site.session.api.deleteStream("D");
+    const then = (await merge(site, ["D"], { snapshot: moment, dryRun: true })).get("D")?.plan;
+    assert.deepEqual([then?.merge?.returning.messages, then?.expected.streamLastSequence], [30, 45]);
+    await merge(site, ["D"]);
+    await site.holds("D", [...old, ...lost, ...fresh]);
   },
 
   "mends a mirror that holds both histories of its origin": async (site) => {

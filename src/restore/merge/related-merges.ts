@@ -1,19 +1,19 @@
-import { asRelightError, RelightError } from "../../errors.ts";
+import { RelightError } from "../../errors.ts";
 import { readAhead } from "../../in-parallel.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
-import { type LiveCopy, liveCopies, unlessCancelled } from "../plan/live-copies.ts";
+import { type LiveCopy, liveCopies } from "../plan/live-copies.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { originNames, restoreOrder } from "../plan/schedule.ts";
 import { targetStreams } from "../plan/target-streams.ts";
-import { blockPublishers, openStream, stillChanging } from "./block-publishers.ts";
-import { findLed } from "./live-history.ts";
-import type { SavedStream, UnfinishedMerge } from "./merge-safety.ts";
+import { blockPublishers, openStream } from "./block-publishers.ts";
+import type { UnfinishedMerge } from "./merge-safety.ts";
 import { MergedCopies } from "./merged-copies.ts";
 import { type PlanMergeOptions, type PlannedMerge, planMerge } from "./plan-merge.ts";
 import type { Relatives } from "./relatives.ts";
+import { type TakenAway, takeAway } from "./take-away.ts";
 
 /** One stream of the run. */
 interface Member {
@@ -30,17 +30,10 @@ interface Member {
   ended?: { readonly endNote: () => Promise<void>; isNoted: boolean };
 }
 
-/** A stream that is saved and deleted. */
-interface TakenAway {
-  readonly place: SavedStream["place"];
-  /** When it was blocked; ms since 1970. */
-  readonly since: number;
-}
-
 export interface ReadyMerge {
   readonly planned: PlannedMerge;
   /** Where it was saved, if it was deleted ahead of its origin's swap. */
-  readonly away?: SavedStream["place"] | undefined;
+  readonly away?: TakenAway["place"] | undefined;
   /** Since when its publishers are blocked, if they are already; ms since 1970. */
   readonly blockedAt?: number | undefined;
 }
@@ -203,13 +196,8 @@ export class RelatedMerges {
   /** The plan that people see names the copies that live on. */
   #shown(member: Member, planned: PlannedMerge): PlannedMerge {
     if (planned.work !== "swap" || planned.prepared.plan.action === "refuse") return planned;
-    const { plan } = new MergedCopies(
-      this.#session.api,
-      withoutCopies(
-        planned,
-        member.copies.filter((copy) => this.#goesFirst(copy)),
-      ),
-    );
+    const first = member.copies.filter((copy) => this.#goesFirst(copy));
+    const { plan } = new MergedCopies(this.#session.api, withoutCopies(planned, first));
     return { ...planned, prepared: { ...planned.prepared, plan } };
   }
 
@@ -223,36 +211,11 @@ export class RelatedMerges {
     member.away ??= (async () => {
       await this.#takeCopiesAway(member, isReady);
       this.#options.signal?.throwIfAborted();
-      return await this.#saveAndDelete(member, member.planned as PlannedMerge);
+      const away = await takeAway(this.#session, member.planned as PlannedMerge, this.#options.safety);
+      member.unfinished = away.unfinished;
+      return away;
     })();
     return member.away;
-  }
-
-  async #saveAndDelete(member: Member, planned: PlannedMerge): Promise<TakenAway> {
-    const session = this.#session;
-    const { name, mirror } = member.config;
-    const since = Date.now();
-    const found = await findLed(session, name);
-    if (!found || found.created !== planned.live?.info.created) throw stillChanging(name);
-    try {
-      const { history, place } = await this.#options.safety.save(await blockPublishers(session, found), planned);
-      const now = await findLed(session, name);
-      if (!mirror && (now?.state.last_seq ?? 0) > history.lastSequence) throw stillChanging(name);
-      const saved = [...(member.unfinished?.saved ?? []), history.source];
-      member.unfinished = {
-        since: new Date(since).toISOString(),
-        ...member.unfinished,
-        config: planned.config,
-        backups: planned.backups,
-        saved,
-      };
-      await session.api.deleteStream(name);
-      return { place, since };
-    } catch (error) {
-      await openStream(session, withoutAside(found.config)).catch(unlessCancelled);
-      const { code, message, hint } = asRelightError(error);
-      throw new RelightError(code, `the copy "${name}" could not be set aside: ${message}`, { cause: error, hint });
-    }
   }
 }
 

@@ -7,16 +7,14 @@ import type { EditedStream } from "../../formats/edit/stream-editor.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { SubjectMap } from "../../formats/subjects/subject-map.ts";
 import { withFields } from "../../jetstream/adapt-consumer.ts";
-import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
 import { limitsFor } from "./account-limits.ts";
 import { unpackedBytes } from "./choose-route.ts";
 import { consumersAhead, withoutConsumersAhead } from "./consumers-ahead.ts";
-import { type LiveContent, sequencesOf } from "./live-content.ts";
-import type { LiveCopy } from "./live-copies.ts";
+import { type LiveSurroundings, withSurroundings } from "./live-surroundings.ts";
 import { restoreName } from "./plan-config.ts";
-import { copyText, highestSeen, keepsCreated, planCopies } from "./plan-copies.ts";
-import { leavingWarnings, planLeaving } from "./plan-leaving.ts";
+import { highestSeen } from "./plan-copies.ts";
 import { planRestore } from "./plan-restore.ts";
 import type { RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
 
@@ -40,14 +38,6 @@ interface RestoreBasis {
   /** Set if the stream gets other messages, subjects or consumer positions than the backup has. */
   readonly edit: EditPlan | undefined;
   readonly live: LiveSurroundings;
-}
-
-/** What the server has under the stream's name, and who copies from that name. */
-export interface LiveSurroundings {
-  readonly copies: readonly LiveCopy[];
-  readonly existing?: StreamInfo | undefined;
-  /** What `existing` holds, if it is replaced. */
-  readonly content?: LiveContent | undefined;
 }
 
 /** What is known of the stream that is to be restored, after the edit. */
@@ -120,11 +110,12 @@ export function withContent(basis: RestoreBasis, content: Content): PreparedRest
     target,
     options,
   );
-  const plan = withSurroundings(basis, content, {
+  const told = {
     ...planned,
     changes: [...editChanges(basis, content), ...planned.changes],
     warnings: [...backup.warnings, ...(content.warnings ?? []), ...planned.warnings],
-  });
+  };
+  const plan = withSurroundings(told, basis, content);
   const isMaxBytesLast = plan.action === "replace" && setsMaxBytesLast(plan, facts, target);
   const sent = endingAt(asSent(content, plan), facts.streamLastSequence);
   return { source, backup, target, options, edit, live, content, facts: sent, plan, isMaxBytesLast };
@@ -139,30 +130,6 @@ function endingAt(facts: ArchiveFacts, last: number): ArchiveFacts {
   if (last <= facts.streamLastSequence) return facts;
   const gap = facts.messages > 0 ? last - facts.lastSequence : 0;
   return { ...facts, streamLastSequence: last, largestGap: Math.max(facts.largestGap, gap) };
-}
-
-/** Adds what becomes of the live messages and of the copies. */
-function withSurroundings({ live, backup, target }: RestoreBasis, content: Content, plan: RestorePlan): RestorePlan {
-  const { stream, action, expected } = plan;
-  if (action !== "create" && action !== "replace") return plan;
-  const { streamLastSequence: last, lastTime } = content.facts;
-  const created = keepsCreated(plan, target) ? backup.created : undefined;
-  const copies = planCopies({ ...live, existing: live.existing, last, lastTime, created, version: target.version });
-  const leaving = live.content && planLeaving(live.content, content.kept ?? sequencesOf(backup));
-  const skipped =
-    `new messages get sequences from ${expected.streamLastSequence + 1} on, not from ${last + 1}, ` +
-    "because a copy has seen those before";
-  return {
-    ...plan,
-    changes: [...plan.changes, ...(expected.streamLastSequence > last ? [skipped] : [])],
-    warnings: [
-      ...plan.warnings,
-      ...(leaving ? leavingWarnings(leaving, stream) : []),
-      ...copies.map((copy) => copyText(copy, stream, last)),
-    ],
-    ...(copies.length > 0 && { copies }),
-    ...(leaving && { leaving }),
-  };
 }
 
 /**

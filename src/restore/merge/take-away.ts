@@ -1,0 +1,46 @@
+import { asRelightError, RelightError } from "../../errors.ts";
+import { withoutAside } from "../../jetstream/aside.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { unlessCancelled } from "../plan/live-copies.ts";
+import type { SavedPlace } from "../replace/safety-backup.ts";
+import { blockPublishers, openStream, stillChanging } from "./block-publishers.ts";
+import { findLed } from "./live-history.ts";
+import type { MergeSafety, UnfinishedMerge } from "./merge-safety.ts";
+import type { PlannedMerge } from "./plan-merge.ts";
+
+/** A stream that is saved and deleted. */
+export interface TakenAway {
+  readonly place: SavedPlace;
+  /** When it was blocked; ms since 1970. */
+  readonly since: number;
+  /** What its note says now. */
+  readonly unfinished: UnfinishedMerge;
+}
+
+/**
+ * Blocks, saves and deletes a copy ahead of its origin's swap, which leaves it as a killed merge would. Throws
+ * SOURCE_CHANGED, and what the safety and the API throw; it is opened again then.
+ */
+export async function takeAway(session: Session, planned: PlannedMerge, safety: MergeSafety): Promise<TakenAway> {
+  const { config, backups, live, unfinished: earlier } = planned;
+  const { name, mirror } = config;
+  const since = Date.now();
+  const found = await findLed(session, name);
+  if (!found || found.created !== live?.info.created) throw stillChanging(name);
+  try {
+    const { history, place } = await safety.save(await blockPublishers(session, found), planned);
+    const now = await findLed(session, name);
+    if (!mirror && (now?.state.last_seq ?? 0) > history.lastSequence) throw stillChanging(name);
+    await session.api.deleteStream(name);
+    const saved = [...(earlier?.saved ?? []), history.source];
+    return {
+      place,
+      since,
+      unfinished: { since: earlier?.since ?? new Date(since).toISOString(), config, backups, saved },
+    };
+  } catch (error) {
+    await openStream(session, withoutAside(found.config)).catch(unlessCancelled);
+    const { code, message, hint } = asRelightError(error);
+    throw new RelightError(code, `the copy "${name}" could not be set aside: ${message}`, { cause: error, hint });
+  }
+}

@@ -1,0 +1,51 @@
+import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
+import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { BackupDescription } from "../../source/backup-source.ts";
+import { type LiveContent, sequencesOf } from "./live-content.ts";
+import type { LiveCopy } from "./live-copies.ts";
+import { copyText, keepsCreated, planCopies } from "./plan-copies.ts";
+import { leavingWarnings, planLeaving } from "./plan-leaving.ts";
+import type { RestorePlan, RestoreTarget } from "./restore-plan.ts";
+
+/** What the server has under the stream's name, and who copies from that name. */
+export interface LiveSurroundings {
+  readonly copies: readonly LiveCopy[];
+  readonly existing?: StreamInfo | undefined;
+  /** What `existing` holds, if it is replaced. */
+  readonly content?: LiveContent | undefined;
+}
+
+/** Adds what becomes of the live messages and of the copies. `content`: what the backup gives the stream. Pure. */
+export function withSurroundings(
+  plan: RestorePlan,
+  {
+    live,
+    backup,
+    target,
+  }: { readonly live: LiveSurroundings; readonly backup: BackupDescription; readonly target: RestoreTarget },
+  content: { readonly facts: ArchiveFacts; readonly kept?: SequenceRanges | undefined },
+): RestorePlan {
+  const { stream, action, expected } = plan;
+  if (action !== "create" && action !== "replace") return plan;
+  const { streamLastSequence: last, lastTime } = content.facts;
+  const created = keepsCreated(plan, target) ? backup.created : undefined;
+  const copies = planCopies({ ...live, existing: live.existing, last, lastTime, created, version: target.version });
+  const leaving = live.content && planLeaving(live.content, content.kept ?? sequencesOf(backup));
+  const isMirrorAhead = action === "create" && copies.some(({ kind, seen }) => kind === "mirror" && seen > last);
+  const skipped =
+    `new messages get sequences from ${expected.streamLastSequence + 1} on, not from ${last + 1}, ` +
+    "because a copy has seen those before";
+  return {
+    ...plan,
+    changes: [...plan.changes, ...(expected.streamLastSequence > last ? [skipped] : [])],
+    warnings: [
+      ...plan.warnings,
+      ...(leaving ? leavingWarnings(leaving, stream) : []),
+      ...copies.map((copy) => copyText(copy, stream, last)),
+      ...(isMirrorAhead ? ["--if-exists merge takes the messages after the backup from a mirror"] : []),
+    ],
+    ...(copies.length > 0 && { copies }),
+    ...(leaving && { leaving }),
+  };
+}
