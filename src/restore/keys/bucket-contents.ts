@@ -29,6 +29,7 @@ export class BucketContents {
   readonly sequences = new SequenceRanges();
   /** The sequence of the first message after the moment. */
   firstLater = Number.POSITIVE_INFINITY;
+  readonly #firstChunks = new Map<string, number>();
   readonly #kind: BucketKind;
   readonly #moment: bigint | undefined;
 
@@ -47,12 +48,18 @@ export class BucketContents {
     if (isLater) this.firstLater = Math.min(this.firstLater, message.sequence);
     const nuid = nuidOf(message.subject);
     if (nuid !== undefined) this.chunks.set(nuid, (this.chunks.get(nuid) ?? 0) + 1);
+    if (nuid !== undefined && !this.#firstChunks.has(nuid)) this.#firstChunks.set(nuid, message.sequence);
     const entry = entryOf(this.#kind, message);
     if (!entry) return;
     this.newest.set(entry.name, entry);
     if (!isLater) this.atMoment.set(entry.name, entry);
     const replaced = entry.object && fieldOf(message.headers, replacesHeader);
     if (replaced) this.replaced.add(replaced);
+  }
+
+  /** The sequence where the value of an entry begins. */
+  startOf({ object, sequence }: BucketEntry): number {
+    return this.#firstChunks.get(object?.nuid ?? "") ?? sequence;
   }
 
   /** False for an object that lacks chunks. */

@@ -25,11 +25,11 @@ export function* byOrigin(
 ): Generator<readonly [MessageFeed, readonly KeyWrite[]]> {
   for (const [from, some] of Map.groupBy(writes, ({ old }) => old?.from as BucketContents)) {
     const source = prepared.sources.get(from);
-    const lastSequence = some.reduce((last, { old }) => Math.max(last, old?.entry.sequence ?? 0), 0);
-    const history = { ...info, state: { ...info.state, last_seq: lastSequence } };
-    yield [
-      source ? backupFeed(source, { signal, select: { lastSequence } }) : liveFeed(api, history, { signal }),
-      some,
-    ];
+    const entries = some.flatMap(({ old }) => old?.entry ?? []);
+    const firstSequence = entries.reduce((first, one) => Math.min(first, from.startOf(one)), Number.POSITIVE_INFINITY);
+    const lastSequence = entries.reduce((last, { sequence }) => Math.max(last, sequence), 0);
+    const history = { ...info, state: { ...info.state, first_seq: firstSequence, last_seq: lastSequence } };
+    const select = { firstSequence, lastSequence };
+    yield [source ? backupFeed(source, { signal, select }) : liveFeed(api, history, { signal }), some];
   }
 }
