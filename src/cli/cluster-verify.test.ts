@@ -31,7 +31,7 @@ describe("relight cluster verify, stream cluster, doctor --deep", () => {
     const nc = session.api.connection;
     await createStream(nc, { name: "ORDERS", subjects: ["orders.>"], num_replicas: 3 });
     await createStream(nc, { name: "ONE", subjects: ["one.>"] });
-    await fillStream(nc, "ORDERS", { messages: 10_000, size: 1_000, kind: "json", subjects: ["orders.a"] });
+    await fillStream(nc, "ORDERS", { messages: 2_500, size: 4_000, kind: "json", subjects: ["orders.a"] });
     await fillStream(nc, "ONE", { messages: 20, size: 300, kind: "json", subjects: ["one.a"] });
   });
   after(() => resources.disposeAsync());
@@ -46,7 +46,7 @@ describe("relight cluster verify, stream cluster, doctor --deep", () => {
     assert.equal(code, 3, stderr + stdout);
     assert.match(
       stdout,
-      /^ok {7}APP > ORDERS, 10,000 messages \(1 to 10,000\) read in [\d.]+ s: 3 replicas hold the same messages$/m,
+      /^ok {7}APP > ORDERS, 2,500 messages \(1 to 2,500\) read in [\d.]+ s: 3 replicas hold the same messages$/m,
     );
     assert.match(stdout, /^\? {8}APP > ONE: only one copy exists, .*relight stream backup ONE <dir>/m);
     assert.match(stdout, /^1 stream not proven, 1 stream proven\.$/m);
@@ -109,7 +109,7 @@ describe("relight cluster verify, stream cluster, doctor --deep", () => {
     schemas.check("cluster-verify", JSON.parse(counted.stdout));
     const { code, stdout } = await run("cluster", "verify", "--deep", "--stream", "ORDERS", ...asSystem);
     assert.equal(code, 13, stdout);
-    assert.match(stdout, new RegExp(`^ {2}DAMAGED {2}${damaged} {2}counts 10,000 messages, delivers [\\d,]+$`, "m"));
+    assert.match(stdout, new RegExp(`^ {2}DAMAGED {2}${damaged} {2}counts 2,500 messages, delivers [\\d,]+$`, "m"));
     assert.match(stdout, /^ +cannot be read: (?:sequence|[\d,]+ messages, sequences) [45],\d{3}/m);
     assert.match(stdout, new RegExp(`^ {2}2\\. Stop the nats-server of ${damaged}, and only that one\\.$`, "m"));
     assert.equal(await consumersLeft(), 0);
