@@ -17,8 +17,8 @@ import { DirectorySource, directorySources } from "../../source/directory-source
 import { restoreStreams, type StreamRestoreResult } from "../restore-streams.ts";
 
 const tool = "relight test";
-/** The last 4 or 5 MiB are not on the server's disk while the end is held back. */
-const mebibytes = 14;
+/** More than two blocks of 8 MiB. A converted archive holds back its last block, and up to 1 MiB of the one before. */
+const mebibytes = 17;
 
 for (const version of testedVersions(["2.10", "2.15"], "2.14")) {
   describe(`a restore to nats-server ${version} that starts while its archive is being verified`, () => {
