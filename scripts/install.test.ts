@@ -67,10 +67,12 @@ describe("the package, as npm installs it", { concurrency: true }, () => {
   /** Makes a repository of the present sources, including uncommitted ones. Returns its URL. */
   async function makeRepository(name: string): Promise<string> {
     const repository = join(scratch, name);
-    const left = /^(?:node_modules|\.git|dist.*|testdata|.*\.generated\.ts)$/;
+    const left = /^(?:node_modules|\.git|dist.*|testdata|.*\.(?:generated|test)\.ts)$/;
     cpSync(root, repository, { recursive: true, filter: (path) => path === root || !left.test(basename(path)) });
     const git = (...args: string[]) =>
-      run("git", ["-c", "user.name=test", "-c", "user.email=test@localhost", ...args], { cwd: repository });
+      run("git", ["-c", "core.compression=0", "-c", "user.name=test", "-c", "user.email=test@localhost", ...args], {
+        cwd: repository,
+      });
     await git("init", "-q");
     await git("add", "--all");
     await git("commit", "-q", "-m", "sources");

@@ -7,6 +7,7 @@ import { once, setMaxListeners } from "node:events";
 import { globSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { dirname, join, relative } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { prepareServers } from "./prepare-servers.ts";
 import { needsOf } from "./test-needs.ts";
@@ -88,16 +89,17 @@ if (files.length === 0) {
 const withServers = files.filter(({ servers }) => servers).map(({ file }) => file);
 const others = files.filter(({ servers }) => !servers).map(({ file }) => file);
 
-/** Takes files from the list until it is empty, with so many runners. */
-async function runAll(list: string[], runners: number): Promise<void> {
-  const runSome = async (): Promise<void> => {
+/** Takes files from the list until it is empty, with so many runners. They begin `gapMs` apart. */
+async function runAll(list: string[], runners: number, gapMs = 0): Promise<void> {
+  const runSome = async (index: number): Promise<void> => {
+    await sleep(index * gapMs);
     await using runner = new TestRunner(limits);
     for (let file = list.shift(); file && !interrupted.signal.aborted; file = list.shift()) {
       report(await runner.run(join(root, file), interrupted.signal));
       if (long) await runner.endProcess();
     }
   };
-  await Promise.all(Array.from({ length: runners }, runSome));
+  await Promise.all(Array.from({ length: runners }, (_, index) => runSome(index)));
 }
 
 async function runWithServers(): Promise<void> {
@@ -109,7 +111,8 @@ async function runWithServers(): Promise<void> {
     console.log(`FAILED ${failure}`);
   }
   if (files.some(({ build }) => build)) process.env.RELIGHT_IS_BUILT = "1";
-  if (built) await runAll(withServers, atOnce.servers);
+  // Processes that begin together all miss the compile cache. Lint and types fill the gaps.
+  if (built) await runAll(withServers, atOnce.servers, filters.length === 0 ? 2_000 : 0);
 }
 
 async function runOthers(): Promise<void> {

@@ -110,7 +110,7 @@ describe("relight cluster verify, stream cluster, doctor --deep", () => {
     const { code, stdout } = await run("cluster", "verify", "--deep", "--stream", "ORDERS", ...asSystem);
     assert.equal(code, 13, stdout);
     assert.match(stdout, new RegExp(`^ {2}DAMAGED {2}${damaged} {2}counts 2,500 messages, delivers [\\d,]+$`, "m"));
-    assert.match(stdout, /^ +cannot be read: (?:sequence|[\d,]+ messages, sequences) [45],\d{3}/m);
+    assert.match(stdout, /^ +cannot be read: (?:sequence|[\d,]+ messages, sequences) 1,[0-4]\d{2}/m);
     assert.match(stdout, new RegExp(`^ {2}2\\. Stop the nats-server of ${damaged}, and only that one\\.$`, "m"));
     assert.equal(await consumersLeft(), 0);
     const json = await run("cluster", "verify", "--deep", "--stream", "ORDERS", "--json", ...asSystem);

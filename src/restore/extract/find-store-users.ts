@@ -1,4 +1,4 @@
-import { readdirSync, readlinkSync, type Stats } from "node:fs";
+import { readdirSync, readFileSync, readlinkSync, type Stats } from "node:fs";
 import { readdir, readFile, readlink, stat } from "node:fs/promises";
 import { basename, dirname, isAbsolute, join, sep } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -36,8 +36,10 @@ export async function findStoreUsers(directory: string, proc = "/proc"): Promise
   if (pids.length === 0) return { checked: false, inUse, unclear };
   for (const pid of pids) {
     const at = join(proc, pid);
-    const args = (await readFile(join(at, "cmdline"), "utf8").catch(() => "")).split("\0").slice(0, -1);
-    const program = basename((await readlink(join(at, "exe")).catch(() => args[0] ?? "")).replace(/ \(deleted\)$/, ""));
+    const args = (tried(() => readFileSync(join(at, "cmdline"), "utf8")) ?? "").split("\0").slice(0, -1);
+    const program = basename(
+      (tried(() => readlinkSync(join(at, "exe"))) ?? args[0] ?? "").replace(/ \(deleted\)$/, ""),
+    );
     const user = (evidence: string): StoreUser => ({ pid: Number(pid), program, evidence });
     const opened = openBelow(at, join(directory, jetStreamDirectory));
     if (opened) {
@@ -74,23 +76,21 @@ async function isAlive(at: string): Promise<boolean> {
   return state !== undefined && state !== "Z" && state !== "X";
 }
 
-/** Synchronous, because a machine has thousands of open files, and checking one takes only microseconds. */
+/** Skips links that cannot be read. */
 function openBelow(at: string, directory: string): string | undefined {
-  return listed(join(at, "fd")).find((path) => path.startsWith(directory + sep));
+  const files = tried(() => readdirSync(join(at, "fd"))) ?? [];
+  return files
+    .map((name) => tried(() => readlinkSync(join(at, "fd", name))))
+    .find((path) => path?.startsWith(directory + sep));
 }
 
-/** Targets of the links in a directory. Skips links that cannot be read. */
-function listed(directory: string): readonly string[] {
-  const orNothing = <Value>(read: () => readonly Value[]): readonly Value[] => {
-    try {
-      return read();
-    } catch {
-      return [];
-    }
-  };
-  return orNothing(() => readdirSync(directory)).flatMap((name) =>
-    orNothing(() => [readlinkSync(join(directory, name))]),
-  );
+/** For reads of /proc. They are synchronous, because there are thousands, and each takes only microseconds. */
+function tried<Value>(read: () => Value): Value | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
 }
 
 async function isSame(path: string, wanted: Stats | undefined, sameName: boolean): Promise<boolean> {
