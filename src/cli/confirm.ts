@@ -24,7 +24,7 @@ export function confirmStep(step: PlanStep, signal: AbortSignal): Promise<boolea
     `     Why:   ${step.why}`,
     `     Risk:  ${step.risk}`,
     `     Undo:  ${step.undo ?? "not possible"}`,
-    ...(step.givesUp.length > 0 ? givenUpLines(step.givesUp) : evidence),
+    ...(step.givesUp.length > 0 && step.kind !== "restore" ? givenUpLines(step.givesUp) : evidence),
   ];
   return confirm(lines, signal);
 }

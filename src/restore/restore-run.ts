@@ -6,6 +6,7 @@ import { GarbageNudge } from "../system/files/garbage-nudge.ts";
 import { type ExecutedRestore, type ExecuteOptions, executeRestore } from "./execute-restore.ts";
 import { JobMeter, type JobProgress } from "./job-meter.ts";
 import type { KeysOptions } from "./keys/prepare-keys.ts";
+import type { MergeSafety } from "./merge/merge-safety.ts";
 import type { PendingRestores } from "./pending/pending-restores.ts";
 import type { RestoreJournal } from "./pending/restore-journal.ts";
 import { type PreparedRestore, refusal } from "./plan/prepare-restore.ts";
@@ -47,6 +48,8 @@ export interface RunOptions extends RestoreOptions, LogOptions, SafetyPlaceOptio
   readonly repository?: Repository | undefined;
   /** A replacement takes its safety backup as a held snapshot in `repository`. Default: only if it can write no directory. */
   readonly safetySnapshot?: boolean | undefined;
+  /** Where a merge keeps what it deletes. Default: the repository, or else the place for safety backups. */
+  readonly mergeSafety?: MergeSafety | undefined;
   /** A merge: messages of a work queue or an interest stream come back although its consumers may have had them all. */
   readonly evenIfConsumed?: boolean | undefined;
   /** One log for several calls that belong to one restore. The caller disposes it. */

@@ -56,6 +56,7 @@ export interface RecoveryFlags extends BackupSourceFlags {
   readonly restore?: readonly string[];
   readonly accept?: readonly string[];
   readonly drain?: readonly string[];
+  readonly ifExists?: "merge";
   readonly withoutSpare?: boolean;
   readonly ledger?: LedgerChoice;
   readonly json?: boolean;
@@ -78,7 +79,8 @@ export function addRecoveryOptions(command: Command): Command {
     const option = new Option(flags, help);
     command.addOption(flags.includes("<stream") ? option.argParser(streamNames) : option);
   }
-  return addRepositorySource(command);
+  const merge = "restore every stream that has lost messages, as if --restore named it, and keep what it got since";
+  return addRepositorySource(command.addOption(new Option("--if-exists <what>", merge).choices(["merge"])));
 }
 
 export function operatorWords(flags: RecoveryFlags): OperatorWords {
@@ -86,6 +88,7 @@ export function operatorWords(flags: RecoveryFlags): OperatorWords {
     gone: flags.gone ?? [],
     released: flags.release ?? [],
     restore: flags.restore ?? [],
+    ifExists: flags.ifExists,
     drain: flags.drain ?? [],
     withoutSpare: flags.withoutSpare ?? false,
   };

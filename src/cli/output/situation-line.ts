@@ -83,7 +83,11 @@ const actions: Partial<Record<StepKind, (steps: readonly PlanStep[]) => string>>
   move: (steps) => `move ${streamsOf(steps)}`,
   evacuate: (steps) => `empty ${shortNameList(steps.map(({ target }) => target.server ?? "a server"))}`,
   "cancel-move": (steps) => `cancel the move of ${streamsOf(steps)}`,
-  restore: (steps) => `restore ${streamsOf(steps)} from backups`,
+  restore: (steps) => {
+    const merged = steps.filter((step) => step.arguments.newer !== null).length;
+    const kept = merged === steps.length ? "" : ` in ${countText(merged, "stream")}`;
+    return `restore ${streamsOf(steps)} from backups${merged > 0 ? ` (newer messages${kept} stay)` : ""}`;
+  },
 };
 
 function actionText({ steps, outlook, complete }: ClusterPlan, applied: boolean): string {

@@ -17,14 +17,14 @@ export class Consent {
   }
 
   /**
-   * Whether the operator must confirm the step. Deleting the remains of a stream before its restore was confirmed when
-   * its last replica was given up.
+   * Whether the operator must confirm the step. Deleting or merging the remains of a stream was confirmed when its last
+   * replica was given up.
    */
   isNeeded(step: PlanStep, { ledger }: Pick<PlanRequest, "ledger">): boolean {
     if (this.#confirm === undefined || !needsConfirmation(step)) return false;
     const { account, stream } = step.target;
     const pending = account !== null && stream !== null && findStream(ledger, account, stream)?.owed != null;
-    return !(pending && step.kind === "delete-stub");
+    return !(pending && (step.kind === "delete-stub" || step.kind === "restore"));
   }
 
   /**

@@ -39,7 +39,7 @@ export async function findInRepository(
         const record = await repository.readRecord(place);
         // Only a server or a restore makes a stream begin again under the same creation time.
         const role = restoredAt === undefined && isAmong(record.created, [last.created]) ? "single" : "superseded";
-        add({ ...entry, record: place, packs, takenAt: record.takenAt }, record, role);
+        add({ ...entry, record: place, packs, takenAt: record.takenAt, beforeLosses: undefined }, record, role);
       }
     } catch (error) {
       if (!isDamage(error)) throw error;

@@ -2,6 +2,7 @@ import { keepsUp } from "../../jetstream/keeps-up.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { candidates } from "../plan/candidates.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
+import { isCreatedAgain } from "../plan/merged-in-place.ts";
 import type { View } from "../plan/view.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { judgeRemoval, lessThanBefore } from "./judge-removal.ts";
@@ -48,7 +49,7 @@ export function judgeStep(step: PlanStep, before: View, now: View): Judgement {
     case "one-meta-leader":
       return lacking(now.meta.kind === "led" ? [] : [now.meta.why || "no server leads the meta group"]);
     case "stream-gone":
-      return lacking(goneLacks(step, now));
+      return lacking(goneLacks(step, before, now));
     case "content-equal":
       return lacking(ofStream(step, now, leaderLacks));
     case "backup-proven":
@@ -78,11 +79,14 @@ function find(step: PlanStep, { streams }: View): StreamHealth | undefined {
 }
 
 /** Only a complete list proves that the stream is gone. */
-function goneLacks(step: PlanStep, now: View): readonly string[] {
+function goneLacks(step: PlanStep, before: View, now: View): readonly string[] {
   const account = now.request.clusterState.later.accounts.find(({ name }) => name === step.target.account);
   if (account === undefined || !isKnown(account.inventory))
     return [`account ${step.target.account} does not list its streams`];
-  return find(step, now) === undefined ? [] : [`${keyOf(step)} is still there`];
+  const [was, is] = [find(step, before)?.seen?.created, find(step, now)];
+  // A controller has created it again. The restore merges with that one.
+  const isOther = is !== undefined && is.leader !== null && is.seen?.created !== was && isCreatedAgain(is);
+  return is === undefined || isOther ? [] : [`${keyOf(step)} is still there`];
 }
 
 function ofStream(step: PlanStep, now: View, judge: (stream: StreamHealth) => readonly string[]): readonly string[] {

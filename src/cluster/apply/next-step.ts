@@ -142,7 +142,9 @@ const confirmedKinds: ReadonlySet<PlanStep["kind"]> = new Set([
   "meta-rescue",
 ]);
 
-export const needsConfirmation = ({ kind }: PlanStep): boolean => confirmedKinds.has(kind);
+/** A restore counts if it merges a live stream, which it blocks and deletes. */
+export const needsConfirmation = ({ kind, arguments: { newer } }: PlanStep): boolean =>
+  confirmedKinds.has(kind) || (kind === "restore" && newer !== null);
 
 /** True for a wait for a server that may never come back, so the wait can be long. */
 export const isForServer = ({ id }: Pick<PlanStep, "id">): boolean => id.startsWith("wait:server:");

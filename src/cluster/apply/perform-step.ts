@@ -1,4 +1,3 @@
-import { resolve } from "node:path";
 import { asRelightError, type ErrorCode, isRelightError, RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { observeTarget } from "../../restore/plan/observe-target.ts";
@@ -10,7 +9,7 @@ import { noteBegun, noteDone } from "../plan/note-done.ts";
 import type { PlanRequest, UsableBackup } from "../plan/plan-request.ts";
 import { viewOf } from "../plan/view.ts";
 import { emptyLedger, findStream, type Ledger, type LedgerStream, streamKey } from "../state/ledger.ts";
-import type { GivenUpStream } from "../state/pending-restores.ts";
+import { withAbsolutePath } from "../state/pending-restores.ts";
 import type { AuditLog } from "./audit-log.ts";
 import { awaitEffect } from "./await-effect.ts";
 import type { ClusterObserver } from "./cluster-observer.ts";
@@ -24,6 +23,7 @@ export interface StepExecution {
   readonly options: RecoveryOptions;
   readonly sourcesAt?: StepContext["sourcesAt"];
   readonly restoreLog?: StepContext["restoreLog"];
+  readonly snapshots?: StepContext["snapshots"];
   readonly planned: PlanRequest;
   readonly observer: ClusterObserver;
   readonly log: AuditLog;
@@ -92,6 +92,7 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
       target,
       sourcesAt,
       restoreLog: execution.restoreLog,
+      snapshots: execution.snapshots,
       note: (change) => changeLedgerFile(request.ledger, change).then(share),
       signal: options.signal,
       say,
@@ -146,10 +147,6 @@ async function withoutEffect(step: PlanStep, effect: Promise<readonly string[]>)
     return [`no leader was elected: ${error.message}`];
   }
 }
-
-/** An absolute path: the next run may start in another directory. */
-const withAbsolutePath = (one: GivenUpStream): GivenUpStream =>
-  one.backup === null ? one : { ...one, backup: { ...one.backup, backup: resolve(one.backup.backup) } };
 
 /** Records a step in the ledger before it is sent. Returns the function that removes the record again. */
 async function noteBefore(path: string, step: PlanStep): Promise<(ledger: Ledger) => Ledger> {

@@ -8,7 +8,7 @@ import type { ClusterPlan } from "../plan/cluster-plan.ts";
 import { lessThanBackups } from "../plan/less-than-backup.ts";
 import { missingHint } from "../plan/missing-streams.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
-import { defaultThresholds, type OperatorWords, type PlanRequest } from "../plan/plan-request.ts";
+import { defaultThresholds, isNamed, type OperatorWords, type PlanRequest } from "../plan/plan-request.ts";
 import { ask } from "../plan/simple-steps.ts";
 import { viewOf } from "../plan/view.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
@@ -78,7 +78,7 @@ export async function planRecovery(request: PlanningRequest): Promise<PlannedRec
   const ledger =
     file.path === null
       ? mergeLedger(emptyLedger, clusterState)
-      : await mergeLedgerFile(file.path, clusterState, accept, inBackups);
+      : await mergeLedgerFile(file.path, clusterState, accept, inBackups, (key) => isNamed(words, key));
   const needed = unsettledStreams(known.before, words.restore);
   const { backups, refused } = await usableBackups(found, clusterState.later, { needed, signal, onReading });
   const now = new Date().toISOString();

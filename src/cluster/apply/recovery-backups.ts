@@ -1,6 +1,9 @@
+import { isDeepStrictEqual } from "node:util";
 import { proveArchive } from "../../archive/prove-archive.ts";
 import { readBackup } from "../../archive/read-backup.ts";
 import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { withLosses } from "../../restore/undo/find-accidents.ts";
 import { shellCommand } from "../../shell-command.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { directorySources } from "../../source/directory-source.ts";
@@ -96,11 +99,26 @@ export class RecoveryBackups {
     };
   }
 
-  /** The sources of a stream at the path of a plan's step. Throws what reading a directory throws. */
-  async sourcesAt(path: string, stream: string): Promise<BackupSource[]> {
-    const remote = this.#found.inRepository?.find(({ backup }) => backup.path === path && backup.stream === stream);
-    if (remote) return [new RepositorySource(remote.repository, { entry: remote.entry })];
-    return directorySources((await readBackup(path)).filter((one) => one.stream === stream));
+  /**
+   * The backup at the path of a plan's step, and the repository's later ones, which are of streams that took its name.
+   * With a `session`, also those from before earlier losses. Oldest first. Throws what reading a backup throws.
+   */
+  async sourcesAt(path: string, stream: string, session?: Session): Promise<BackupSource[]> {
+    const named = (this.#found.inRepository ?? []).filter(({ backup }) => backup.stream === stream);
+    const chosen = named.find(({ backup }) => backup.path === path);
+    if (!chosen) return directorySources((await readBackup(path)).filter((one) => one.stream === stream));
+    const { repository, entry, backup } = chosen;
+    const own = named.filter((one) => one.entry.account === entry.account && !this.#dropped.has(one.backup));
+    own.sort((a, b) => (a.entry.takenAt < b.entry.takenAt ? -1 : 1));
+    const last = { entry: own.at(-1)?.entry ?? entry };
+    const lost = session && own[0] !== chosen ? await withLosses(repository, session, [last]) : [];
+    const belongs = (one: RepositoryBackup): boolean =>
+      one.entry.takenAt > entry.takenAt
+        ? one.backup.messages > 0
+        : lost.some((state) => isDeepStrictEqual(state.entry.record, one.entry.record));
+    // A mirror must keep the sequences of its origin.
+    const merged = own.filter((one) => one === chosen || (!backup.settings?.mirror && belongs(one)));
+    return merged.map((one) => new RepositorySource(repository, { entry: one.entry }));
   }
 
   /** Streams that hold less than a backup that cannot be restored. Such a backup still shows that something is lost. */

@@ -1,13 +1,17 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
+import type { Repository } from "../../repository/repository.ts";
+import type { MergeSafety } from "../../restore/merge/merge-safety.ts";
+import { SnapshotSafety } from "../../restore/merge/snapshot-safety.ts";
 import { RestoreLog } from "../../restore/restore-log.ts";
+import { mergeLedgerFile } from "../ledger/ledger-file.ts";
 import type { SharedRecovery } from "../ledger/shared-recovery.ts";
 import { defaultGapMs } from "../observe/observe-cluster.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import { type MissingStream, missingStreams } from "../plan/missing-streams.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
-import { defaultThresholds, type PlanRequest } from "../plan/plan-request.ts";
+import { defaultThresholds, isNamed, type PlanRequest } from "../plan/plan-request.ts";
 import { fewerReplicas } from "../plan/simple-steps.ts";
 import { viewOf } from "../plan/view.ts";
 import { streamKey } from "../state/ledger.ts";
@@ -20,10 +24,9 @@ import { manualChecks, outcomeOf } from "./outcome-of.ts";
 import { inOrderOf, performStep, performTogether, type TargetOf } from "./perform-step.ts";
 import type { RecoveryBackups } from "./recovery-backups.ts";
 import type { LeftOver, RecoveryOptions, RecoveryOutcome, RecoveryRequest, StepRecord } from "./recovery-request.ts";
-import { rememberProbe } from "./remember-probe.ts";
 import { SettleTimer, settleTimeoutMs } from "./settle-timer.ts";
 import { endSharedRecovery } from "./share-recovery.ts";
-import { isAnswer, Tally } from "./tally.ts";
+import { isAnswer, streamOfStep, Tally } from "./tally.ts";
 import { isBack, whatChanged } from "./what-changed.ts";
 
 const defaultMaxWaitMs = 900_000;
@@ -55,6 +58,7 @@ export class Recovery {
   readonly #restored = new Map<string, Map<string, number>>();
   /** For each account: records its restores in the repository. */
   readonly #restoreLogs = new Map<Session, RestoreLog>();
+  readonly #snapshots = new Map<Session, Promise<MergeSafety>>();
   #gapMs = defaultGapMs;
   #plan: ClusterPlan | null = null;
   #planned: PlanRequest | null = null;
@@ -124,7 +128,8 @@ export class Recovery {
         }
         const began = Date.now();
         // Steps that need a confirmation each are carried out one by one.
-        const batch = this.#consent.isNeeded(step, planned) ? [step] : [step, ...together];
+        const isAsked = (one: PlanStep): boolean => this.#consent.isNeeded(one, planned);
+        const batch = isAsked(step) ? [step] : [step, ...together.filter((one) => !isAsked(one))];
         const before = this.#steps.length;
         const failures = await performTogether(batch, (one, targetOf) => this.#perform(one, plan, planned, targetOf));
         this.#steps.push(...inOrderOf(batch, this.#steps.splice(before)));
@@ -212,13 +217,10 @@ export class Recovery {
       signal: this.#options.signal,
       onReading: (count, bytes) => this.#options.onEvent?.({ kind: "reading-backups", count, bytes }),
     });
-    const { ledger, settled } = await rememberProbe(this.#request.ledger, clusterState, {
-      backups,
-      saved: this.#backups.streams,
-      // `accept` refers to the streams as the first probe found them, so it applies only once.
-      accept: this.#plan === null ? (this.#request.accept ?? []) : [],
-    });
-    this.#ask(settled);
+    // `accept` refers to the streams as the first probe found them, so it applies only once.
+    const accept = this.#plan === null ? this.#request.accept : [];
+    const isLost = (key: string): boolean => isNamed(this.#request.words, key);
+    const ledger = await mergeLedgerFile(this.#request.ledger, clusterState, accept, this.#backups.streams, isLost);
     const planned: PlanRequest = {
       clusterState,
       ledger,
@@ -256,13 +258,16 @@ export class Recovery {
     const account = sessionOf(step, planned.clusterState.later, this.#request);
     const restored = this.#restored.get(step.target.account ?? "") ?? new Map<string, number>();
     this.#restored.set(step.target.account ?? "", restored);
+    const { repository, words } = this.#request;
+    const isAskedFor = isNamed(words, streamOfStep(step.target) ?? "");
     const { record, backups, error } = await performStep(step, {
       request: { ...this.#request, account },
       target: account && (() => targetOf(account)),
       options: this.#options,
       planned,
       observer: this.#observer,
-      sourcesAt: (path, stream) => this.#backups.sourcesAt(path, stream),
+      sourcesAt: (path, stream) => this.#backups.sourcesAt(path, stream, isAskedFor ? account : undefined),
+      snapshots: account && repository && (() => this.#snapshotsOf(account, repository)),
       log: this.#log,
       newBackups: this.#places.newBackups,
       shared: this.#shared,
@@ -278,6 +283,15 @@ export class Recovery {
     if (step.kind === "restore") this.#ask(manualChecks(step, plan, viewOf(planned)));
     this.#gapMs = gapAfter(step);
     return null;
+  }
+
+  /** Opened once, because it reads the record of every restore. */
+  #snapshotsOf(account: Session, repository: Repository): Promise<MergeSafety> {
+    const options = { tool: this.#request.tool, signal: this.#options.signal };
+    const opened = this.#snapshots.get(account) ?? SnapshotSafety.open(repository, account, options);
+    this.#snapshots.set(account, opened);
+    opened.catch(() => this.#snapshots.delete(account));
+    return opened;
   }
 
   #missing(): readonly MissingStream[] {

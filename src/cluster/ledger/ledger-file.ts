@@ -65,9 +65,10 @@ export function mergeLedgerFile(
   clusterState: ClusterState,
   accept: readonly string[] = [],
   inBackups: readonly string[] = [],
+  isLost?: (key: string) => boolean,
 ): Promise<Ledger> {
   return changeLedgerFile(path, (known) => {
-    refuseForeignLedger(path, known, clusterState);
+    refuseForeignLedger(path, known, clusterState, isLost);
     return mergeLedger(
       accept.length === 0 ? known : acceptStreams(known, accept, clusterState.later, inBackups),
       clusterState,
@@ -78,8 +79,14 @@ export function mergeLedgerFile(
 /**
  * Refuses to mix two clusters in one ledger, because each would seem to have lost the other's streams. Compares the
  * servers' names. Clusters that were set up alike may share them, so it also compares when the streams were created.
+ * `isLost`: the operator says that this stream was lost, which explains another creation time.
  */
-export function refuseForeignLedger(path: string, { servers: all, streams }: Ledger, { later }: ClusterState): void {
+export function refuseForeignLedger(
+  path: string,
+  { servers: all, streams }: Ledger,
+  { later }: ClusterState,
+  isLost?: (key: string) => boolean,
+): void {
   // A ledger that was taken over from a recovery may know only the servers that it removed.
   const servers = all.filter(({ removedAt }) => removedAt == null);
   const seen = later.servers.filter(({ answers }) => isKnown(answers));
@@ -99,10 +106,10 @@ export function refuseForeignLedger(path: string, { servers: all, streams }: Led
     later.accounts.flatMap((account) => account.streams).map((one) => [streamKey(one.account, one.name), one]),
   );
   const both = streams.flatMap((stream) => {
-    const now = there.get(streamKey(stream.account, stream.name));
-    return stream.created === null || stream.deletedAt !== null || now === undefined || !isKnown(now.created)
-      ? []
-      : [isSameStream(stream, now)];
+    const key = streamKey(stream.account, stream.name);
+    const now = there.get(key);
+    if (stream.created === null || stream.deletedAt !== null || now === undefined || !isKnown(now.created)) return [];
+    return isSameStream(stream, now) ? [true] : stream.owed != null || isLost?.(key) ? [] : [false];
   });
   if (both.length < 2 || both.includes(true)) return;
   throw new RelightError(
@@ -111,7 +118,8 @@ export function refuseForeignLedger(path: string, { servers: all, streams }: Led
     {
       hint:
         "If it belongs to another cluster of the same name, give this cluster its own ledger: --ledger <file>. If this cluster lost " +
-        "all streams and they were created again, keep the ledger and every backup. The file was not changed.",
+        "all streams and they were created again, keep the ledger and every backup, and give cluster plan or apply " +
+        "--if-exists merge. The file was not changed.",
     },
   );
 }

@@ -63,7 +63,7 @@ describe("a loss that only a backup shows", () => {
   it("CP-114: is found although the stream has grown past the backup", () => {
     assert.deepEqual(missing(refilled(1)), ["APP/ONE"]);
     const named = { ...refilled(1), words: { restore: ["APP/ONE"] } };
-    assert.deepEqual(planLines(named), ["delete-stub:APP/ONE ready", "restore:APP/ONE later"]);
+    assert.deepEqual(planLines(named), ["restore:APP/ONE ready"]);
   });
 
   it("CP-114: is not a stream whose limits removed the old messages, or a restored memory stream", () => {

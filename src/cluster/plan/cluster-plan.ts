@@ -118,9 +118,9 @@ export interface StepArguments {
   /** restore: when the backup was taken. */
   readonly takenAt: string | null;
   /**
-   * delete-stub: what happens to messages that arrived under the name after the loss. They are always backed up first.
-   * "follow": they are added after the restored messages. "keep": they belong to another stream and only stay in that
-   * backup.
+   * What happens to messages that arrived under the name after the loss. They are always backed up first. "follow":
+   * they are merged with the restored ones. A restore says so if the stream exists, and is merged in place. "keep":
+   * they are a mirror's, and only stay in that backup.
    */
   readonly newer: "follow" | "keep" | null;
   /** move: the new server. step-down: the new leader. */

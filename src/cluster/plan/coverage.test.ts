@@ -78,7 +78,7 @@ describe("which backup counts", () => {
     });
     assert.deepEqual(planLines(seen(0)), ["delete-stub:APP/ONE ready safe", "restore:APP/ONE later safe"]);
     assert.equal(stepOf(seen(0), "restore:APP/ONE").arguments.lastSeq, 1_000);
-    assert.deepEqual(planLines(seen(1_000)), ["delete-stub:APP/ONE blocked", "restore:APP/ONE blocked"]);
+    assert.deepEqual(planLines(seen(1_000)), ["restore:APP/ONE blocked"]);
     assert.equal(stepOf(seen(1_000, { restore: ["APP/ONE"] }), "restore:APP/ONE").arguments.backup, "old");
   });
 

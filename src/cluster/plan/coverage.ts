@@ -4,7 +4,7 @@ import { groupDigits, timeText } from "../../text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { StreamCounters } from "../state/cluster-state.ts";
 import { type LedgerStream, streamKey } from "../state/ledger.ts";
-import { type GivenUpStream, restoredUpTo } from "../state/pending-restores.ts";
+import { type GivenUpStream, pendingBackup } from "../state/pending-restores.ts";
 import { knownTimes } from "../state/stream-identity.ts";
 import { bestBackup } from "./best-backup.ts";
 import type { Blocker } from "./cluster-plan.ts";
@@ -123,11 +123,10 @@ function asOfText({ takenAt, messages }: Pick<UsableBackup, "takenAt" | "message
 /** What the ledger has to remember of a stream whose last replica is given up. */
 export function givenUp(account: string, stream: string, { backup, unsure, covered, text }: Coverage): GivenUpStream {
   if (backup === null) return { account, stream, backup: null, lacks: text };
-  const { path, created, takenAt, lastSeq, messages } = backup;
   return {
     account,
     stream,
-    backup: { backup: path, created, takenAt, lastSeq, messages },
+    backup: pendingBackup(backup),
     lacks: covered && !unsure ? null : text,
   };
 }
@@ -210,22 +209,11 @@ export function coverageOfLoss(view: View, { account, name, anew, shownBy }: Los
 export const blockersOf = (view: View, loss: Loss, coverage: Coverage): readonly Blocker[] => [
   ...loss.blockers,
   ...lackBlockers(view, coverage, loss),
-  ...cutOffBlockers(loss, coverage),
 ];
 
 /** A dead stream does not tell its placement, but its backup does. */
 export const placed = ({ health }: Loss, { backup }: Coverage): StreamHealth | null =>
   health && { ...health, settings: health.settings ?? backup?.settings ?? null };
-
-/** A restore that was cut off leaves no more than the backup has. If there is more, a person has to decide about it. */
-function cutOffBlockers({ key, health, cutOff }: Loss, { backup }: Coverage): readonly Blocker[] {
-  const last = health?.state?.lastSeq ?? 0;
-  const meanwhile = health?.remembered?.owed?.meanwhile ?? [];
-  if (!cutOff || backup === null || last <= restoredUpTo({ lastSeq: backup.lastSeq, meanwhile })) return [];
-  const text = `a restore of ${key} was cut off, and new messages have arrived since: the stream ends at ${last}, the backup at ${backup.lastSeq}`;
-  const hint = `Check that all its messages and consumers are there; or back it up, and pass ${shellCommand`--restore ${key}`}.`;
-  return [{ code: "written-since", text, cure: hint }];
-}
 
 function lackBlockers(view: View, coverage: Coverage, { key, health, cutOff }: Loss): readonly Blocker[] {
   // If neither the cluster nor the ledger knows the stream, the backup is all there is, even after a restore that was

@@ -29,15 +29,15 @@ const rows: readonly PlanRow[] = [
     steps: ["delete-stub:APP/ONE ready", "delete-stub:APP/TWO ready", "restore:APP/ONE later", "restore:APP/TWO later"],
   },
   {
-    story: "CP-93: it is not deleted if new messages arrived since",
+    story: "CP-93: it is merged, and not deleted, if new messages arrived since",
     situation: {
       servers: three,
       streams: [replicated("ONE", ["+n2"], "n2", { created: now, lastSeq: 501 })],
       memory: [remembered("ONE", ["n3"], { deletedAt: before(60_000), restoringAt: before(50_000) })],
       backups: [backup("ONE")],
     },
-    outlook: "blocked",
-    steps: ["delete-stub:APP/ONE blocked", "restore:APP/ONE blocked"],
+    outlook: "act",
+    steps: ["restore:APP/ONE ready"],
   },
 ];
 

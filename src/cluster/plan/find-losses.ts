@@ -5,7 +5,7 @@ import { type LedgerStream, streamKey } from "../state/ledger.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { lessThanBackups } from "./less-than-backup.ts";
 import { verifications, waitStep } from "./make-step.ts";
-import type { UsableBackup } from "./plan-request.ts";
+import { isNamed, type UsableBackup } from "./plan-request.ts";
 import type { View } from "./view.ts";
 
 /** A stream to be restored. */
@@ -16,7 +16,7 @@ export interface Loss {
   readonly health: StreamHealth | null;
   readonly why: string;
   readonly blockers: readonly Blocker[];
-  /** A stream with this name must be deleted first: the dead one, or the empty one that took its place. */
+  /** A stream with this name is in the way: the dead one, or the empty one that took its place. */
   readonly stub: boolean;
   /** The lost stream had the name before the stream that has it now. */
   readonly anew?: boolean;
@@ -78,7 +78,7 @@ export function findLosses(view: View): readonly Loss[] {
     const messages = health?.state?.messages ?? 0;
     const isAwaited = view.memory.get(key)?.owed != null;
     // A deletion by Relight counts like --restore, but not if new messages arrived under the name since.
-    const named = mayRestoreUnattended(view, key) && (messages === 0 || view.request.words.restore.includes(key));
+    const named = mayRestoreUnattended(view, key) && (messages === 0 || isNamed(view.request.words, key));
     if (kind !== "emptied" && !named && !isAwaited) {
       block(
         "on-purpose",
@@ -102,20 +102,21 @@ export function findLosses(view: View): readonly Loss[] {
       another: kind === "recreated",
     });
   }
-  for (const { account, name, key, health, same, text, backup } of lessThanBackups(view)) {
-    if (losses.has(key) || health === null || !(same || view.request.words.restore.includes(key))) continue;
-    const named = view.request.words.restore.includes(key);
-    const blockers = (health.state?.messages ?? 0) > 0 && !named ? [writtenSince(key)] : [];
-    losses.set(key, { account, name, key, health, why: text, blockers, stub: true, another: !same, shownBy: backup });
-  }
   for (const loss of onlyInBackups(view)) if (!losses.has(loss.key)) losses.set(loss.key, loss);
+  for (const { account, name, key, health, same, text, backup } of lessThanBackups(view)) {
+    const named = isNamed(view.request.words, key);
+    if (losses.has(key) || !(same || named)) continue;
+    const blockers = (health?.state?.messages ?? 0) > 0 && !named ? [writtenSince(key)] : [];
+    const stub = health !== null;
+    losses.set(key, { account, name, key, health, why: text, blockers, stub, another: !same, shownBy: backup });
+  }
   return [...losses.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
 }
 
 const writtenSince = (key: string): Blocker => ({
   code: "written-since",
   text: `${key} has new messages that arrived since`,
-  cure: `Back it up, then pass ${shellCommand`--restore ${key}`}.`,
+  cure: `To merge them with the backup, pass ${shellCommand`--restore ${key}`} or --if-exists merge.`,
 });
 
 /**
@@ -186,7 +187,7 @@ function cutOffLoss(view: View, known: LedgerStream, health: StreamHealth | null
 
 /** The operator asked to restore the stream, or Relight itself deleted it: nobody has to be asked. */
 export function mayRestoreUnattended(view: View, key: string): boolean {
-  return view.request.words.restore.includes(key) || isDeletedByRelight(view, key);
+  return isNamed(view.request.words, key) || isDeletedByRelight(view, key);
 }
 
 /** Relight deleted the stream, or removed the last server that had it. */

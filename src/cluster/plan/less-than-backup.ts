@@ -5,7 +5,7 @@ import type { ObservedStream } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
 import { creationTimes, isBackupOf, reusesSequences, wentBack } from "../state/stream-identity.ts";
-import type { UsableBackup } from "./plan-request.ts";
+import { isNamed, type UsableBackup } from "./plan-request.ts";
 import type { View } from "./view.ts";
 
 /** A stream that holds less than its backup. That is a loss, because sequences never go back by themselves. */
@@ -71,9 +71,10 @@ function judgeAll(
   const key = streamKey(account, backups[0]?.stream ?? "");
   const { accepted = {}, deletedOnRequest = {} } = view.request.ledger;
   const since = accepted[key] ?? "";
-  const present = backups.filter(({ takenAt, role }) => takenAt > since && role !== "superseded");
   // The repository keeps these until a person gives them up. That somebody deleted the stream does not say so.
   const decided = since === deletedOnRequest[key] ? "" : since;
+  const from = isNamed(view.request.words, key) && view.streamsByKey.has(key) ? decided : since;
+  const present = backups.filter(({ takenAt, role }) => takenAt > from && role !== "superseded");
   const earlier = backups
     .filter(({ takenAt, role }) => takenAt > decided && role === "superseded" && view.streamsByKey.has(key))
     .sort((a, b) => (a.takenAt < b.takenAt ? 1 : -1));

@@ -23,7 +23,19 @@ const rows: readonly PlanRow[] = [
       backups: [backup("ONE")],
     },
     outlook: "blocked",
-    steps: ["delete-stub:APP/ONE blocked", "restore:APP/ONE blocked"],
+    steps: ["restore:APP/ONE blocked"],
+  },
+  {
+    story: "CP-118: with --if-exists merge, a stream that was written to since is merged, and not deleted",
+    situation: {
+      servers: three,
+      streams: [replicated("ONE", ["+n3"], "n3", { lastSeq: 20 })],
+      memory: [remembered("ONE", ["n3"]), remembered("TWO", ["n3"])],
+      backups: [backup("ONE"), backup("TWO")],
+      words: { ifExists: "merge" },
+    },
+    outlook: "act",
+    steps: ["restore:APP/ONE ready", "restore:APP/TWO ready"],
   },
   {
     story: "CP-62: a stream that is gone may have been deleted on purpose",
@@ -54,7 +66,7 @@ const rows: readonly PlanRow[] = [
       backups: [backup("ONE")],
     },
     outlook: "blocked",
-    steps: ["delete-stub:APP/ONE blocked", "restore:APP/ONE blocked"],
+    steps: ["restore:APP/ONE blocked"],
   },
   {
     story: "CP-62: a stream that only a backup has is restored if it is named",

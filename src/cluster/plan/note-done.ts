@@ -9,7 +9,7 @@ import {
   withoutBaseline,
   withStream,
 } from "../state/ledger.ts";
-import { notePendingRestores } from "../state/pending-restores.ts";
+import { mergeBegan, notePendingRestores } from "../state/pending-restores.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 
 type NotedStep = Pick<PlanStep, "kind" | "target" | "arguments"> & Partial<Pick<PlanStep, "givesUp">>;
@@ -54,7 +54,7 @@ export function noteDone(ledger: Ledger, step: NotedStep, at: string): Ledger {
     case "restore":
       return key === null
         ? ledger
-        : withStream(ledger, key, (one) => ({
+        : withStream(step.arguments.newer === null ? ledger : withMerged(ledger, key, at), key, (one) => ({
             ...withoutBaseline(one),
             restoredFrom: originsOf(one, step.arguments.created),
             scaledFrom: pendingReplicas(one, step),
@@ -64,6 +64,12 @@ export function noteDone(ledger: Ledger, step: NotedStep, at: string): Ledger {
       return ledger;
   }
 }
+
+/** A merge may leave a stream with less than its backups, as its limits or the keys of a bucket decide. That is no loss. */
+const withMerged = (ledger: Ledger, key: string, at: string): Ledger => ({
+  ...ledger,
+  accepted: { ...ledger.accepted, [key]: at },
+});
 
 /** If a stream is restored with fewer replicas than it had, it gets them back later. */
 function pendingReplicas({ replicas, scaledFrom }: LedgerStream, step: NotedStep): number | null {
@@ -110,7 +116,11 @@ export function noteBegun(ledger: Ledger, step: NotedStep, at: string): Ledger {
       return account === null || stream === null
         ? ledger
         : withStream(
-            withEntry(ledger, { account, name: stream, created: step.arguments.created }, at),
+            withEntry(
+              notePendingRestores(ledger, givesUp, mergeBegan, at),
+              { account, name: stream, created: step.arguments.created },
+              at,
+            ),
             streamKey(account, stream),
             (one) => ({
               ...one,

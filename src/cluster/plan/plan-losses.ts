@@ -1,12 +1,13 @@
 import { originsFirst } from "../../jetstream/origins-first.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { streamKey } from "../state/ledger.ts";
-import { restoredUpTo } from "../state/pending-restores.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { blockersOf, type Coverage, coverageOfLoss, givenUp, placed } from "./coverage.ts";
 import { findLosses, isDeletedByRelight, type Loss, mayRestoreUnattended } from "./find-losses.ts";
 import { condition, makeStep, oneMetaLeader, verifications } from "./make-step.ts";
+import { isMergedInPlace, mergeText } from "./merged-in-place.ts";
 import type { MissingServers } from "./missing-servers.ts";
+import type { UsableBackup } from "./plan-request.ts";
 import { scaleUpStep } from "./plan-scale-ups.ts";
 import { RestoreOrder, restoresUnattended } from "./restore-order.ts";
 import { ask, backUpStep } from "./simple-steps.ts";
@@ -17,8 +18,12 @@ const stillCharged =
   "; this server version counts the data of a removed server against the account's limits until every server was restarted: if the " +
   "account has little room left, the servers refuse the restore";
 
+const mergeRisk =
+  "publishers get errors during the merge, newer messages may get new sequences, and those between the backup and the loss stay lost";
+
 /**
- * Plans for lost streams: delete what is left under the name, then restore the backup. This comes after all removals,
+ * Plans for lost streams: delete what is left under the name, unless it is in use, then restore the backup.
+ * This comes after all removals,
  * because a removal may leave an empty stream there. The deletion cannot be undone: a server that comes back with the
  * old disk then deletes its copy.
  */
@@ -36,7 +41,9 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
   const copiesFirst = originsFirst([...losses].reverse(), keyOf, origins).toReversed();
   const lost = new Set(losses.map(keyOf));
   const order = new RestoreOrder(
-    losses.filter((loss) => restoresUnattended(view, missingServers, loss)),
+    losses
+      .filter((loss) => restoresUnattended(view, missingServers, loss))
+      .map((loss) => ({ ...loss, stub: isDeletedFirst(view, loss) })),
     origins,
   );
   for (const loss of originsFirst(losses, keyOf, origins)) {
@@ -72,11 +79,11 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
       after.push(loss.cutOff.wait.id);
     }
     const { fresh } = coverage;
-    const meanwhile = view.memory.get(key)?.owed?.meanwhile ?? [];
+    const isMerged = isMergedInPlace(loss, coverage.backup);
     const health = placed(loss, coverage);
     // If no server can take the restored stream, its leftovers are not deleted either.
     if (health !== null) after.push(...missingServers.before(health, [], 1, false));
-    if (loss.stub) {
+    if (loss.stub && !isMerged) {
       const stub = makeStep({
         kind: "delete-stub",
         id: key,
@@ -96,8 +103,8 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
         safe: fresh,
         evidence: [coverage.text],
         arguments: {
-          newer: loss.another ? "keep" : "follow",
-          lastSeq: loss.cutOff ? restoredUpTo({ lastSeq: coverage.backup.lastSeq, meanwhile }) : null,
+          newer: loss.another && health?.settings?.mirror ? "keep" : "follow",
+          lastSeq: loss.cutOff ? coverage.backup.lastSeq : null,
         },
         givesUp: [givenUp(account, name, coverage)],
       });
@@ -116,21 +123,29 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
         wanted > 1
           ? `${loss.why}; it gets one replica first, because large restores to several replicas are known to fail`
           : loss.why,
-      risk: `messages that were published after the backup are not in it${comesBack(coverage)}${view.rules.chargesForDeadPeers ? stillCharged : ""}`,
+      risk: `${isMerged ? mergeRisk : "messages that were published after the backup are not in it"}${comesBack(coverage)}${view.rules.chargesForDeadPeers ? stillCharged : ""}`,
       precondition: [oneMetaLeader, condition("candidates", "a living server can take it")],
       after,
       verify: verifications.contentEqual,
-      undo: "delete it",
+      undo: isMerged ? "restore its safety backup" : "delete it",
       blockers,
       safe: fresh,
-      evidence: [coverage.text, ...setBack(loss, coverage)],
+      evidence: [
+        // Without a baseline, that text calls everything after the backup lost.
+        ...(isMerged && coverage.baseline === null ? [] : [coverage.text]),
+        ...(isMerged ? [mergeText(loss, coverage.backup)] : []),
+        ...fromMirrors(copies, coverage.backup),
+        ...setBack(loss, coverage),
+      ],
       arguments: {
         backup: coverage.backup.path,
         created: coverage.backup.created,
         takenAt: coverage.backup.takenAt,
         lastSeq: coverage.backup.lastSeq,
         replicas: wanted > 1 ? 1 : null,
+        newer: isMerged ? "follow" : null,
       },
+      givesUp: isMerged ? [givenUp(account, name, coverage)] : [],
     });
     restores.push(restore);
     if (wanted > 1) {
@@ -141,6 +156,20 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
     for (const copy of copies) restores.push(flowStep(view, copy, key));
   }
   return [...steps, ...copiesFirst.flatMap(({ key }) => stubs.get(key) ?? []), ...restores];
+}
+
+function isDeletedFirst(view: View, loss: Loss): boolean {
+  const { backup } = coverageOfLoss(view, loss);
+  return loss.stub && !(backup && isMergedInPlace(loss, backup));
+}
+
+function fromMirrors(copies: readonly StreamHealth[], { lastSeq }: UsableBackup): readonly string[] {
+  return copies
+    .filter(({ settings, state }) => settings?.mirror && state && state.messages > 0 && state.lastSeq > lastSeq)
+    .map(
+      ({ key, state }) =>
+        `its mirror ${key} reaches sequence ${state?.lastSeq}: what the backup lacks is taken from there`,
+    );
 }
 
 /** Keys of the streams that a lost one copied from, if known. */

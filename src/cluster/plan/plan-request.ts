@@ -58,11 +58,17 @@ export interface OperatorWords {
   readonly released: readonly string[];
   /** Streams to restore even if a person may have deleted them (`--restore`). */
   readonly restore: readonly string[];
+  /** "merge": every stream that has lost messages counts as named by `restore` (`--if-exists merge`). */
+  readonly ifExists?: "merge" | undefined;
   /** Living servers to empty, so that they can be replaced (`--drain`). */
   readonly drain: readonly string[];
   /** Dead servers may be removed even if streams then have too few replicas. */
   readonly withoutSpare: boolean;
 }
+
+/** Whether the operator wants this stream back, even if a person has deleted it or written to it since. */
+export const isNamed = ({ restore, ifExists }: OperatorWords, key: string): boolean =>
+  ifExists === "merge" || restore.includes(key);
 
 /** Spans in ms. */
 export interface Thresholds {

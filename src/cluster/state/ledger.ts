@@ -127,7 +127,7 @@ export interface PendingRestore {
   readonly takenAt: string;
   readonly lastSeq: number;
   readonly messages: number;
-  /** Backups of messages that arrived since, in order. They are added after the restored ones. */
+  /** Backups of messages that arrived since, in order. The restore merges them in. */
   readonly meanwhile?: readonly {
     readonly backup: string;
     readonly messages: number;
@@ -135,6 +135,8 @@ export interface PendingRestore {
     /** The time of its first message. */
     readonly firstTime?: string;
   }[];
+  /** The last held snapshot with such messages. The notes of a merge in its repository name all of them. */
+  readonly snapshot?: string;
 }
 
 /** One stream of several that had the same name, one after the other. */

@@ -74,8 +74,8 @@ describe("a restore that is pending", () => {
 
   it("CP-110: stays pending if new messages arrived, which are added after the restored ones", () => {
     for (const lastSeq of [20, 900]) {
-      assert.deepEqual(planLines(after(lastSeq)), ["delete-stub:APP/ONE ready", "restore:APP/ONE later"]);
-      assert.equal(stepOf(after(lastSeq), "delete-stub:APP/ONE").arguments.newer, "follow");
+      assert.deepEqual(planLines(after(lastSeq)), ["restore:APP/ONE ready"]);
+      assert.equal(stepOf(after(lastSeq), "restore:APP/ONE").arguments.newer, "follow");
     }
   });
 
@@ -121,7 +121,7 @@ describe("a stream that holds less than its backup", () => {
   });
 
   it("CP-112: is left to a person if it was written to since, or has another creation time", () => {
-    assert.deepEqual(planLines(after(20, saved)), ["delete-stub:APP/ONE blocked", "restore:APP/ONE blocked"]);
+    assert.deepEqual(planLines(after(20, saved)), ["restore:APP/ONE blocked"]);
     const another = after(20, { memory: [], backups: [backup("ONE", 500, { created: "2025-01-01T00:00:00Z" })] });
     assert.deepEqual([planLines(another), codes(another)], [[], ["APP/ONE"]]);
   });

@@ -1,3 +1,4 @@
+import { resolve } from "node:path";
 import { groupDigits, timeText } from "../../text.ts";
 import type { StreamCounters } from "./cluster-state.ts";
 import { type Ledger, type LedgerStream, type PendingRestore, streamKey, withEntry, withStream } from "./ledger.ts";
@@ -11,6 +12,21 @@ export interface GivenUpStream {
   /** What the backup lacks or may lack; null: it has everything that is known. */
   readonly lacks: string | null;
 }
+
+/** Why a restore is pending whose stream is merged in place. */
+export const mergeBegan = "its merge began";
+
+type NotedBackup = NonNullable<GivenUpStream["backup"]>;
+
+/** What a pending restore notes of its backup. */
+export function pendingBackup(backup: Omit<NotedBackup, "backup"> & { readonly path: string }): NotedBackup {
+  const { path, created, takenAt, lastSeq, messages } = backup;
+  return { backup: path, created, takenAt, lastSeq, messages };
+}
+
+/** An absolute path: the next run may start in another directory. */
+export const withAbsolutePath = (one: GivenUpStream): GivenUpStream =>
+  one.backup === null ? one : { ...one, backup: { ...one.backup, backup: resolve(one.backup.backup) } };
 
 /** Whether the stream is back: it reaches as far as the backup, and its first message is from before the loss. */
 export function isRestored({ lastSeq, since }: PendingRestore, state: StreamCounters | null): boolean {
@@ -47,10 +63,12 @@ export function pendingText({ account, name }: LedgerStream, { because, takenAt,
   return `${streamKey(account, name)}: ${because}, and ${backup} is still to be restored`;
 }
 
+type NamedStream = { readonly account: string | null; readonly stream: string | null };
+
 /** Notes a backup of messages that arrived while a restore was pending. */
 export function withMeanwhile(
   ledger: Ledger,
-  { account, stream }: { readonly account: string | null; readonly stream: string | null },
+  { account, stream }: NamedStream,
   aside: NonNullable<PendingRestore["meanwhile"]>[number],
 ): Ledger {
   return withStream(ledger, `${account}/${stream}`, (one) => {
@@ -61,9 +79,9 @@ export function withMeanwhile(
   });
 }
 
-/** The last sequence of the stream after its restore, with the messages that arrived in the meantime. */
-export const restoredUpTo = ({ lastSeq, meanwhile = [] }: Pick<PendingRestore, "lastSeq" | "meanwhile">): number =>
-  meanwhile.reduce((sum, one) => sum + one.lastSeq, lastSeq);
+/** Notes that messages that arrived while a restore was pending are in a repository. */
+export const withSnapshot = (ledger: Ledger, { account, stream }: NamedStream, snapshot: string): Ledger =>
+  withStream(ledger, `${account}/${stream}`, (one) => (one.owed ? { ...one, owed: { ...one.owed, snapshot } } : one));
 
 /** Names of streams whose restore is pending, was begun, or was asked for by name. */
 export function unsettledStreams(ledger: Ledger | undefined, named: readonly string[]): ReadonlySet<string> {

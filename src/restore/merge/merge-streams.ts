@@ -61,9 +61,11 @@ export async function mergeStreams(session: Session, options: MergeStreamsOption
   const byStream = await byName(options.sources, fail);
   // Before the notes are read: those of a merge that still runs are no sign of a kill.
   using _claim = dryRun ? undefined : await claimStreams(session, [...byStream.keys()]);
-  const safety: MergeSafety = repository
-    ? await SnapshotSafety.open(repository, session, { tool, signal })
-    : new DirectorySafety(session, { tool, pending, place: options.safety ?? new SafetyPlace(options) });
+  const safety: MergeSafety =
+    options.mergeSafety ??
+    (repository
+      ? await SnapshotSafety.open(repository, session, { tool, signal })
+      : new DirectorySafety(session, { tool, pending, place: options.safety ?? new SafetyPlace(options) }));
   const related = new RelatedMerges(session, options.target, { ...options, safety });
   const planned = await related.planAll(byStream, atOnce.planned, (stream, error) => {
     if (signal?.aborted) throw known(error, signal);

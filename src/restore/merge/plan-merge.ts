@@ -93,9 +93,14 @@ export async function planMerge(
   const backedUp = (await steps.mergeAll(backups)) as History;
   const kept = await allOf(unfinished?.saved ?? [], signal);
   const saved = kept && (await steps.following(kept));
-  const older = saved
-    ? applyMerge(await steps.find(backedUp, saved, "saved", { select: options.cut?.select }), saved)
+  const mayHaveNewTimes =
+    (live ?? saved ?? backedUp).description.config.storage === "memory" &&
+    !versionRules(target.version).memorySnapshots;
+  const whole = saved
+    ? applyMerge(await steps.find(backedUp, saved, "saved", { select: options.cut?.select, mayHaveNewTimes }), saved)
     : backedUp;
+  // A server that lost its client during a restore may not have made the consumers.
+  const older = isClosed ? { ...whole, comingBack: new Set(whole.consumers.map(({ name }) => name)) } : whole;
   const select = saved ? undefined : options.cut?.select;
 
   const own = withoutAside(
@@ -107,9 +112,10 @@ export async function planMerge(
   const found = await steps.find(older, newer, "last", {
     ...{ select, limits: { config, now: Date.parse(info?.ts ?? "") || Date.now() } },
     isRestored: live && safety.isRestored(live.info),
-    mayHaveNewTimes: own.storage === "memory" && !versionRules(target.version).memorySnapshots,
+    mayHaveNewTimes,
   });
-  const isComplete = isClosed && live !== undefined && live.lastSequence >= older.lastSequence;
+  const isComplete =
+    isClosed && live !== undefined && live.lastSequence >= older.lastSequence && found.comingBack.size === 0;
   const isConsumed = live !== undefined && !saved && !options.evenIfConsumed && onlyConsumed(found, live);
   const merge = isComplete || isConsumed ? nothingOf(found) : found;
   const merged = applyMerge(merge, newer);

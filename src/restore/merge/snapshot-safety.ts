@@ -32,7 +32,7 @@ export class SnapshotSafety implements MergeSafety {
   readonly #repository: Repository;
   readonly #session: Session;
   readonly #options: SnapshotOptions & { readonly account: string };
-  readonly #reports: MergeReport[];
+  #reports: MergeReport[];
   readonly #restores: readonly RestoreRecord[];
   readonly #unfinished: ReadonlyMap<string, MergeNote>;
   readonly #notes = new Map<string, MergeNote>();
@@ -64,7 +64,7 @@ export class SnapshotSafety implements MergeSafety {
   }
 
   async unfinished(stream: string): Promise<UnfinishedMerge | undefined> {
-    const note = this.#unfinished.get(this.#keyOf(stream));
+    const note = this.#noteOf(stream);
     if (!note) return undefined;
     const sourceOf = (state: NotedState): BackupSource => new RepositorySource(this.#repository, stateOfNote(state));
     return { ...note, backups: note.backups.map(sourceOf), saved: note.saved.map((entry) => sourceOf({ entry })) };
@@ -111,9 +111,15 @@ export class SnapshotSafety implements MergeSafety {
     const isOpen = (note: MergeNote): boolean =>
       !this.#ended.has(keyOf(note)) && (this.#unfinished.has(keyOf(note)) || this.#notes.has(note.stream));
     // Oldest first, so that no note of an ended merge becomes its last one.
-    for (const { name, merges } of this.#reports) {
-      if (!merges.some(isOpen)) await this.#repository.store.delete(name).catch(() => {});
-    }
+    const ended = this.#reports.filter(({ merges }) => !merges.some(isOpen));
+    this.#reports = this.#reports.filter((one) => !ended.includes(one));
+    for (const { name } of ended) await this.#repository.store.delete(name).catch(() => {});
+  }
+
+  /** The note of a merge that has not ended, from this process or an earlier one. */
+  #noteOf(stream: string): MergeNote | undefined {
+    const key = this.#keyOf(stream);
+    return this.#ended.has(key) ? undefined : (this.#notes.get(stream) ?? this.#unfinished.get(key));
   }
 
   #keyOf(stream: string): string {
@@ -124,7 +130,8 @@ export class SnapshotSafety implements MergeSafety {
     const { account } = this.#options;
     const now = (await this.#repository.store.now()).toISOString();
     const notes = merges.map(({ config, backups }): MergeNote => {
-      const before = this.#notes.get(config.name) ?? this.#unfinished.get(this.#keyOf(config.name));
+      const before = this.#noteOf(config.name);
+      this.#ended.delete(this.#keyOf(config.name));
       // A store may tell whole seconds only, and the note must not seem older than the last restore.
       const restored = this.#restores.findLast((one) => keyOf(one) === this.#keyOf(config.name))?.at ?? "";
       const since = before?.since ?? (now > restored ? now : new Date(Date.parse(restored) + 1).toISOString());
@@ -139,7 +146,8 @@ export class SnapshotSafety implements MergeSafety {
       };
     });
     for (const note of notes) this.#notes.set(note.stream, note);
-    this.#reports.push(await writeMergeNotes(this.#repository, notes));
+    const report = await writeMergeNotes(this.#repository, notes);
+    this.#reports.push(report);
   }
 }
 

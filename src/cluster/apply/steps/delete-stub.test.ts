@@ -48,7 +48,8 @@ describe("the deletion of a stub", () => {
   for (const slow of ["streamInfo", "updateStream"] as const) {
     it(`CA-15: does not happen if ${slow} gets no answer`, async ({ mock }) => {
       const { context } = await stub(slow);
-      mock.method(api, slow, timeout, { times: 1 });
+      // An update is tried three times.
+      mock.method(api, slow, timeout, { times: slow === "updateStream" ? 3 : 1 });
       await assert.rejects(deleteStub(context), { code: "TIMEOUT" });
       assert.equal((await api.streamInfo(slow)).state.messages, 1);
     });

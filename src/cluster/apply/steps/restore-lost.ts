@@ -1,85 +1,154 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { readBackup } from "../../../archive/read-backup.ts";
 import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
+import type { StreamConfig } from "../../../jetstream/api-types.ts";
+import { withoutAside } from "../../../jetstream/aside.ts";
+import type { UnfinishedMerge } from "../../../restore/merge/merge-safety.ts";
 import { allowsReplicas } from "../../../restore/plan/account-limits.ts";
 import { observeTarget } from "../../../restore/plan/observe-target.ts";
-import type { RestoreTarget } from "../../../restore/plan/restore-plan.ts";
+import type { MergePlan, RestoreTarget } from "../../../restore/plan/restore-plan.ts";
+import type { RestoreStreamsOptions, StreamRestoreResult } from "../../../restore/restore-streams.ts";
 import { restoreStreams } from "../../../restore/restore-streams.ts";
-import { directorySources } from "../../../source/directory-source.ts";
-import { joinedSource } from "../../../source/joined-source.ts";
+import type { BackupSource } from "../../../source/backup-source.ts";
+import { countText, groupDigits } from "../../../text.ts";
+import { mergeBegan, notePendingRestores, pendingBackup, withAbsolutePath } from "../../state/pending-restores.ts";
 import { warningMark } from "../recovery-request.ts";
+import { RecoverySafety } from "./recovery-safety.ts";
 import {
   accountOf,
   ask,
   type CarriedOut,
+  keyOf,
   pendingRestoreOf,
-  planOutdated,
   type StepContext,
   streamOf,
 } from "./step-context.ts";
 
 /**
- * Restores a lost stream from its backup under its own name. Proves the archive first, and compares the stream with it
- * afterwards. Throws what the restore throws. An unfinished restore is removed then.
+ * Restores a lost stream under its own name, and compares it with its backup. If more than that backup has messages of
+ * it, this is a merge: with a stream of its name, a deleted stub, later backups, or a mirror. Throws what the restore
+ * throws. An unfinished restore is removed then.
  */
 export async function restoreLost(context: StepContext): Promise<CarriedOut> {
-  const session = accountOf(context);
+  const { step, view } = context;
   const stream = streamOf(context);
-  const { backup, replicas: wanted } = context.step.arguments;
-  if (backup === null) throw new RelightError("INTERNAL", `${context.step.id} names no backup`);
-  const target = await context.target?.();
+  const { backup, newer } = step.arguments;
+  if (backup === null || !context.sourcesAt) throw new RelightError("INTERNAL", `${step.id} has no backup`);
+  const sources = await context.sourcesAt(backup, stream);
+  if (sources.length === 0) throw new RelightError("BACKUP_NOT_FOUND", `${backup} holds no backup of ${stream}`);
+  const safety = await RecoverySafety.open(context);
+  const unfinished = await safety.unfinished(stream);
+  const isMirrored = view.copies.get(keyOf(context))?.some(({ settings }) => settings?.mirror);
+  let target = await context.target?.();
+  if (newer === null && !unfinished && !isMirrored && sources.length === 1) {
+    let result = await restore(context, { sources, target });
+    if (isTaken(result) && (await freeOrphanedName(context))) {
+      result = await restore(context, { sources, target: await observeAgain(context) });
+    }
+    if (!isTaken(result)) return { evidence: evidenceOf(result, backup) };
+    target = await observeAgain(context);
+  }
+  await notePending(context);
+  const config = await lostConfig(context, { sources, target, unfinished });
+  const result = await restore(context, {
+    sources,
+    target,
+    config,
+    ifExists: "merge",
+    mergeSafety: safety,
+    endsLoss: true,
+  });
+  return { evidence: [...evidenceOf(result, backup), ...safety.evidence] };
+}
+
+type Restore = Pick<RestoreStreamsOptions, "sources"> & Partial<RestoreStreamsOptions>;
+
+async function restore(context: StepContext, options: Restore): Promise<StreamRestoreResult | undefined> {
+  const { replicas } = context.step.arguments;
   // If the account only has limits for three replicas, the stream must be created with three.
-  const replicas = wanted !== null && target && !allowsReplicas(target.account, wanted) ? null : wanted;
-  const found = (await context.sourcesAt?.(backup, stream)) ?? directorySources(await readBackup(backup));
-  // The messages that were published to the stream's replacement follow, since their publishers got an acknowledgement.
-  const meanwhile = pendingRestoreOf(context)?.meanwhile ?? [];
-  const later = directorySources((await Promise.all(meanwhile.map((one) => readBackup(one.backup)))).flat());
-  const sources = found.filter((one) => one.stream === stream).map((one) => later.reduce(joinedSource, one));
-  const added = meanwhile.reduce((sum, one) => sum + one.messages, 0);
-  const restore = async (
-    into?: RestoreTarget,
-  ): Promise<Awaited<ReturnType<typeof restoreStreams>>[number] | undefined> =>
-    (
-      await restoreStreams(session, {
-        sources,
-        target: into,
-        ifExists: "fail",
-        replicas: replicas ?? undefined,
-        liftInactiveThreshold: context.liftInactiveThreshold ?? false,
-        tool: context.tool,
-        restored: context.restored,
-        sharedLog: context.restoreLog,
-        signal: context.signal,
-        onEvent: (event) => {
-          if (event.kind === "sending") context.say(`${event.bytes} of ${event.totalBytes} bytes sent`);
-          if (event.kind === "finishing") context.say("the server creates the stream");
-          if (event.kind === "replicating") context.say("proven on its leader; the other replicas are catching up");
-        },
-      })
-    ).at(0);
-  let result = await restore(target);
-  const taken = result !== undefined && "error" in result && isRelightError(result.error, "STREAM_EXISTS");
-  if (taken && !(await freeOrphanedName(context)))
-    throw planOutdated(`${stream} exists: it was created in the meantime`);
-  if (taken) result = await restore(await observeTarget(session, { oneByOne: true }));
-  if (result === undefined) throw new RelightError("BACKUP_NOT_FOUND", `${backup} holds no backup of ${stream}`);
-  if (result.status === "failed" || result.status === "refused") throw result.error;
-  if (result.status !== "restored") throw new RelightError("RESTORE_FAILED", `${stream} was not restored`);
+  const isAllowed = replicas !== null && (!options.target || allowsReplicas(options.target.account, replicas));
+  const [result] = await restoreStreams(accountOf(context), {
+    ifExists: "fail",
+    ...options,
+    replicas: isAllowed ? replicas : undefined,
+    liftInactiveThreshold: context.liftInactiveThreshold ?? false,
+    tool: context.tool,
+    restored: context.restored,
+    sharedLog: context.restoreLog,
+    signal: context.signal,
+    onEvent: (event) => {
+      if (event.kind === "blocking") context.say("its publishers get errors until it is merged");
+      if (event.kind === "sending") context.say(`${event.bytes} of ${event.totalBytes} bytes sent`);
+      if (event.kind === "finishing") context.say("the server creates the stream");
+      if (event.kind === "replicating") context.say("proven on its leader; the other replicas are catching up");
+    },
+  });
+  return result;
+}
+
+const isTaken = (result: StreamRestoreResult | undefined): boolean =>
+  result !== undefined && "error" in result && isRelightError(result.error, "STREAM_EXISTS");
+
+const observeAgain = (context: StepContext): Promise<RestoreTarget> =>
+  observeTarget(accountOf(context), { oneByOne: true });
+
+/** What a merge saves is noted with the pending restore. A plan that saw no stream has not noted one. */
+async function notePending(context: StepContext): Promise<void> {
+  const { step, view } = context;
+  const stream = streamOf(context);
+  const backup = view.backups.get(stream)?.find(({ path }) => path === step.arguments.backup);
+  if (!backup || pendingRestoreOf(context) || step.givesUp.length > 0) return;
+  const given = { account: step.target.account ?? "", stream, backup: pendingBackup(backup), lacks: null };
+  await context.note((ledger) =>
+    notePendingRestores(ledger, [withAbsolutePath(given)], mergeBegan, new Date().toISOString()),
+  );
+}
+
+/** The backup's configuration, if an earlier release has blocked the stub: it dropped its subjects and sources. */
+async function lostConfig(
+  context: StepContext,
+  found: {
+    sources: readonly BackupSource[];
+    target: RestoreTarget | undefined;
+    unfinished: UnfinishedMerge | undefined;
+  },
+): Promise<StreamConfig | undefined> {
+  const stream = streamOf(context);
+  const isDropped = (config: StreamConfig | undefined): boolean =>
+    config !== undefined && withoutAside(config).subjects?.[0] === `_relight.aside.${stream}`;
+  const live = found.target?.streams.find(({ config }) => config.name === stream);
+  if (!isDropped(live?.config) && !isDropped(found.unfinished?.config)) return undefined;
+  const described = await Array.fromAsync(found.sources, (source) => source.describe(context.signal));
+  return described.findLast(({ config }) => !isDropped(config))?.config;
+}
+
+/** Throws the error of a restore that has failed. */
+function evidenceOf(result: StreamRestoreResult | undefined, backup: string): readonly string[] {
+  if (result?.status === "failed" || result?.status === "refused") throw result.error;
+  if (result?.status === "skipped") return [`it lacks nothing of ${backup}`];
+  if (result?.status !== "restored") throw new RelightError("RESTORE_FAILED", `${backup} was not restored`);
+  const { merge, warnings, changes } = result.plan;
   const { outcome, seconds, info } = result.done;
   const { messages, last_seq } = info.state;
   const exact = outcome.consumers.filter((consumer) => consumer.outcome === "exact").length;
-  return {
-    evidence: [
-      `restored from ${backup} in ${seconds.toFixed(1)} s: ${messages} messages, up to sequence ${last_seq}`,
-      `${exact} of ${outcome.consumers.length} consumers have the position that they had in the backup`,
-      ...(added > 0 ? [`${added} messages that were published since the loss follow those of the backup`] : []),
-      ...outcome.notes,
-      // The number of replicas is changed only until the next step.
-      ...[...result.plan.warnings, ...result.plan.changes.filter((text) => !/replicas/.test(text))].map(
-        (text) => warningMark + text,
-      ),
-    ],
-  };
+  return [
+    `restored from ${backup} in ${seconds.toFixed(1)} s: ${messages} messages, up to sequence ${last_seq}`,
+    merge
+      ? warningMark + mergedText(merge, messages)
+      : `${exact} of ${outcome.consumers.length} consumers have the position that they had in the backup`,
+    ...outcome.notes,
+    // The number of replicas is changed only until the next step.
+    ...[...warnings, ...changes.filter((text) => !/replicas/.test(text))].map((text) => warningMark + text),
+  ];
+}
+
+function mergedText({ renumbered, removedAgain, fromCopies }: MergePlan, messages: number): string {
+  const left = removedAgain.reduce((sum, one) => sum + one.messages, 0);
+  return [
+    `merged with all that came after the backup, it has ${countText(messages, "message")}`,
+    ...fromCopies.map((one) => `${groupDigits(one.messages)} of them from ${one.stream}`),
+    ...(renumbered ? [`new sequences for ${countText(renumbered.messages, "newer one")}`] : []),
+    ...(left > 0 ? [`its limits leave no room for ${countText(left, "old one")}`] : []),
+  ].join("; ");
 }
 
 /**

@@ -1,8 +1,10 @@
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../../../errors.ts";
 import { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import type { Session } from "../../../jetstream/session.ts";
+import type { MergeSafety } from "../../../restore/merge/merge-safety.ts";
 import type { RestoreTarget } from "../../../restore/plan/restore-plan.ts";
 import type { RestoreLog } from "../../../restore/restore-log.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
@@ -20,8 +22,10 @@ export interface StepContext {
   readonly account: Session | undefined;
   /** The directory for backups that the step makes. */
   readonly newBackups: string;
-  /** Finds the backup that a step names. Default: it is a directory. */
+  /** The backup that a step names, with the others of its stream that belong in it, oldest first. */
   readonly sourcesAt?: ((path: string, stream: string) => Promise<BackupSource[]>) | undefined;
+  /** Keeps the account's streams as held snapshots. Undefined: there is no repository. */
+  readonly snapshots?: (() => Promise<MergeSafety>) | undefined;
   readonly tool: string;
   /** Restore durable consumers without their `inactive_threshold`. */
   readonly liftInactiveThreshold?: boolean | undefined;
@@ -82,12 +86,18 @@ export function streamOf({ step }: StepContext): string {
 /** The directory for a new backup. Each has its own, because an older backup may be the better copy. */
 export function placeOf(context: StepContext, what: string = context.step.kind): string {
   const time = new Date().toISOString().replace(/[-:]|\.\d+/g, "");
-  return join(context.newBackups, `${streamOf(context)}.${what}-${time}`);
+  const path = join(context.newBackups, `${streamOf(context)}.${what}-${time}`);
+  let free = path;
+  for (let count = 2; existsSync(free); count++) free = `${path}-${count}`;
+  return free;
 }
 
+/** "APP/ORDERS": the step's stream. */
+export const keyOf = ({ step: { target } }: StepContext): string => `${target.account}/${target.stream}`;
+
 /** The pending restore in the ledger for the step's stream, as of the plan. Null: none. */
-export const pendingRestoreOf = ({ step, view }: StepContext): PendingRestore | null =>
-  view.memory.get(`${step.target.account}/${step.target.stream}`)?.owed ?? null;
+export const pendingRestoreOf = (context: StepContext): PendingRestore | null =>
+  context.view.memory.get(keyOf(context))?.owed ?? null;
 
 /** The error for a step that was not carried out because something differs from the plan. */
 export function planOutdated(text: string): RelightError {

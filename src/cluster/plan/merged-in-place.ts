@@ -1,0 +1,59 @@
+import { isAmong } from "../../jetstream/server-times.ts";
+import { countText } from "../../text.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
+import { knownOr } from "../state/known.ts";
+import { knownTimes } from "../state/stream-identity.ts";
+import type { Loss } from "./find-losses.ts";
+import type { UsableBackup } from "./plan-request.ts";
+
+/**
+ * Whether the stream that has the name of a lost one is in use, so that the restore merges the backup into it.
+ * Otherwise it is deleted first. Pure.
+ */
+export function isMergedInPlace({ health, cutOff, another }: Loss, backup: UsableBackup): boolean {
+  if (health?.leader == null || health.state === null) return false;
+  const { name, settings, state, remembered } = health;
+  // A controller would only create it once more.
+  if (!cutOff && remembered?.deletedAt != null && isCreatedAgain(health)) return true;
+  // A copy would fill up from an origin that is back before it.
+  if (settings?.mirror || settings?.sources.length) return false;
+  if (cutOff) return state.lastSeq > backup.lastSeq || (isBucket(name) && hasLaterMessages(health, backup));
+  return state.lastSeq > 0 || (another === true && isBucket(name)) || newConsumers(health, backup, another).length > 0;
+}
+
+/** Whether a stream has another creation time than the lost one. A stub that the cluster makes keeps it. Pure. */
+export function isCreatedAgain({ seen, remembered }: StreamHealth): boolean {
+  const created = seen && knownOr(seen.created, null);
+  return created !== null && remembered !== null && !isAmong(created, knownTimes(remembered));
+}
+
+const isBucket = (stream: string): boolean => /^(KV|OBJ)_/.test(stream);
+
+const hasLaterMessages = ({ state }: StreamHealth, { trace, takenAt }: UsableBackup): boolean =>
+  Date.parse(state?.lastTime ?? "") > Date.parse(trace?.lastTime ?? takenAt);
+
+/** Consumers that were made since the loss. The cluster gives a stub those of the lost stream, without their positions. */
+export function newConsumers({ seen, remembered }: StreamHealth, backup: UsableBackup, another = false): string[] {
+  const old = new Set([...(backup.consumers ?? []), ...(another ? [] : (remembered?.consumers ?? []))].map(nameOf));
+  const durable = (seen ? knownOr(seen.consumers, []) : []).filter((one) => knownOr(one.durable, true));
+  return durable.map(nameOf).filter((name) => !old.has(name));
+}
+
+const nameOf = ({ name }: { readonly name: string }): string => name;
+
+/** What comes back and what stays, as far as counters tell. Pure. */
+export function mergeText({ key, name, health, another }: Loss, backup: UsableBackup): string {
+  if (isBucket(name)) {
+    return `${key}: the bucket stays with what was written since, and gets back the keys that it lacks`;
+  }
+  const [messages, consumers] = [
+    health?.state?.messages ?? 0,
+    health ? newConsumers(health, backup, another).length : 0,
+  ];
+  const staying = [
+    ...(messages > 0 ? [`the ${countText(messages, "message")} that it has now`] : []),
+    ...(consumers > 0 ? [countText(consumers, "newer consumer")] : []),
+  ];
+  const kept = staying.length > 0 ? `, and keeps ${staying.join(" and ")}` : "";
+  return `${key} gets back what it lacks of the backup's ${countText(backup.messages, "message")}${kept}`;
+}
