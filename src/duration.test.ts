@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { formatDuration, requireDuration } from "./duration.ts";
+import { ambiguousUnit, formatDuration, parseWrittenDuration, requireDuration } from "./duration.ts";
 import { isRelightError } from "./errors.ts";
 
 describe("a duration in Go's syntax", () => {
@@ -48,5 +48,30 @@ describe("a duration in Go's syntax", () => {
       "1h1m1.001s",
       "-500ms",
     ]);
+  });
+});
+
+describe("a duration as people write it", () => {
+  it("has words, or the form of ISO 8601", () => {
+    const same = {
+      "1h30m": ["90 min", "1 hour 30 minutes", "1 Hour and 30 mins", "1h, 30m", "1.5 hrs", "PT1H30M", "pt90m", "1H30m"],
+      "180d": ["6M", "6mo", "6 months", "P6M"],
+      "8d5m": ["P1W1DT5M", "1 week 1 day 300 sec"],
+    };
+    for (const [plain, others] of Object.entries(same)) {
+      for (const other of others) assert.equal(parseWrittenDuration(other), requireDuration(plain, ""), other);
+    }
+    for (const wrong of ["", "5", "P", "PT", "P5H", "1,5 h", "1 5m", "hour", "5 mice", "1h and"]) {
+      assert.equal(parseWrittenDuration(wrong), undefined, wrong);
+    }
+  });
+
+  it("tells where minutes and months can be mixed up", () => {
+    assert.deepEqual(
+      ["6m", "1y6m", "2m7d", "15M", "1h30M", "1h30m", "5m30s", "6min", "6mo", "5ms", "PT5M"]
+        .map((text) => ambiguousUnit(text)?.unit ?? "-")
+        .join(""),
+      "mmmMM------",
+    );
   });
 });

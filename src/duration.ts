@@ -38,6 +38,55 @@ export function requireDuration(text: string, source: string): number {
   });
 }
 
+const wordUnits = [
+  [/^(?:ms|msecs?|milliseconds?)$/i, "ms"],
+  [/^(?:s|secs?|seconds?)$/i, "s"],
+  [/^M$/, "M"],
+  [/^(?:m|mins?|minutes?)$/i, "m"],
+  [/^(?:h|hrs?|hours?)$/i, "h"],
+  [/^(?:d|days?)$/i, "d"],
+  [/^(?:w|wks?|weeks?)$/i, "w"],
+  [/^(?:mos?|months?)$/i, "M"],
+  [/^(?:y|yrs?|years?)$/i, "y"],
+] as const;
+
+/** Like {@link parseDuration}, and also "1 hour", "1 h 30 min", "2 days and 3 hours", and ISO 8601: "PT5M". */
+export function parseWrittenDuration(text: string): number | undefined {
+  const [iso, date = "", time = ""] =
+    /^P((?:[\d.]+[YMWD])*)(?:T((?:[\d.]+[HMS])+))?$/.exec(text.trim().toUpperCase()) ?? [];
+  if (iso) return parseDuration(date + time.toLowerCase());
+  const part = /([\d.]+)\s*([a-zµμ]+)(?:,?\s*(?:and\s+)?(?=[\d.]))?/gi;
+  const short = (word: string): string => wordUnits.find(([pattern]) => pattern.test(word))?.[1] ?? word;
+  return text.length > 100 ? undefined : parseDuration(text.replace(part, (_, count, word) => count + short(word)));
+}
+
+/** The "m" or "M" of a duration that a reader may take for either minutes or months, as tools differ in that. */
+export interface AmbiguousUnit {
+  readonly unit: "m" | "M";
+  readonly count: number;
+  /** How to write each meaning. */
+  readonly advice: string;
+}
+
+/** Undefined for "1h30m", "6min", "PT5M" and others that leave no doubt. */
+export function ambiguousUnit(text: string): AmbiguousUnit | undefined {
+  const [, count, unit] = /(\d+(?:\.\d+)?)\s*([mM])(?![a-zA-Z])/.exec(text) ?? [];
+  const isClear = /^\s*P/i.test(text) || (unit === "m" && /h\s*[\d.]+\s*m|m\s*[\d.]+\s*s/i.test(text));
+  if ((unit !== "m" && unit !== "M") || isClear) return undefined;
+  return { unit, count: Number(count), advice: `write ${count}min for minutes, or ${count}mo for months` };
+}
+
+/** A setting in words, to the second: "15 minutes", "1 hour 30 minutes", "450 days". */
+export function durationWords(ms: number): string {
+  let rest = Math.round(ms / 1_000) * 1_000;
+  const parts = spanUnits.flatMap(([size, , word]) => {
+    const count = Math.floor(rest / size);
+    rest %= size;
+    return count === 0 ? [] : `${count} ${word}${count === 1 ? "" : "s"}`;
+  });
+  return parts.join(" ") || "0 seconds";
+}
+
 /** A setting, exactly and as it can be typed: "500ms", "1m30s", "7d0h0m0s". */
 export function formatDuration(ms: number): string {
   if (ms < 0) return `-${formatDuration(-ms)}`;

@@ -3,7 +3,7 @@ import { backupObstacles } from "../cluster/observe/backup-obstacles.ts";
 import type { StreamList } from "../jetstream/jetstream-api.ts";
 import type { Session } from "../jetstream/session.ts";
 import { openAccount } from "./agent-host.ts";
-import type { AccountSettings } from "./configuration/settings.ts";
+import type { AccountSettings } from "./configuration/accounts.ts";
 
 /** What an account looks like before a backup. */
 export interface AccountProbe {

@@ -8,12 +8,8 @@ import type { Session } from "../jetstream/session.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { Store } from "../repository/store/store.ts";
 import { shellCommand } from "../shell-command.ts";
-import {
-  type AccountSettings,
-  type AgentSettings,
-  accountEnvironment,
-  type RepositorySettings,
-} from "./configuration/settings.ts";
+import { type AccountSettings, accountEnvironment } from "./configuration/accounts.ts";
+import type { AgentSettings, RepositorySettings } from "./configuration/settings.ts";
 import type { RepositoryView } from "./repository-view.ts";
 
 /** What the agent needs of the command line. */

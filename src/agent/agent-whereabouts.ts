@@ -1,6 +1,7 @@
 import type { RepositoryFacts } from "../maintenance/overview/facts.ts";
 import { connectionWords, optionWords, type Whereabouts } from "../suggested-commands.ts";
-import type { AccountSettings, AgentSettings } from "./configuration/settings.ts";
+import type { AccountSettings } from "./configuration/accounts.ts";
+import type { AgentSettings } from "./configuration/settings.ts";
 
 /** The settings of the account that has this name in the repository. Pure. */
 export function accountSettings(

@@ -9,6 +9,9 @@ export interface AgentEvent {
   readonly kind: /** It has the lease, or waits while another agent has it. */
     | "working"
     | "waiting"
+    /** Targets, schedules and retention as they were understood, and what is probably a slip in them. */
+    | "settings"
+    | "warning"
     /** Where the page is. */
     | "page"
     | "backup"

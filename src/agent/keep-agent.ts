@@ -1,5 +1,6 @@
 import { asRelightError, isRelightError } from "../errors.ts";
 import { type AgentHost, openConfigured } from "./agent-host.ts";
+import { describeSettings } from "./configuration/describe-settings.ts";
 import { type AgentSettings, loadSettings } from "./configuration/settings.ts";
 import type { AgentEvent } from "./job-context.ts";
 import { type RunOptions, runAgent } from "./run-agent.ts";
@@ -23,7 +24,12 @@ export async function keepAgent(
 ): Promise<void> {
   const say = (kind: AgentEvent["kind"], text: string, hint: string): void =>
     onEvent({ kind, at: new Date().toISOString(), text, hint });
+  const describe = (): void => {
+    for (const { what, text } of describeSettings(settings, new Date())) say("settings", `${what}: ${text}`, "");
+    for (const warning of settings.warnings) say("warning", warning, "");
+  };
   let settings = await loadSettings(path);
+  describe();
   /** The last configuration that the agent could start with. */
   let good: AgentSettings | undefined;
   while (!signal.aborted) {
@@ -35,6 +41,7 @@ export async function keepAgent(
         await host.preparePage(next);
         settings = next;
         say("reloaded", `the configuration was read again: ${path}`, "");
+        describe();
         renewal.abort();
       } catch (error) {
         const { message, hint } = asRelightError(error);

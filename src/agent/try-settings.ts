@@ -10,7 +10,8 @@ import type { Repository } from "../repository/repository.ts";
 import { coverage, streamMatcher } from "../repository/targets.ts";
 import { countText } from "../text.ts";
 import { type AgentHost, openAccount, openConfigured } from "./agent-host.ts";
-import { type AgentSettings, accountEnvironment, type RepositorySettings } from "./configuration/settings.ts";
+import { accountEnvironment } from "./configuration/accounts.ts";
+import type { AgentSettings, RepositorySettings } from "./configuration/settings.ts";
 import { openCopy } from "./copies.ts";
 import { type Attempt, receiverChecks, type Tried, tryAll } from "./try-receivers.ts";
 

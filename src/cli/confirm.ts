@@ -64,7 +64,7 @@ function givenUpLines(streams: readonly GivenUpStream[]): readonly string[] {
 }
 
 /** Shows the lines and asks whether to continue. Only "y" and "yes" agree. */
-async function confirm(lines: readonly string[], signal: AbortSignal): Promise<boolean> {
+export async function confirm(lines: readonly string[], signal: AbortSignal): Promise<boolean> {
   printMessage(`${lines.join("\n")}\n`);
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
   // Ctrl-C at the question cancels the command.

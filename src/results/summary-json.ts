@@ -1,3 +1,4 @@
+import type { Described } from "../agent/configuration/describe-settings.ts";
 import type { Tried } from "../agent/try-receivers.ts";
 import type { DrillReport } from "../drill/cluster/drill-report.ts";
 import { ExitCode, type RelightError } from "../errors.ts";
@@ -133,7 +134,11 @@ interface Summaries {
       readonly error?: ErrorJson | undefined;
     })[];
   };
-  agent: { readonly tried: readonly (Omit<Tried, "error"> & { readonly error?: ErrorJson | undefined })[] };
+  agent: {
+    readonly tried: readonly (Omit<Tried, "error"> & { readonly error?: ErrorJson | undefined })[];
+    readonly understood?: readonly Described[];
+    readonly warnings?: readonly string[];
+  };
   web: { readonly address: string };
   "web user": { readonly user: string; readonly line: string };
   "web changes": { readonly changes: readonly (Change & { readonly time: string })[] };

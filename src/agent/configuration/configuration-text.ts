@@ -1,6 +1,26 @@
 import { dirname, resolve } from "node:path";
-import { type Document, isAlias, isNode, LineCounter, type Node, parseDocument, visit, type YAMLError } from "yaml";
+import {
+  type Alias,
+  isAlias,
+  isMap,
+  isNode,
+  isScalar,
+  Lexer,
+  LineCounter,
+  type Node,
+  Parser,
+  parseDocument,
+  visit,
+  type YAMLError,
+} from "yaml";
 import { RelightError } from "../../errors.ts";
+import { deepestNesting } from "../../formats/json/parse-json.ts";
+import { savedText } from "../../formats/json/read-edited-json.ts";
+import { shellCommand } from "../../shell-command.ts";
+import { fileSystemError } from "../../system/files/file-system-error.ts";
+import { readLimited } from "../../system/files/read-limited.ts";
+import { editorMarks } from "./editor-marks.ts";
+import { hideBraces, showBraces } from "./variables.ts";
 
 /** Something that is wrong in the file. */
 export interface Fault {
@@ -9,42 +29,97 @@ export interface Fault {
   readonly text: string;
 }
 
+const needsQuotes = 'a text that begins with * needs quotes: "*_TMP"';
+
 /** What the parser's own words do not tell. */
 const plainer: Partial<Record<YAMLError["code"], string>> = {
-  BAD_ALIAS: 'a text that begins with * needs quotes: "*_TMP"',
+  BAD_ALIAS: needsQuotes,
+  BAD_DQ_ESCAPE: "a backslash has a meaning between double quotes; use single quotes",
   BLOCK_AS_IMPLICIT_KEY: "a second key in this line, or a line that is indented too far",
-  DUPLICATE_KEY: "this key stands here twice",
   MISSING_CHAR: "something is missing here: a colon with a blank after it, or a closing quote or bracket",
+  MULTIPLE_DOCS: "a second document begins here; remove the line with ---",
+  TAB_AS_INDENT: "this line is indented with a tab; use spaces",
 };
+
+/** A file with more faults is no configuration at all. */
+const mostFaults = 50;
+
+/** "loseAtMost", "lose_at_most" and "lose-at-most" are the same. */
+export const plainly = (name: string): string => name.toLowerCase().replace(/[-_\s]/g, "");
+
+export const nameOf = (key: unknown): string =>
+  showBraces(isScalar(key) ? (key.source ?? String(key.value)) : String(key));
 
 /** The text of a configuration, with the faults that were found in it so far. */
 export class ConfigurationText {
   readonly path: string;
+  readonly root: unknown;
   readonly #lines = new LineCounter();
-  readonly #document: Document.Parsed;
+  readonly #aliases = new Map<Alias, Node>();
   readonly #faults: Fault[] = [];
+  readonly #doubts: Fault[] = [];
 
-  constructor(text: string, path: string) {
-    this.path = path;
-    this.#document = parseDocument(text, { lineCounter: this.#lines, prettyErrors: false });
-    for (const { code, message, pos } of this.#document.errors) {
-      // After a colon the parser quotes the file, which may be a password.
-      this.#add(pos[0], plainer[code] ?? message.replace(/: .*$/s, ""));
-    }
-    visit(this.#document, {
-      Alias: (_key, alias) => {
-        if (!alias.resolve(this.#document)) this.wrong(alias, plainer.BAD_ALIAS ?? "");
-      },
-    });
+  /** Throws FILE_SYSTEM, and CONFIGURATION_INVALID for a file that is too large or no text. */
+  static async load(path: string): Promise<ConfigurationText> {
+    const code = "CONFIGURATION_INVALID";
+    const onError = (error: NodeJS.ErrnoException): never => {
+      if (error.code !== "ENOENT") throw fileSystemError(`cannot read ${path}`, error);
+      const make = shellCommand`relight agent example > ${path}`;
+      const hint = `Name another one with --config or RELIGHT_CONFIG, or make it with: ${make}`;
+      throw new RelightError("FILE_SYSTEM", `there is no configuration ${path}`, { hint });
+    };
+    const bytes = await readLimited(path, { kind: "a configuration", code, onError });
+    return new ConfigurationText(savedText(bytes, { name: path, code }), path);
   }
 
-  get root(): unknown {
-    return this.#document.contents;
+  /** Throws CONFIGURATION_INVALID if the text is not YAML. */
+  constructor(saved: string, path: string) {
+    this.path = path;
+    const text = hideBraces(saved.replace(/^\ufeff/, "").replace(/\r{1,2}\n|\r/g, "\n"));
+    this.#lines.addNewLine(0);
+    for (const { index } of text.matchAll(/\n/g)) this.#lines.addNewLine(index + 1);
+    if (saved.includes("\r") && !saved.includes("\n")) {
+      this.doubt(undefined, "the lines end with CR alone, which other programs misread; save the file with LF");
+    }
+    for (const mark of editorMarks(text)) this.#add(mark.offset, mark.text);
+    const tooDeep = tooDeepAt(text);
+    if (tooDeep !== undefined) this.#add(tooDeep, `this is nested more than ${deepestNesting} levels deep`);
+    this.throwFaults();
+
+    // The parser's search for equal keys, and for the anchor of each alias, would take minutes in a large file.
+    const document = parseDocument(text, { prettyErrors: false, uniqueKeys: false });
+    this.root = document.contents;
+    // After a colon the parser quotes the file, which may be a password.
+    for (const { code, message, pos } of document.errors)
+      this.#add(pos[0], plainer[code] ?? message.replace(/: .*$/s, ""));
+    const anchors = new Map<string, Node>();
+    visit(document, {
+      Node: (_key, node) => {
+        const anchored = isAlias(node) ? anchors.get(node.source) : undefined;
+        if (isAlias(node) && anchored) this.#aliases.set(node, anchored);
+        else if (isAlias(node)) this.wrong(node, needsQuotes);
+        else if (node.anchor) anchors.set(node.anchor, node);
+      },
+    });
+    this.throwFaults();
+  }
+
+  /** What is allowed, but probably not meant; each with its place. */
+  get warnings(): readonly string[] {
+    return this.#placed(this.#doubts);
   }
 
   /** What an alias stands for; other nodes as they are. */
   follow(node: unknown): unknown {
-    return isAlias(node) ? node.resolve(this.#document) : node;
+    return isAlias(node) ? this.#aliases.get(node) : node;
+  }
+
+  /** The value of these keys, however they are spelled. */
+  nodeAt(keys: readonly string[]): unknown {
+    return keys.reduce((node, name) => {
+      const found = isMap(node) ? node.items.find(({ key }) => plainly(nameOf(key)) === plainly(name)) : undefined;
+      return this.follow(found?.value);
+    }, this.root);
   }
 
   /** Paths are relative to the file. Those of other kinds, such as "~/x" and "s3://x", stay as they are. */
@@ -52,22 +127,50 @@ export class ConfigurationText {
     return /^(?:~|[a-z][a-z0-9+.-]+:)/i.test(path) ? path : resolve(dirname(this.path), path);
   }
 
-  /** Notes a fault at a node, or at the value of these keys. */
+  /** Notes a fault at a node, or at the value of these keys. Throws CONFIGURATION_INVALID if there are too many. */
   wrong(at: unknown, text: string): undefined {
-    const node = Array.isArray(at) ? this.#document.getIn(at, true) : at;
-    this.#add((isNode(node) ? (node as Node).range?.[0] : undefined) ?? 0, text);
+    this.#add(this.#offsetOf(at), text);
+  }
+
+  /** The same for a warning. */
+  doubt(at: unknown, text: string): void {
+    if (this.#doubts.length < mostFaults) this.#doubts.push(this.#faultAt(this.#offsetOf(at), text));
   }
 
   /** Throws CONFIGURATION_INVALID with all faults, one a line. */
   throwFaults(): void {
     if (this.#faults.length === 0) return;
-    const faults = this.#faults.sort((a, b) => a.line - b.line || a.column - b.column);
-    const lines = faults.map(({ line, column, text }) => `${this.path}:${line}:${column}: ${text}`);
-    throw new RelightError("CONFIGURATION_INVALID", lines.join("\n"), { context: { path: this.path, faults } });
+    const context = { path: this.path, faults: this.#faults };
+    throw new RelightError("CONFIGURATION_INVALID", this.#placed(this.#faults).join("\n"), { context });
+  }
+
+  #placed(faults: Fault[]): readonly string[] {
+    faults.sort((a, b) => a.line - b.line || a.column - b.column);
+    return faults.map(({ line, column, text }) => `${this.path}:${line}:${column}: ${text}`);
+  }
+
+  #offsetOf(at: unknown): number {
+    const node = Array.isArray(at) ? this.nodeAt(at) : at;
+    return (isNode(node) ? node.range?.[0] : undefined) ?? 0;
+  }
+
+  #faultAt(offset: number, text: string): Fault {
+    const { line, col } = this.#lines.linePos(offset);
+    return { line, column: col, text: text.length > 1_000 ? `${text.slice(0, 200)} ... ${text.slice(-200)}` : text };
   }
 
   #add(offset: number, text: string): void {
-    const { line, col } = this.#lines.linePos(offset);
-    this.#faults.push({ line: Math.max(1, line), column: Math.max(1, col), text });
+    if (this.#faults.push(this.#faultAt(offset, text)) >= mostFaults) this.throwFaults();
   }
+}
+
+/** Only the parser's second stage uses the call stack, so its first stage can measure the depth safely. */
+function tooDeepAt(text: string): number | undefined {
+  const parser = new Parser();
+  for (const lexeme of new Lexer().lex(text)) {
+    Array.from(parser.next(lexeme));
+    // The document and the innermost value are on the stack too.
+    if (parser.stack.length > deepestNesting + 2) return parser.offset;
+  }
+  return undefined;
 }

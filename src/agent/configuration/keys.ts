@@ -1,10 +1,11 @@
-import { type Keys, list, named, optional, required, section, usual, type Values } from "./kinds.ts";
+import * as time from "./durations.ts";
+import { type Keys, list, named, optional, required, section, switchable, usual, type Values } from "./kinds.ts";
 import { receiver } from "./receiver.ts";
 import * as of from "./scalars.ts";
 
 /** When something is done. */
 const whenKeys = {
-  every: optional(of.duration, "5m", "How often."),
+  every: optional(time.short, "5m", "How often."),
   cron: optional(of.cron, '"0 3 * * *"', "In place of `every`."),
   "time zone": optional(of.timeZone, "Europe/Berlin", "For `cron`; default: the host's."),
 } satisfies Keys;
@@ -13,13 +14,13 @@ const whenKeys = {
 const repositoryKeys = {
   "s3 endpoint": optional(of.webAddress, "https://minio.example.com", "An S3 server that is not Amazon's."),
   "password file": optional(of.path, "password", "File with the repository's password; default: $RELIGHT_PASSWORD."),
-  "password command": optional(of.text, "pass relight", "Shell command that prints the password."),
+  "password command": optional(of.command, "pass relight", "Shell command that prints the password."),
   identity: optional(list(of.path), "key.txt", "File with a secret age key, in place of a password."),
 } satisfies Keys;
 
 /** Which backups stay. */
 const keepKeys = {
-  "keep within": optional(of.duration, "48h", "Keeps all backups younger than this."),
+  "keep within": optional(time.age, "48h", "Keeps all backups younger than this."),
   "keep last": optional(of.count, "10", "Keeps the last ones."),
   "keep hourly": optional(of.count, "168", "Keeps the last one of each hour."),
   "keep daily": optional(of.count, "3650", "The same for days."),
@@ -28,13 +29,13 @@ const keepKeys = {
 } satisfies Keys;
 
 const targetKeys = {
-  "lose at most": optional(of.duration, "2m", ""),
-  "back within": optional(of.duration, "10m", ""),
+  "lose at most": optional(time.short, "2m", ""),
+  "back within": optional(time.short, "10m", ""),
   priority: optional(of.count, "1", "`relight restore` brings streams with a higher one back first."),
 } satisfies Keys;
 
-/** All keys of `relight.yaml`, in the order of the example file. */
-export const keys = {
+/** The accounts, and how to connect to them. */
+export const accountKeys = {
   context: optional(
     list(of.context),
     "prod",
@@ -46,25 +47,67 @@ export const keys = {
     "app.creds",
     "For `server`: credentials of a user. Several, if there are several accounts.",
   ),
+  user: optional(of.text, "backup", "In place of `creds`: the name of a NATS user."),
+  password: optional(
+    of.secretText("a text"),
+    "$NATS_PASSWORD",
+    "That user's password. It does not open the repository.",
+  ),
+  token: optional(of.secretText("a text"), "$NATS_TOKEN", "In place of `creds`: a token."),
+  nkey: optional(of.path, "app.nk", "In place of `creds`: file with the seed of an NKEY."),
+  "tls ca": optional(
+    of.path,
+    "ca.pem",
+    "For `server`: the authorities that sign its certificate; default: the system's.",
+  ),
+  "tls cert": optional(of.path, "client.pem", "For `server`: the client's certificate."),
+  "tls key": optional(of.path, "client-key.pem", "The key of that certificate."),
+  "tls first": optional(of.truth, "true", "For `server`: the TLS handshake comes before the server's greeting."),
+  "js domain": optional(of.text, "hub", "For `server`: the JetStream domain."),
+} satisfies Keys;
+
+export const placeKeys = {
+  repository: required(of.place, "/backups/nats", "A directory or s3://bucket/prefix. `relight init` makes it."),
+  ...repositoryKeys,
+} satisfies Keys;
+
+export const copyPlaceKeys = {
+  repository: required(of.place, "s3://backups-dr/nats", "Has its own keys. `relight init` makes it."),
+  "s3 profile": optional(of.text, "backups-dr", "AWS profile with its credentials; default: $AWS_PROFILE."),
+  ...repositoryKeys,
+  "password file": optional(of.path, "offsite-password", "Default: what opens the repository above."),
+} satisfies Keys;
+
+/** Which streams are backed up. */
+export const choiceKeys = {
+  streams: optional(
+    list(of.stream),
+    '[ORDERS, "KV_*"]',
+    "Only these streams; default: all. `*` stands for any letters.",
+  ),
+  exclude: optional(list(of.stream), '["TMP_*"]', "Not these streams."),
+  "expect purges": optional(list(of.stream), "[JOBS]", "These streams are purged on purpose, which raises no alarm."),
+} satisfies Keys;
+
+/** All keys of `relight.yaml`, in the order of the example file. */
+export const keys = {
+  ...accountKeys,
   "system context": optional(
     of.context,
     "sys",
     "A context of the system account. With it the agent also watches the servers and replicas of the cluster.",
   ),
 
-  repository: required(of.place, "/backups/nats", "A directory or s3://bucket/prefix. `relight init` makes it."),
-  ...repositoryKeys,
+  ...placeKeys,
 
-  streams: optional(list(of.text), '[ORDERS, "KV_*"]', "Only these streams; default: all. `*` stands for any letters."),
-  exclude: optional(list(of.text), '["TMP_*"]', "Not these streams."),
-  "expect purges": optional(list(of.text), "[JOBS]", "These streams are purged on purpose, which raises no alarm."),
+  ...choiceKeys,
 
   "lose at most": optional(
-    of.duration,
+    time.short,
     "15m",
     "How much may be lost when a server dies now. Backups are made three times as often.",
   ),
-  "back within": optional(of.duration, "1h", "How long the restore of a stream may take."),
+  "back within": optional(time.short, "1h", "How long the restore of a stream may take."),
   targets: optional(
     named("ORDERS", section(targetKeys)),
     "",
@@ -73,38 +116,44 @@ export const keys = {
 
   backup: usual(section(whenKeys), "", "When to back up, if not by `lose at most`."),
   "compare within": optional(
-    of.duration,
+    time.long,
     "7d",
     "Each backup compares some older messages with the server, so that all are compared in this time.",
   ),
   verify: usual(
-    section({
-      ...whenKeys,
-      every: optional(of.interval, "24h", "How often; or: never."),
-      read: usual(of.percentage, "1%", "How much of the data is read, too, chosen at random."),
-    }),
+    switchable(
+      section({
+        ...whenKeys,
+        every: optional(time.longOrNever, "24h", "How often; or: never."),
+        read: usual(of.percentage, "1%", "How much of the data is read, too, chosen at random."),
+      }),
+    ),
     "",
     "Checks that everything is there that a restore needs.",
   ),
   drill: usual(
-    section({
-      ...whenKeys,
-      every: optional(of.interval, "7d", "How often for each stream; or: never."),
-      "lift max age": optional(
-        of.truth,
-        "true",
-        "Drill a restore with --lift-max-age. Otherwise a stream fails if a tenth of its messages has expired since its backup.",
-      ),
-    }),
+    switchable(
+      section({
+        ...whenKeys,
+        every: optional(time.longOrNever, "7d", "How often for each stream; or: never."),
+        "lift max age": optional(
+          of.truth,
+          "true",
+          "Drill a restore with --lift-max-age. Otherwise a stream fails if a tenth of its messages has expired since its backup.",
+        ),
+      }),
+    ),
     "",
-    "Restores streams into a nats-server of its own on this host, and compares every message.",
+    "Restores streams into a nats-server of its own on this host, and compares every message. `drill: false` turns it off.",
   ),
   retention: usual(
-    section({
-      ...whenKeys,
-      every: optional(of.interval, "24h", "How often; or: never."),
-      ...keepKeys,
-    }),
+    switchable(
+      section({
+        ...whenKeys,
+        every: optional(time.longOrNever, "24h", "How often; or: never."),
+        ...keepKeys,
+      }),
+    ),
     "",
     "Deletes what no `keep` keeps. Default: 48h, 168 hourly and 3650 daily ones. The last backup of a stream always stays.",
   ),
@@ -112,12 +161,9 @@ export const keys = {
     named(
       "offsite",
       section({
-        repository: required(of.place, "s3://backups-dr/nats", "Has its own keys. `relight init` makes it."),
-        "s3 profile": optional(of.text, "backups-dr", "AWS profile with its credentials; default: $AWS_PROFILE."),
-        ...repositoryKeys,
-        "password file": optional(of.path, "offsite-password", "Default: what opens the repository above."),
+        ...copyPlaceKeys,
         ...whenKeys,
-        every: optional(of.duration, "24h", "How often."),
+        every: optional(time.long, "24h", "How often."),
         ...keepKeys,
       }),
       { pattern: "^[a-z0-9][a-z0-9-]*$", wanted: "small letters, digits and hyphens" },
@@ -134,7 +180,7 @@ export const keys = {
         "https://relight.example.com",
         "Alarms link to the page here; default: where it listens.",
       ),
-      slack: optional(list(receiver), "$SLACK_WEBHOOK", "Incoming webhook; $NAME is a variable."),
+      slack: optional(list(receiver), "$SLACK_WEBHOOK", "Incoming webhook."),
       alertmanager: optional(list(receiver), "http://127.0.0.1:9093", "Alertmanagers of Prometheus."),
       webhook: optional(list(receiver), "https://example.com/relight", "Gets each alarm and its end as JSON."),
       subject: optional(of.subject, "relight.alarms", "The same, on this subject of the first account."),

@@ -1,5 +1,7 @@
 import { isMap, isScalar, isSeq, Scalar } from "yaml";
-import type { ConfigurationText } from "./configuration-text.ts";
+import { type ConfigurationText, nameOf, plainly } from "./configuration-text.ts";
+import { unknownKey } from "./unknown-key.ts";
+import { expandVariables, showBraces, type Variables } from "./variables.ts";
 
 /** A kind of value in the configuration. */
 export interface Kind<Value> {
@@ -38,26 +40,52 @@ export const optional = <Value>(kind: Kind<Value>, example: string, about: strin
 export const usual = <Value>(kind: Kind<Value>, example: string, about: string): Key<Value> =>
   ({ kind, about, example, presence: "usual" }) as Key<Value>;
 
+interface ScalarOptions {
+  readonly variables?: Variables;
+  /** No fault quotes the value. */
+  readonly secret?: boolean;
+}
+
+const withVariable = { type: "string", pattern: "\\$" };
+
 /** One value. `parse` returns undefined for what it is not, or throws an error that says more. */
 export function scalar<Value>(
   wanted: string,
   schema: Kind<Value>["schema"],
-  parse: (typed: string, text: ConfigurationText) => Value | undefined,
+  parse: (typed: string, text: ConfigurationText, node: unknown) => Value | undefined,
+  { variables = "all", secret = false }: ScalarOptions = {},
 ): Kind<Value> {
   return {
-    schema,
+    schema: schema.type === "string" && !schema.pattern ? schema : { anyOf: [schema, withVariable] },
     read(node, text) {
       const one = text.follow(node);
-      if (!isScalar(one) || one.value === null || one.value === "") return text.wrong(one, `this has to be ${wanted}`);
-      // Numbers and dates as they are written.
-      const typed = typeof one.value === "string" ? one.value : (one.source ?? String(one.value));
+      const written = writtenIn(one);
+      if (written === undefined) return text.wrong(one, `this has to be ${wanted}`);
+      const shown = secret ? (/^\$\{?[A-Z_\d]+\}?$/.exec(written)?.[0] ?? "this") : `"${written}"`;
+      let [typed, fault] = [written, `${shown} is not ${wanted}`];
       try {
-        return parse(typed, text) ?? text.wrong(one, `"${typed}" is not ${wanted}`);
+        typed = expandVariables(written, variables);
+        const value = typed === "" ? undefined : parse(typed, text, one);
+        if (value !== undefined) return value;
       } catch (error) {
-        return text.wrong(one, (error as Error).message);
+        // A variable may hold a secret, so a fault names the variable and not its value.
+        fault = (error as Error).message.replaceAll(`"${typed}"`, () => shown);
       }
+      return text.wrong(one, fault);
     },
   };
+}
+
+/** Numbers and dates as they are written. Undefined for an empty value, a list or a section. */
+function writtenIn(node: unknown): string | undefined {
+  if (!isScalar(node) || node.value === null || node.value === "") return undefined;
+  return showBraces(typeof node.value === "string" ? node.value : (node.source ?? String(node.value)));
+}
+
+/** The meaning of "true", "no", "off" and the like. Undefined for other words. */
+export function switchOf(typed: string): boolean | undefined {
+  if (/^(?:true|yes|on)$/i.test(typed)) return true;
+  return /^(?:false|no|off|never)$/i.test(typed) ? false : undefined;
 }
 
 export function list<Value>(kind: Kind<Value>): Kind<readonly Value[]> {
@@ -71,6 +99,8 @@ export function list<Value>(kind: Kind<Value>): Kind<readonly Value[]> {
     },
   };
 }
+
+const twice = "this key stands here twice";
 
 /** What names may consist of. */
 interface NameRule {
@@ -91,7 +121,10 @@ export function named<Value>(example: string, kind: Kind<Value>, rule?: NameRule
     read(node, text) {
       const one = text.follow(node);
       if (!isMap(one)) return text.wrong(one, "this has to be names with their settings below");
+      const names = new Set<string>();
       for (const { key } of one.items) {
+        if (names.has(nameOf(key))) text.wrong(key, twice);
+        names.add(nameOf(key));
         if (rule && !new RegExp(rule.pattern).test(nameOf(key))) text.wrong(key, `this name needs ${rule.wanted} only`);
       }
       const entries = one.items.map(({ key, value }) => [nameOf(key), kind.read(value, text)] as const);
@@ -100,9 +133,14 @@ export function named<Value>(example: string, kind: Kind<Value>, rule?: NameRule
   };
 }
 
-/** Known keys with their values. A section without any is the same as none. */
-export function section<Known extends Keys>(keys: Known): Kind<Values<Known>> {
+/**
+ * Known keys with their values, in any spelling. A section without any is the same as none. `amongOthers`: it passes
+ * over unknown keys.
+ */
+export function section<Known extends Keys>(keys: Known, { amongOthers = false } = {}): Kind<Values<Known>> {
   const all = Object.entries(keys);
+  const bySpelling = new Map(all.map((entry) => [plainly(entry[0]), entry]));
+  const respelled = all.filter(([name]) => name.includes(" "));
   const needed = all.filter(([, { presence }]) => presence === "required").map(([name]) => name);
   return {
     keys,
@@ -110,6 +148,9 @@ export function section<Known extends Keys>(keys: Known): Kind<Values<Known>> {
       type: ["object", "null"],
       properties: Object.fromEntries(
         all.map(([name, { kind, about }]) => [name, { description: about, ...kind.schema }]),
+      ),
+      patternProperties: Object.fromEntries(
+        respelled.map(([name, { kind }]) => [`^${name.replaceAll(" ", "[-_]")}$`, kind.schema]),
       ),
       ...(needed.length > 0 ? { required: needed } : {}),
       additionalProperties: false,
@@ -120,10 +161,10 @@ export function section<Known extends Keys>(keys: Known): Kind<Values<Known>> {
       if (!isMap(one) && !isEmpty) return text.wrong(one, `this has to be keys with their values: ${all[0]?.[0]}: ...`);
       const values: Record<string, unknown> = {};
       for (const { key, value } of isMap(one) ? one.items : []) {
-        const name = nameOf(key);
-        const known = Object.hasOwn(keys, name) ? keys[name] : undefined;
-        if (known === undefined) text.wrong(key, unknownKey(name, keys));
-        else values[name] = known.kind.read(value, text);
+        const [name, known] = bySpelling.get(plainly(nameOf(key))) ?? [];
+        if (name !== undefined && name in values) text.wrong(key, twice);
+        else if (name !== undefined) values[name] = known?.kind.read(value, text);
+        else if (!amongOthers) text.wrong(key, unknownKey(nameOf(key), keys));
       }
       for (const [name, { kind, presence, example }] of all) {
         if (name in values) continue;
@@ -135,43 +176,16 @@ export function section<Known extends Keys>(keys: Known): Kind<Values<Known>> {
   };
 }
 
-const nameOf = (key: unknown): string => (isScalar(key) ? (key.source ?? String(key.value)) : String(key));
-
-function unknownKey(name: string, keys: Keys): string {
-  const nearest = nearestName(name, Object.keys(keys));
-  if (nearest !== undefined) return `there is no key "${name}"; did you mean "${nearest}"?`;
-  const below = Object.keys(keys).filter((one) => keys[one]?.kind.keys?.[name] !== undefined);
-  if (below.length > 0)
-    return `"${name}" belongs below ${below
-      .map((one) => `"${one}"`)
-      .join(", ")
-      .replace(/, (?="[^"]*"$)/, " or ")}`;
-  return `there is no key "${name}"; these are possible here: ${Object.keys(keys).join(", ")}`;
-}
-
-/** The known name that was probably meant; undefined where none is close. */
-export function nearestName(typed: string, names: readonly string[]): string | undefined {
-  const plain = plainly(typed);
-  const ranked = names
-    .map((name) => ({ name, distance: distanceOf(plain, plainly(name)) }))
-    .sort((a, b) => a.distance - b.distance);
-  const [best] = ranked;
-  return best && best.distance <= Math.max(1, Math.floor(plain.length / 3)) ? best.name : undefined;
-}
-
-/** "loseAtMost", "lose_at_most" and "lose-at-most" are the same. */
-const plainly = (name: string): string => name.toLowerCase().replace(/[-_ ]/g, "");
-
-/** How many letters have to be inserted, left out or replaced. */
-function distanceOf(one: string, other: string): number {
-  let row = Array.from({ length: other.length + 1 }, (_, index) => index);
-  for (const [at, letter] of [...one].entries()) {
-    const next = [at + 1];
-    for (let index = 0; index < other.length; index++) {
-      const replaced = (row[index] as number) + (letter === other[index] ? 0 : 1);
-      next.push(Math.min(replaced, (row[index + 1] as number) + 1, (next[index] as number) + 1));
-    }
-    row = next;
-  }
-  return row.at(-1) as number;
+/** A section with an `every`, or in its place `false` for `every: never`, or `true` for the defaults. */
+export function switchable<Value extends { readonly every: number | undefined }>(kind: Kind<Value>): Kind<Value> {
+  const isOn = scalar("false, or keys with their values such as `every: 24h`", { type: "boolean" }, switchOf);
+  return {
+    ...kind,
+    schema: { anyOf: [kind.schema, isOn.schema] },
+    read(node, text) {
+      if (writtenIn(text.follow(node)) === undefined) return kind.read(node, text);
+      const defaults = kind.read(undefined, text) as Value;
+      return isOn.read(node, text) === false ? { ...defaults, every: Number.POSITIVE_INFINITY } : defaults;
+    },
+  };
 }

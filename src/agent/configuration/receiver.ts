@@ -1,6 +1,6 @@
-import { readFileSync } from "node:fs";
 import { unescape as percentDecoded } from "node:querystring";
 import { isMap } from "yaml";
+import { readLimitedSync } from "../../system/files/read-limited.ts";
 import { type Kind, named, optional, required, scalar, section } from "./kinds.ts";
 import { path, secretText, webAddress } from "./scalars.ts";
 
@@ -18,12 +18,12 @@ const inHeader = (text: string): string | undefined => (isHeaderValue(text.trim(
 const headerValue = secretText("one line of ASCII characters", inHeader);
 
 const secretFile = scalar("a path", path.schema, (typed, file) => {
-  try {
-    return readFileSync(file.resolvePath(typed), "utf8").trim();
-  } catch (error) {
+  const onError = ({ code }: NodeJS.ErrnoException): never => {
     // Not the path, which may be the secret itself under the wrong key.
-    throw new TypeError(`this file cannot be read (${(error as NodeJS.ErrnoException).code})`);
-  }
+    throw new TypeError(`this file cannot be read (${code})`);
+  };
+  const limits = { kind: "a password, key or certificate", code: "CONFIGURATION_INVALID", onError } as const;
+  return readLimitedSync(file.resolvePath(typed), limits).toString().trim();
 });
 
 const withCredentials = section({

@@ -1,50 +1,51 @@
 import { Cron } from "croner";
-import { requireDuration } from "../../duration.ts";
 import { hasUserInfo } from "../../redact-url.ts";
 import { parseListenAddress } from "../listen.ts";
-import { type Kind, nearestName, scalar } from "./kinds.ts";
+import type { ConfigurationText } from "./configuration-text.ts";
+import { type Kind, scalar, switchOf } from "./kinds.ts";
+import { nearestName } from "./unknown-key.ts";
 
 export const text = scalar("a text", { type: "string" }, (typed) => typed);
 
-export const path = scalar("a path", { type: "string" }, (typed, file) => file.resolvePath(typed));
+export const command = scalar("a command", { type: "string" }, (typed) => typed, { variables: "none" });
+
+/** A name or a pattern, with or without its account. */
+export const stream = scalar(
+  "the name of a stream",
+  { type: "string" },
+  (typed, file, node) => {
+    const name = typed.slice(typed.lastIndexOf("/") + 1);
+    if (/\s/.test(name)) throw new TypeError(`"${typed}" is not one name; write a list as [ORDERS, PAYMENTS]`);
+    if (/[.>]/.test(name)) file.doubt(node, `"${typed}" matches no stream: names have no dots, unlike subjects`);
+    return typed;
+  },
+  { variables: "in braces" },
+);
+
+export const path = scalar("a path", { type: "string" }, pathIn);
+
+function pathIn(typed: string, file: ConfigurationText): string {
+  if (!/\p{Cc}/u.test(typed)) return file.resolvePath(typed);
+  throw new TypeError("this path has a control character; a path with backslashes needs single quotes");
+}
 
 /** By name, or by path where it ends in ".json". */
 export const context = scalar("the name of a context", { type: "string" }, (typed, file) =>
   /\.json$/i.test(typed) ? file.resolvePath(typed) : typed,
 );
 
-const durations = "(\\d+(\\.\\d+)?(ms|[smhdwMy]))+";
-
-/** In milliseconds. */
-export const duration = scalar("a duration such as 5m", { type: "string", pattern: `^${durations}$` }, (typed) => {
-  const ms = requireDuration(typed, "this value");
-  return ms > 0 ? ms : undefined;
-});
-
-/** The same, or Infinity. */
-export const interval = scalar(
-  "a duration such as 24h, or never",
-  { type: "string", pattern: `^(never|${durations})$` },
-  (typed) => {
-    const ms = typed === "never" ? Number.POSITIVE_INFINITY : requireDuration(typed, "this value");
-    return ms > 0 ? ms : undefined;
-  },
-);
-
 export const count = scalar("a whole number above 0", { type: "integer", minimum: 1 }, (typed) =>
   /^[1-9]\d{0,8}$/.test(typed) ? Number(typed) : undefined,
 );
 
-export const truth = scalar("true or false", { type: "boolean" }, (typed) =>
-  typed === "true" || typed === "false" ? typed === "true" : undefined,
-);
+export const truth = scalar("true or false", { type: "boolean" }, switchOf);
 
 /** As a share: 5% is 0.05. */
 export const percentage = scalar(
   "a percentage such as 5%",
-  { type: "string", pattern: "^\\d+(\\.\\d+)?%$" },
+  { type: "string", pattern: "^\\d+(\\.\\d+)? ?%$" },
   (typed) => {
-    const percent = /^\d+(?:\.\d+)?%$/.test(typed) ? Number.parseFloat(typed) : Number.NaN;
+    const percent = /^\d+(?:\.\d+)?\s?%$/.test(typed) ? Number.parseFloat(typed) : Number.NaN;
     return percent <= 100 ? percent / 100 : undefined;
   },
 );
@@ -53,7 +54,9 @@ export const cron = scalar("a cron pattern such as 0 3 * * *", { type: "string" 
   const checked = Cron.validate(typed);
   if (!checked.valid)
     throw new TypeError(`"${typed}" is not a cron pattern: ${checked.message.replace("CronPattern: ", "")}`);
-  return /^\d{4}-/.test(typed) ? undefined : typed;
+  if (/^\d{4}-/.test(typed)) return undefined;
+  if (new Cron(typed).nextRun() === null) throw new RangeError(`"${typed}" names a day that never comes`);
+  return typed;
 });
 
 export const timeZone = scalar("a time zone such as Europe/Berlin", { type: "string" }, (typed) => {
@@ -65,18 +68,9 @@ export const timeZone = scalar("a time zone such as Europe/Berlin", { type: "str
   }
 });
 
-/** A value that no error may show. `$NAME` takes it from the environment. */
-export function secretText(wanted: string, parse = (given: string): string | undefined => given): Kind<string> {
-  return scalar(wanted, { type: "string" }, (typed) => {
-    const [, variable] = /^\$\{?(\w+)\}?$/.exec(typed) ?? [];
-    const given = variable === undefined ? typed : process.env[variable];
-    if (given === undefined) throw new TypeError(`the variable ${variable} is not set`);
-    const value = parse(given);
-    if (value === undefined)
-      throw new TypeError(`${variable === undefined ? "this" : `$${variable}`} is not ${wanted}`);
-    return value;
-  });
-}
+/** A value that no error may show. */
+export const secretText = (wanted: string, parse = (given: string): string | undefined => given): Kind<string> =>
+  scalar(wanted, { type: "string" }, parse, { secret: true });
 
 export const webAddress = secretText("an address such as https://example.com/hook", (address) =>
   /^https?:$/.test(URL.parse(address)?.protocol ?? "") ? address : undefined,
@@ -89,12 +83,15 @@ export const link = secretText("an address without a password, such as https://r
 
 /** Of a repository. Logs, alarms and reports show it. */
 export const place = scalar("a path", { type: "string" }, (typed, file) => {
-  if (!hasUserInfo(typed)) return file.resolvePath(typed);
+  if (!hasUserInfo(typed)) return pathIn(typed, file);
   throw new TypeError("this address holds credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY instead");
 });
 
-export const subject = scalar("a subject such as relight.alarms", { type: "string" }, (typed) =>
-  /^[^\s.*>]+(?:\.[^\s.*>]+)*$/.test(typed) ? typed : undefined,
+export const subject = scalar(
+  "a subject such as relight.alarms",
+  { type: "string" },
+  (typed) => (/^[^\s.*>]+(?:\.[^\s.*>]+)*$/.test(typed) ? typed : undefined),
+  { variables: "in braces" },
 );
 
 /** Where others can ask the agent. */

@@ -5,6 +5,7 @@ import { parse } from "yaml";
 import { ShippedSchemas } from "../../../test/support/shipped-schemas.ts";
 import { isRelightError } from "../../errors.ts";
 import { ConfigurationText } from "./configuration-text.ts";
+import { describeSettings } from "./describe-settings.ts";
 import { exampleFile } from "./example-file.ts";
 import { configurationKind } from "./keys.ts";
 import { type AgentSettings, readSettings } from "./settings.ts";
@@ -68,17 +69,96 @@ describe("the agent's configuration", () => {
     );
   });
 
+  it("means the same in other spellings, and as editors save it", () => {
+    const plain = `${head}# Caf\u00e9\u00a0“x”\nlose at most: 1h\nback within: 5m\ndrill: {every: never}\nretention:\n  keep daily: 9\n`;
+    const spelled = `${head}lose_at_most: 1\u00a0hour\nback-within: PT5M\ndrill: false\nretention: {keepDaily: 9}\nverify: on`;
+    for (const other of [spelled, `\ufeff${plain.replaceAll("\n", "\r\n")}`])
+      assert.deepEqual(read(other), read(plain));
+    const old = read(plain.replaceAll("\n", "\r"));
+    assert.deepEqual({ ...old, warnings: [] }, read(plain));
+    assert.match(old.warnings.join(), /end with CR/);
+  });
+
+  it("takes variables in every value, and does not print what they hold", () => {
+    Object.assign(process.env, { T_NAME: "ORDERS", T_COUNT: "9\n", T_SECRET: "m@rk: #1" });
+    const lines = [
+      ...["server: nats://127.0.0.1:%{T_PORT:-4999}", "user: $T_NAME", "password: %{T_SECRET}", "tls_ca: ca.pem"],
+      ...["repository: /b/%{T_NAME}/$%{x}", "streams: [%{T_NAME}, $MQTT]", "retention: {keep last: %{T_COUNT}}"],
+      "password command: echo %{T_SECRET}",
+    ];
+    const withVariables = (text: string): string => text.replaceAll("%", "$");
+    const { accounts, repository, targets, retention } = read(withVariables(lines.join("\n")));
+    const { server, user, password, tlsca } = accounts[0]?.connection ?? {};
+    assert.deepEqual(
+      [server, user, password, tlsca, targets.streams, retention.policy.last],
+      ["nats://127.0.0.1:4999", "ORDERS", "m@rk: #1", "/etc/relight/ca.pem", ["ORDERS", "$MQTT"], 9],
+    );
+    assert.deepEqual(Object.values(repository), ["/b/ORDERS/%{x}", "echo %{T_SECRET}"].map(withVariables));
+    for (const line of [
+      "lose at most: $T_SECRET",
+      "listen: $T_SECRET",
+      "backup: {cron: $T_SECRET}",
+      "exclude: %{T_SECRET}",
+    ]) {
+      assert.match(faultsOf(head + withVariables(line)).join(), /^(?!.*m@rk).*T_SECRET/s);
+    }
+  });
+
+  it("says what it has understood, and warns of months and minutes that may be mixed up", () => {
+    const settings = read(
+      `${head}backup: {cron: 0 3 * * *, time zone: Asia/Tokyo}\nverify: false\ndrill: {every: 1M}\n` +
+        "retention: {keep within: 6m, keep daily: 30}\ncopies: {far: {repository: /c, keep within: 6M}}",
+    );
+    assert.deepEqual(
+      describeSettings(settings, new Date("2030-01-01T00:00:00Z")).map(({ what, text }) => `${what}: ${text}`),
+      [
+        "targets: lose at most 2 days",
+        'backup: by "0 3 * * *", next at 2030-01-02 03:00:00 and 2030-01-03 03:00:00 (Asia/Tokyo)',
+        "verify: never",
+        "drill: every 30 days",
+        "retention: every day; keeps all backups for 6 minutes and one per day for 30 days",
+        "copy far: every day; keeps all backups for 180 days",
+      ],
+    );
+    assert.match(settings.warnings.join("\n"), /^.*:5:16: "1M" means 30 days.*\n.*:6:26: "6m" means 6 minutes.*$/);
+  });
+
+  it("refuses deep nesting of every kind", () => {
+    for (const deep of ["[", "{a: ", "- ", "? "]) {
+      assert.match(
+        faultsOf(`${head}streams:\n  ${deep.repeat(50_000)}`).join(),
+        /^4:\d+: this is nested more than 200 levels deep$/,
+      );
+    }
+  });
+
   const wrong: readonly (readonly [text: string, ...faults: readonly (string | RegExp)[]])[] = [
     ["", /^1:1: .*"repository" is missing/],
     ["repository: /b\n", /^1:1: no account is named/],
-    [`${head}lose-at-most: 5m\n`, '3:1: there is no key "lose-at-most"; did you mean "lose at most"?'],
+    [`${head}loose-at-most: 5m\n`, '3:1: there is no key "loose-at-most"; did you mean "lose at most"?'],
+    [`${head}lose at most: 5m\nlose_at_most: 1h\n`, "4:1: this key stands here twice"],
+    [`${head}targets: {A: {}, A: {}}`, "3:18: this key stands here twice"],
+    [`${head}lose at most: 15M\n`, '3:15: "15M" means 450 days; write 15min for minutes, or 15mo for months'],
+    [`${head}drill: {every: 30M}\n`, /^3:16: "30M" means 900 days/],
+    [`${head}verify: {every: 5ms}\n`, /^3:17: "5ms" is less than a second/],
+    [`${head}retention: {keep_within: 6m}\n`, /^3:26: keeping backups for 6 minutes leaves hardly more than the last/],
+    [`${head}retention: 30d\n`, /^3:12: "30d" is not false, or keys/],
+    [`${head}backup: {cron: 0 0 30 2 *}\n`, /^3:16: .* never comes/],
+    [`${head}exclude: A, B\n`, /^3:10: "A, B" is not one name/],
+    [`${head}streams: []\n`, /^3:10: this list is empty/],
+    [`${head}password: secret\n`, /^3:11: `password` is that of a NATS `user`/],
+    [`${head}token: t\ncreds: a.creds\n`, "3:8: give either `creds` or `token`"],
+    [`${head}tls: {ca: ca.pem}\n`, /^3:1: .* there are these: tls ca, tls cert/],
+    [`${head}backup:\n\u00a0\u00a0every: 5m\n`, /^4:1: this is a no-break space/],
+    [`${head}streams:\u00a0ORDERS\n`, /^3:9: this is a no-break space/],
+    [`${head}identity: key.txt\u200b\n`, /^3:18: this is an invisible character/],
+    [`${head}exclude: [“TMP_*”]\n`, /^3:11: quotes have to be straight/],
+    [`${head}backup:\n\tevery: 5m\n`, /^4:1: this line is indented with a tab/],
+    [`${head}identity: "C:\\backups\\new"\n`, /^3:11: .* needs single quotes/],
+    ["{\\rtf1\\ansi server: x}", /^1:1: this file is rich text/],
     [`${head}retension:\n`, '3:1: there is no key "retension"; did you mean "retention"?'],
     [`${head}cron: 1 2 3 4 5\n`, '3:1: "cron" belongs below "backup", "verify", "drill" or "retention"'],
-    [
-      `${head}backup:\n  every: 5\n  evry: 1m`,
-      '4:10: this value: "5" is not a duration',
-      /^5:3: .*did you mean "every"/,
-    ],
+    [`${head}backup:\n  every: 5\n  evry: 1m`, '4:10: "5" needs a unit: s, m, h or d', /^5:3: .*did you mean "every"/],
     [
       `${head}backup:\n  cron: 61 * * * *\n`,
       /^4:9: "61 \* \* \* \*" is not a cron pattern: Invalid value for minute: 61/,
@@ -106,6 +186,7 @@ describe("the agent's configuration", () => {
   }
 
   it("has an example with every key, whose values are right when they are switched on", () => {
+    Object.assign(process.env, { NATS_PASSWORD: "secret", NATS_TOKEN: "secret" });
     process.env.SLACK_WEBHOOK = "https://example.com/slack";
     // Comments have one blank after the #, and settings have none or several.
     const text = new ConfigurationText(exampleFile().replace(/^#(?=\w| {2})/gm, ""), "/relight.yaml");
@@ -119,6 +200,7 @@ describe("the agent's configuration", () => {
     assert.deepEqual(shipped, JSON.parse(JSON.stringify(configurationKind.schema)), "npm run docs writes it");
     const schemas = new ShippedSchemas();
     schemas.check("agent", parse(`${head}backup: {every: 5m}\ntargets: {ORDERS: {lose at most: 2m}}`));
+    schemas.check("agent", parse(`${head}drill: false\nlose_at_most: 1 hour\nretention: {keep-last: $COUNT}`));
     assert.equal(schemas.accepts("agent", parse(`${head}bakup: {}`)), false);
   });
 });

@@ -1,17 +1,9 @@
-import { readFile } from "node:fs/promises";
-import { dayMs } from "../../duration.ts";
-import { asRelightError, RelightError } from "../../errors.ts";
-import { savedText } from "../../formats/json/read-edited-json.ts";
-import {
-  type ConnectionFlags,
-  resolveConnectionSettings,
-} from "../../jetstream/connection/resolve-connection-settings.ts";
+import { ambiguousUnit, dayMs, durationWords } from "../../duration.ts";
 import type { ForgetPolicy } from "../../repository/forget.ts";
 import { strictestLossMs, type Targets } from "../../repository/targets.ts";
-import { shellCommand } from "../../shell-command.ts";
-import { fileSystemError } from "../../system/files/file-system-error.ts";
 import { longestGap, type Schedule } from "../schedule.ts";
-import { ConfigurationText } from "./configuration-text.ts";
+import { type AccountSettings, accountsOf, checkConnection } from "./accounts.ts";
+import { ConfigurationText, nameOf } from "./configuration-text.ts";
 import { type Configuration, configurationKind, type When } from "./keys.ts";
 
 /** What the agent does: the configuration with all defaults. */
@@ -32,6 +24,8 @@ export interface AgentSettings {
   readonly heartbeat: Configuration["heartbeat"];
   readonly listen: Configuration["listen"];
   readonly page: PageSettings;
+  /** What the file allows, but probably does not mean. */
+  readonly warnings: readonly string[];
 }
 
 /** Who sees the page, and what they may do. */
@@ -41,12 +35,6 @@ export interface PageSettings {
   readonly certificateKey: string | undefined;
   readonly behindProxy: string | undefined;
   readonly allow: readonly ("restore" | "recover")[] | undefined;
-}
-
-export interface AccountSettings {
-  /** For people, until the account has told its name: "context prod". */
-  readonly label: string;
-  readonly connection: ConnectionFlags;
 }
 
 /** As the command line names them. */
@@ -68,29 +56,42 @@ export interface CopySettings {
   readonly policy: ForgetPolicy | undefined;
 }
 
-/** An agent takes its accounts from its configuration only. */
-export const accountEnvironment = (): NodeJS.ProcessEnv =>
-  Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("NATS_")));
-
 /** Throws FILE_SYSTEM, and CONFIGURATION_INVALID with all that is wrong. */
-export async function loadSettings(path: string): Promise<AgentSettings> {
-  const content = await readFile(path).catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== "ENOENT") throw fileSystemError(`cannot read ${path}`, error);
-    const hint = `Name another one with --config, or make it with: ${shellCommand`relight agent example > ${path}`}`;
-    throw new RelightError("FILE_SYSTEM", `there is no configuration ${path}`, { hint });
-  });
-  return readSettings(savedText(content, { name: path, code: "CONFIGURATION_INVALID" }), path);
-}
+export const loadSettings = async (path: string): Promise<AgentSettings> =>
+  settingsIn(await ConfigurationText.load(path));
 
 /** Throws CONFIGURATION_INVALID. */
-export function readSettings(content: string, path: string): AgentSettings {
-  const text = new ConfigurationText(content, path);
-  text.throwFaults();
+export const readSettings = (content: string, path: string): AgentSettings =>
+  settingsIn(new ConfigurationText(content, path));
+
+function settingsIn(text: ConfigurationText): AgentSettings {
   const configuration = configurationKind.read(text.root, text);
   text.throwFaults();
   const settings = settingsOf(configuration as Configuration, text);
+  checkSense(settings, text);
   text.throwFaults();
-  return settings;
+  return { ...settings, warnings: text.warnings };
+}
+
+/** Finds values that are possible one by one, but not together. */
+function checkSense(
+  { targets, backup, retention, copies, systemContext }: Omit<AgentSettings, "warnings">,
+  text: ConfigurationText,
+): void {
+  if (systemContext !== undefined) checkConnection({ context: systemContext }, "system context", text);
+  if (targets.streams?.length === 0) text.wrong(["streams"], "this list is empty, so nothing would be backed up");
+  const policies = [
+    { at: ["retention"], policy: retention.policy, when: retention.when },
+    ...copies.map(({ name, policy, when }) => ({ at: ["copies", name], policy, when })),
+  ];
+  for (const { at, policy: { withinMs, ...counts } = {}, when } of policies) {
+    const node = text.nodeAt([...at, "keep within"]);
+    const isOnlyRule = node !== undefined && Object.values(counts).every((count) => count === undefined);
+    if (!isOnlyRule || withinMs === undefined || twice(when) === null || withinMs >= (twice(backup) ?? 0)) continue;
+    const keeps = `keeping backups for ${durationWords(withinMs)} leaves hardly more than the last one`;
+    if (ambiguousUnit(nameOf(node))?.unit !== "m") text.doubt(node, keeps);
+    else text.wrong(node, `${keeps}; write mo for months, or min if you mean minutes`);
+  }
 }
 
 const usualLossMs = 15 * 60_000;
@@ -100,7 +101,7 @@ const backupsInTarget = 3;
 /** The default policy keeps at least one backup of each day. */
 const usualPolicy: ForgetPolicy = { withinMs: 2 * dayMs, hourly: 168, daily: 3650 };
 
-function settingsOf(given: Configuration, text: ConfigurationText): AgentSettings {
+function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSettings, "warnings"> {
   const { backup, verify, drill, retention, alarms, heartbeat, listen, page } = given;
   const exceptions = [...(given.targets ?? [])].map(([match, target]) => ({
     ...{ match, loseAtMostMs: target["lose at most"] ?? null, backWithinMs: target["back within"] ?? null },
@@ -126,10 +127,9 @@ function settingsOf(given: Configuration, text: ConfigurationText): AgentSetting
     policy: policyOf(retention) ?? usualPolicy,
   };
   const copies = [...(given.copies ?? [])].map(([name, copy]): CopySettings => {
-    const unlock = unlockOf(copy);
     return {
       name,
-      repository: { ...placeOf(copy), ...(Object.keys(unlock).length > 0 ? unlock : unlockOf(given)) },
+      repository: copyRepositoryOf(copy, given),
       when: scheduleOf(copy, ["copies", name], text) ?? { everyMs: dayMs },
       policy: policyOf(copy) ?? (longestGap(retained.when, new Date()) < Infinity ? retained.policy : undefined),
     };
@@ -137,7 +137,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): AgentSetting
   return {
     accounts: accountsOf(given, text),
     systemContext: given["system context"],
-    repository: { ...placeOf(given), ...unlockOf(given) },
+    repository: repositoryOf(given),
     targets: {
       ...{ streams: given.streams ?? null, exclude: given.exclude ?? [], expectPurges: given["expect purges"] ?? [] },
       ...{ loseAtMostMs, backWithinMs: given["back within"] ?? null, exceptions },
@@ -166,6 +166,14 @@ type RepositoryKeys = Pick<
   Configuration,
   "repository" | "s3 endpoint" | "password file" | "password command" | "identity"
 > & { readonly "s3 profile"?: string | undefined };
+
+export const repositoryOf = (given: RepositoryKeys): RepositorySettings => ({ ...placeOf(given), ...unlockOf(given) });
+
+/** A copy without a key of its own opens like the main repository. */
+export const copyRepositoryOf = (copy: RepositoryKeys, main: RepositoryKeys): RepositorySettings => ({
+  ...placeOf(copy),
+  ...unlockOf(Object.keys(unlockOf(copy)).length > 0 ? copy : main),
+});
 
 const placeOf = (given: RepositoryKeys): RepositorySettings => ({
   repository: given.repository,
@@ -201,32 +209,4 @@ function scheduleOf(when: When, at: readonly string[], text: ConfigurationText):
   if (timeZone !== undefined && cron === undefined) text.wrong([...at, "time zone"], "`time zone` is only for `cron`");
   if (cron !== undefined) return { cron, timeZone };
   return every === undefined ? undefined : { everyMs: every };
-}
-
-function accountsOf(given: Configuration, text: ConfigurationText): readonly AccountSettings[] {
-  const { context, server, creds } = given;
-  if (context === undefined && server === undefined) {
-    text.wrong(undefined, "no account is named: `context`, or `server` with `creds`, is missing");
-  }
-  if (context !== undefined && server !== undefined) text.wrong(["server"], "a context names its servers itself");
-  if (creds !== undefined && server === undefined) text.wrong(["creds"], "`creds` need a `server`");
-  // A password does not belong into logs and reports.
-  const withoutUser = (server ?? "").replace(/(^|,)(\s*(?:[a-z]+:\/\/)?)(?:(?!:\/\/)[^@]|@(?=[^,]*@))*@/gi, "$1$2");
-  const users: readonly (string | undefined)[] = creds ?? [undefined];
-  const accounts: readonly AccountSettings[] = context
-    ? context.map((name) => ({ label: `context ${name}`, connection: { context: name } }))
-    : users.map((file) => ({ label: file ?? withoutUser, connection: { server, creds: file, context: false } }));
-  const system = given["system context"];
-  const named = [
-    ...accounts.map(({ connection }) => [context ? "context" : "server", connection] as const),
-    ...(system === undefined ? [] : [["system context", { context: system }] as const]),
-  ];
-  for (const [key, connection] of named) {
-    try {
-      resolveConnectionSettings(connection, accountEnvironment());
-    } catch (error) {
-      text.wrong([key], asRelightError(error).message);
-    }
-  }
-  return accounts;
 }

@@ -1,7 +1,8 @@
 import { visibleJson } from "../../visible-text.ts";
 import { openAccount } from "../agent-host.ts";
+import type { AccountSettings } from "../configuration/accounts.ts";
 import type { Receiver } from "../configuration/receiver.ts";
-import type { AccountSettings, AgentSettings } from "../configuration/settings.ts";
+import type { AgentSettings } from "../configuration/settings.ts";
 import { type AlarmOrigin, alertmanagerAlerts, plainMessage, type SentNews, slackMessage } from "./messages.ts";
 import { publishAlarms, request } from "./request.ts";
 

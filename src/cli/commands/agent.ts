@@ -1,4 +1,4 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import type { AgentHost } from "../../agent/agent-host.ts";
 import type { AgentEvent } from "../../agent/job-context.ts";
 import type { Tried } from "../../agent/try-receivers.ts";
@@ -17,6 +17,14 @@ interface AgentFlags {
   readonly json?: boolean;
 }
 
+const usualFile = "relight.yaml";
+
+const configOption = (): Option =>
+  new Option("--config <file>", "the configuration")
+    .env("RELIGHT_CONFIG")
+    .default(usualFile)
+    .argParser((path) => path || usualFile);
+
 export function registerAgent(parent: Command): void {
   const command = parent
     .command("agent")
@@ -25,7 +33,7 @@ export function registerAgent(parent: Command): void {
       "Backs up the streams of accounts into a repository, again and again, verifies the repository, deletes what is too old, and\n" +
         "tells when something is wrong. All that it needs is a file with an account and a repository: see `relight agent example`.",
     )
-    .option("--config <file>", "the configuration", "relight.yaml")
+    .addOption(configOption())
     .option("--check", "look for errors in the configuration and try all that it names; change nothing")
     .option("--json", "JSON lines, one for each event: schemas/agent-events.json")
     .addHelpText(
@@ -50,7 +58,7 @@ export function registerAgent(parent: Command): void {
       "Sends an alarm that says it is a test to every receiver in the configuration, and prints which ones have accepted it. Whoever\n" +
         "is on call gets it. It needs no repository and no running agent.",
     )
-    .option("--config <file>", "the configuration", "relight.yaml")
+    .addOption(configOption())
     .option("--json", "one JSON document on stdout: schemas/agent-events.json")
     .addHelpText("after", "\nExamples:\n  relight agent test-alarm --config relight.yaml\n")
     .action(async (_: unknown, test: Command) => {
@@ -108,6 +116,7 @@ const marks: Partial<Record<AgentEvent["kind"], string>> = {
   alarm: "ALARM ",
   "backup-failed": "FAILED",
   trouble: "FAILED",
+  warning: "NOTE  ",
   paused: "WAIT  ",
   waiting: "WAIT  ",
 };
@@ -115,7 +124,12 @@ const marks: Partial<Record<AgentEvent["kind"], string>> = {
 async function check({ config, json = false }: AgentFlags, signal: AbortSignal): Promise<ExitCode> {
   const { loadSettings } = await import("../../agent/configuration/settings.ts");
   const { trySettings } = await import("../../agent/try-settings.ts");
-  return printTried(await trySettings(await loadSettings(config), host, signal), json);
+  const { describeSettings } = await import("../../agent/configuration/describe-settings.ts");
+  const settings = await loadSettings(config);
+  const [understood, { warnings }] = [describeSettings(settings, new Date()), settings];
+  if (!json) for (const { what, text } of understood) printText(`ok      ${what}: ${text}\n`);
+  if (!json) for (const warning of warnings) printText(`NOTE    ${warning}\n`);
+  return printTried(await trySettings(settings, host, signal), json, { understood, warnings });
 }
 
 async function testAlarm({ config, json = false }: AgentFlags, signal: AbortSignal): Promise<ExitCode> {
@@ -126,12 +140,12 @@ async function testAlarm({ config, json = false }: AgentFlags, signal: AbortSign
   return printTried(await sendTestAlarm(settings, page, signal), json);
 }
 
-function printTried(tried: readonly Tried[], json: boolean): ExitCode {
+function printTried(tried: readonly Tried[], json: boolean, more = {}): ExitCode {
   const errors = tried.flatMap(({ error }) => error ?? []);
   const exitCode = exitCodeOf(errors, tried.length);
   if (json) {
     const results = tried.map(({ what, text, error }) => ({ what, text, error: error && errorJson(error) }));
-    printSummary("agent", exitCode, { tried: results });
+    printSummary("agent", exitCode, { tried: results, ...more });
     return exitCode;
   }
   for (const { what, text, error } of tried) {

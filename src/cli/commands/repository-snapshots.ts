@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { ambiguousUnit, durationWords } from "../../duration.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
 import { readDifferences } from "../../repository/differences.ts";
 import { findSnapshot } from "../../repository/find-snapshot.ts";
@@ -12,7 +13,7 @@ import { countText, formatBytes, groupDigits } from "../../text.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { durationOption, parseMoment, parsePositive, snapshotName } from "../options/values.ts";
 import { printRestores, printUnreleasedLosses } from "../output/losses.ts";
-import { printSummary, printText } from "../output/print-text.ts";
+import { printMessage, printSummary, printText } from "../output/print-text.ts";
 import { printEntries } from "../output/stream-entries.ts";
 import { suggest } from "../output/suggest.ts";
 import { renderTable } from "../output/table.ts";
@@ -128,15 +129,20 @@ export function registerForget(parent: Command): void {
     .option("--keep-daily <n>", "the same for days, in UTC", parsePositive)
     .option("--keep-weekly <n>", "the same for weeks", parsePositive)
     .option("--keep-monthly <n>", "the same for months", parsePositive)
-    .addOption(durationOption("--keep-within <time>", "keep all snapshots up to this age, e.g. 48h"))
+    .addOption(durationOption("--keep-within <time>", "keep all snapshots up to this age, e.g. 48h, 30d or 6mo"))
     .option("--dry-run", "say what would be deleted; change nothing")
     .option("--json", "one JSON document on stdout")
     .addHelpText(
       "after",
       "\nExamples:\n  relight forget -r /backups/nats --keep-within 48h --keep-daily 14\n  relight forget -r /backups/nats --keep-last 10 --dry-run\n",
     );
+  let typedAge = "";
+  command.on("option:keep-within", (typed: string) => {
+    typedAge = typed;
+  });
   command.action(async (named: readonly string[], flags: ForgetFlags) => {
-    await runCommand(command, { validate: () => validatePolicy(named, flags) }, async () => {
+    await runCommand(command, { validate: () => validatePolicy(named, flags) }, async ({ signal }) => {
+      if (flags.keepWithin !== undefined) await explainKeepWithin(flags.keepWithin, typedAge, flags, signal);
       const { forgetSnapshots } = await import("../../repository/forget.ts");
       const repository = await openRepository(flags);
       const ids = await Promise.all(
@@ -163,6 +169,24 @@ export function registerForget(parent: Command): void {
       return ExitCode.ok;
     });
   });
+}
+
+/** "6m" is minutes here, and months in restic. On a terminal it asks before it deletes by that. Throws CANCELLED. */
+async function explainKeepWithin(
+  ms: number,
+  typed: string,
+  { dryRun, json }: DryRunFlags,
+  signal: AbortSignal,
+): Promise<void> {
+  const slip = ambiguousUnit(typed);
+  if (slip?.unit !== "m") {
+    if (!json) printMessage(`Keeping all snapshots of the last ${durationWords(ms)}.\n`);
+    return;
+  }
+  const warning = `warning: --keep-within ${typed} means ${durationWords(ms)}, as m is minutes and not months; ${slip.advice}`;
+  if (dryRun || json || !process.stdin.isTTY || !process.stderr.isTTY) return printMessage(`${warning}\n`);
+  const { confirm } = await import("../confirm.ts");
+  if (!(await confirm([warning], signal))) throw new RelightError("CANCELLED", "nothing was deleted");
 }
 
 function validatePolicy(

@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from "commander";
-import { parseDuration } from "../../duration.ts";
+import { parseWrittenDuration } from "../../duration.ts";
 import { RelightError } from "../../errors.ts";
 import type { MessageSelection } from "../../formats/edit/message-filter.ts";
 import type { EditSpec } from "../../formats/edit/run-edit.ts";
@@ -140,7 +140,7 @@ function regex(text: string, previous: readonly RegExp[] | undefined): RegExp[] 
 function parseMoment(text: string): bigint {
   const time = parseRfc3339(text);
   if (time !== undefined) return time;
-  const ms = parseDuration(text) ?? -1;
+  const ms = parseWrittenDuration(text) ?? -1;
   if (ms >= 0) return BigInt(Date.now() - Math.round(ms)) * 1_000_000n;
   throw new InvalidArgumentError(
     'It must be a time such as 2026-11-24T10:00:00Z, or a duration before now such as "2h".',

@@ -1,9 +1,8 @@
-import { readFile } from "node:fs/promises";
 import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { RestoreOptions } from "../../restore/plan/restore-plan.ts";
-import { fileSystemFailure } from "../../system/files/file-system-error.ts";
+import { readLimited } from "../../system/files/read-limited.ts";
 import { streamName } from "./values.ts";
 
 /** The flags of a restore that are for one stream. */
@@ -39,7 +38,7 @@ export async function oneStreamOptions(
 async function readConfig(path: string): Promise<StreamConfig> {
   const { readEditedJson } = await import("../../formats/json/read-edited-json.ts");
   const { settleConfigValues } = await import("../../formats/directory/config-values.ts");
-  const bytes = await readFile(path).catch(fileSystemFailure(`cannot read ${path}`));
+  const bytes = await readLimited(path, { kind: "a stream's configuration", code: "USAGE" });
   const name = `--config ${path}`;
   const { value, lines } = readEditedJson(bytes, { name, code: "USAGE" });
   const document = value as { name?: unknown; config?: StreamConfig; configuration?: unknown } | null;

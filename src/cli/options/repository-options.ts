@@ -1,12 +1,12 @@
 import { execFile } from "node:child_process";
-import { readFile } from "node:fs/promises";
 import { promisify } from "node:util";
 import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
+import { expandHome } from "../../jetstream/connection/file-reference.ts";
 import type { KeyHolder, Unlock } from "../../repository/keys.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Store } from "../../repository/store/store.ts";
-import { fileSystemFailure } from "../../system/files/file-system-error.ts";
+import { readLimited } from "../../system/files/read-limited.ts";
 import { askSecret } from "../ask-secret.ts";
 import { collect, parseRate } from "./values.ts";
 
@@ -51,7 +51,10 @@ export function repositoryAddress({ repository = process.env.RELIGHT_REPOSITORY 
 export async function storeOf(flags: RepositoryFlags): Promise<Store> {
   const { openStore } = await import("../../repository/store/open-store.ts");
   const { limitedStore } = await import("../../repository/store/limited-store.ts");
-  const store = openStore(repositoryAddress(flags), { endpoint: flags.s3Endpoint, profile: flags.s3Profile });
+  const store = openStore(expandHome(repositoryAddress(flags)), {
+    endpoint: flags.s3Endpoint,
+    profile: flags.s3Profile,
+  });
   return limitedStore(store, { upload: flags.limitUpload, download: flags.limitDownload });
 }
 
@@ -157,6 +160,9 @@ async function readIdentities(path: string): Promise<readonly string[]> {
 
 /** Windows saves text with a byte-order mark, often as UTF-16. Other bytes may be a random password, and stay. */
 async function readText(path: string): Promise<string> {
-  const bytes = await readFile(path).catch(fileSystemFailure(`cannot read ${path}`));
+  const bytes = await readLimited(expandHome(path), {
+    kind: "a password, key or certificate",
+    code: "CREDENTIALS_INVALID",
+  });
   return new TextDecoder(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf-16le" : "utf-8").decode(bytes);
 }

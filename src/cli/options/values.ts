@@ -1,5 +1,5 @@
 import { InvalidArgumentError, Option } from "commander";
-import { parseDuration } from "../../duration.ts";
+import { ambiguousUnit, dayMs, durationWords, parseDuration, parseWrittenDuration } from "../../duration.ts";
 import { isStreamName } from "../../formats/directory/backup-json.ts";
 import { timeIn } from "../../repository/times.ts";
 import { shownName } from "../../visible-text.ts";
@@ -56,12 +56,18 @@ export function collect(value: string, previous: readonly string[] | undefined):
  * command.addOption(durationOption("--idle-timeout <duration>", "Longest silence of the server", "15s"));
  */
 export function durationOption(flags: string, description: string, defaultText?: string): Option {
-  const option = new Option(flags, description).argParser(parseSpan);
-  return defaultText === undefined ? option : option.default(parseSpan(defaultText), defaultText);
+  if (defaultText === undefined) return new Option(flags, description).argParser(parseSpan);
+  const usual = parseSpan(defaultText);
+  return new Option(flags, description).default(usual, defaultText).argParser((text) => {
+    const [ms, slip] = [parseSpan(text), ambiguousUnit(text)];
+    // Nobody waits for months where the default is less than a day.
+    if (slip?.unit !== "M" || (usual >= dayMs && slip.count <= 12)) return ms;
+    throw new InvalidArgumentError(`It means ${durationWords(ms)}; ${slip.advice}.`);
+  });
 }
 
 function parseSpan(text: string): number {
-  const ms = parseDuration(text) ?? -1;
+  const ms = parseWrittenDuration(text) ?? -1;
   if (ms < 0) throw new InvalidArgumentError('It must be a duration such as "5s", "1m30s" or "500ms".');
   return ms;
 }

@@ -20,7 +20,7 @@ const string = /"(?:[^"\\\u0000-\u001f]|\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4}))*"/y;
 const number = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
 const word = /true|false|null/y;
 /** Deeper than any configuration, and safe for the stack. */
-const deepest = 200;
+export const deepestNesting = 200;
 
 /**
  * Parses JSON that was edited by hand. Comments and a comma after the last entry are accepted, as their meaning is
@@ -50,7 +50,7 @@ export function parseJson(text: string): ParsedJson {
   };
 
   const value = (path: string, depth: number): unknown => {
-    if (depth > deepest) fail("it is nested too deeply");
+    if (depth > deepestNesting) fail(`it is nested too deeply: more than ${deepestNesting} levels`);
     const first = next();
     if (first === "{") return object(path, depth);
     if (first === "[") return array(path, depth);
@@ -96,6 +96,19 @@ export function parseJson(text: string): ParsedJson {
   const whole = value("", 0);
   if (next() !== "") fail("there is more text after its end");
   return { value: whole, lines };
+}
+
+/** Whether a text goes beyond the limit. It is for large texts, which `JSON.parse` reads without any limit. */
+export function isNestedTooDeeply(text: string): boolean {
+  let [depth, isQuoted] = [0, false];
+  for (let at = 0; at < text.length && depth <= deepestNesting; at++) {
+    const character = text[at];
+    if (character === "\\") at++;
+    else if (character === '"') isQuoted = !isQuoted;
+    else if (!isQuoted && (character === "[" || character === "{")) depth++;
+    else if (!isQuoted && (character === "]" || character === "}")) depth--;
+  }
+  return depth > deepestNesting;
 }
 
 function unexpected(character: string, otherwise = "this is not JSON"): string {

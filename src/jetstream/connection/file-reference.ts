@@ -1,6 +1,6 @@
-import { readFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { RelightError } from "../../errors.ts";
+import { readLimited } from "../../system/files/read-limited.ts";
 
 /** Environment variables, as in `process.env`. */
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -19,8 +19,12 @@ export function homeDirectory(environment: Environment): string {
 /** Replaces `$NAME`, `${NAME}` and a leading `~`, as contexts may contain them. Unset variables become empty. */
 export function expandPath(path: string, environment: Environment): string {
   const expanded = path.replace(/\$(?:\{(\w+)\}|(\w+))/g, (_match, braced, bare) => environment[braced ?? bare] ?? "");
-  return expanded.replace(/^~(?=$|[/\\])/, () => homeDirectory(environment));
+  return expandHome(expanded, environment);
 }
+
+/** Replaces a leading `~`, which no shell has done for a path from a file. */
+export const expandHome = (path: string, environment: Environment = process.env): string =>
+  path.replace(/^~(?=$|[/\\])/, () => homeDirectory(environment));
 
 /**
  * Reads the content that a setting refers to: a path, `file://path`, `env://NAME` or `data:;base64,...`. `what` is its
@@ -71,11 +75,10 @@ export async function readReferencedFile(
   environment: Environment,
 ): Promise<Buffer> {
   const path = referencedPath(reference, what, environment);
-  try {
-    return await readFile(path);
-  } catch (error) {
+  const onError = (error: unknown): never => {
     throw invalid(`${what} ${path} (${reference.origin}) cannot be read: ${fileProblem(error)}`, error);
-  }
+  };
+  return await readLimited(path, { kind: "a password, key or certificate", code: "CREDENTIALS_INVALID", onError });
 }
 
 /**

@@ -1,7 +1,8 @@
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { basename, join } from "node:path";
 import { RelightError } from "../../errors.ts";
 import { readEditedJson } from "../../formats/json/read-edited-json.ts";
+import { readLimitedSync } from "../../system/files/read-limited.ts";
 import { type Environment, fileProblem, homeDirectory } from "./file-reference.ts";
 
 /** The fields of a context that Relight uses, named as in the file. Empty fields are left out. */
@@ -42,6 +43,8 @@ const unsupported: Readonly<Record<string, string>> = {
   windows_cert_store: "it takes its certificates from the Windows certificate store; use cert, key and ca files",
 };
 
+const contextFile = { kind: "a context", code: "CONTEXT_INVALID" } as const;
+
 /** Returns the folder of `context/<name>.json` and `context.txt`, below XDG_CONFIG_HOME or else ~/.config. */
 export function contextFolder(environment: Environment): string {
   return join(environment.XDG_CONFIG_HOME || join(homeDirectory(environment), ".config"), "nats");
@@ -50,7 +53,11 @@ export function contextFolder(environment: Environment): string {
 /** Returns the context that `nats context select` has selected, or undefined. */
 export function selectedContext(environment: Environment): string | undefined {
   try {
-    return readFileSync(join(contextFolder(environment), "context.txt"), "utf8").trim() || undefined;
+    return (
+      readLimitedSync(join(contextFolder(environment), "context.txt"), contextFile)
+        .toString()
+        .trim() || undefined
+    );
   } catch {
     return undefined;
   }
@@ -65,15 +72,12 @@ export function selectedContext(environment: Environment): string | undefined {
  */
 export function loadContext(name: string, environment: Environment): NatsContext {
   const path = contextPath(name, environment);
-  let bytes: Uint8Array;
-  try {
-    bytes = readFileSync(path);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") {
+  const onError = (error: NodeJS.ErrnoException): never => {
+    if (error.code === "ENOENT")
       throw invalid(`there is no context "${name}" (${path})`, knownContextsHint(environment));
-    }
     throw invalid(`the context ${path} cannot be read: ${fileProblem(error)}`);
-  }
+  };
+  const bytes = readLimitedSync(path, { ...contextFile, onError });
   return { name: basename(path).replace(/\.json$/i, ""), path, fields: parseContext(bytes, path) };
 }
 

@@ -1,9 +1,9 @@
 import { X509Certificate } from "node:crypto";
-import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
 import { RelightError } from "../../../errors.ts";
+import { savedText } from "../../../formats/json/read-edited-json.ts";
 import { hasUserInfo, redactUrl } from "../../../redact-url.ts";
-import { fileSystemFailure } from "../../../system/files/file-system-error.ts";
+import { type LimitedFile, readLimited } from "../../../system/files/read-limited.ts";
 import { readUsers } from "./passwords.ts";
 
 /** What a person can do on the page besides reading. */
@@ -47,7 +47,7 @@ export async function readAccess({
     });
   }
   return {
-    users: signIn === undefined ? new Map() : readUsers(await read(signIn), signIn),
+    users: signIn === undefined ? new Map() : readUsers(await read(signIn, "a file of users"), signIn),
     tls:
       certificate !== undefined && certificateKey !== undefined
         ? await readTls(certificate, certificateKey)
@@ -78,7 +78,8 @@ export const isLoopback = (address: string | undefined): boolean =>
   address !== undefined && (address === "::1" || /^(?:::ffff:)?127\./.test(address)) && isIP(address) > 0;
 
 async function readTls(certificate: string, keyFile: string): Promise<AccessSettings["tls"]> {
-  const [cert, key] = [await read(certificate), await read(keyFile)];
+  const kind = "a password, key or certificate";
+  const [cert, key] = [await read(certificate, kind), await read(keyFile, kind)];
   try {
     return { cert, key, names: new X509Certificate(cert) };
   } catch (error) {
@@ -95,4 +96,8 @@ function proxyAddress(typed: string): URL {
   );
 }
 
-const read = (path: string): Promise<string> => readFile(path, "utf8").catch(fileSystemFailure(`cannot read ${path}`));
+async function read(path: string, kind: LimitedFile["kind"]): Promise<string> {
+  const bytes = await readLimited(path, { kind, code: "USAGE" });
+  // The comments of a PEM file may be in any encoding.
+  return kind === "a file of users" ? savedText(bytes, { name: path, code: "USAGE" }) : bytes.toString();
+}

@@ -16,8 +16,8 @@ export async function userLine(name: string, password: string): Promise<string> 
 /** The hashes of passwords by the names of users. Throws USAGE with the number of a line that is none. */
 export function readUsers(text: string, path: string): ReadonlyMap<string, string> {
   const users = new Map<string, string>();
-  for (const [index, line] of text.split(/\r?\n/).entries()) {
-    if (line.trim() === "" || line.startsWith("#")) continue;
+  for (const [index, line] of text.split(/\r?\n|\r/).entries()) {
+    if (line.trim() === "" || line.trim().startsWith("#")) continue;
     const [, name, hash] = /^([^:]+):(scrypt:[\w-]{22}:[\w-]{43})$/.exec(line.trim()) ?? [];
     if (name === undefined || hash === undefined) {
       throw new RelightError("USAGE", `${path}:${index + 1}: this is not the line of a user`, {

@@ -1,0 +1,43 @@
+/** Something that an editor or a word processor has put into a text, and that YAML misreads. */
+export interface EditorMark {
+  readonly offset: number;
+  readonly text: string;
+}
+
+const oddSpace = String.raw`[\u00a0\u2000-\u200b\u202f\u2060\u3000\ufeff]`;
+const quotedOrComment = /(?<=^|[ \t[{,])(?:"(?:[^"\\]|\\.)*"|'[^']*'|(?<![[{,])#.*)/g;
+/** Inside a value, such as a file's name, these spaces may be meant. */
+const insideValue = new RegExp(String.raw`(?<=[^\s,:[{])${oddSpace}(?=[^\s,#\]}])`, "g");
+
+const marks: readonly (readonly [pattern: RegExp, say: (found: string) => string])[] = [
+  [
+    new RegExp(oddSpace),
+    (found) =>
+      /[\u200b\u2060\ufeff]/.test(found)
+        ? `this is an invisible character (${codeOf(found)}); delete it`
+        : `this is a no-break space or another special one (${codeOf(found)}); type an ordinary space`,
+  ],
+  [/(?<=(?:^|[:,[{-])[ \t]{0,40})[“”„‘’«»]/, (found) => `quotes have to be straight ("), not ${found}`],
+  [/(?<=^ {0,40})[–—•](?= )/, (found) => `an entry of a list begins with a hyphen (-), not with ${found}`],
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: these are looked for
+  [/[\u0000-\u0008\u000b-\u001f]/, (found) => `this is a control character (${codeOf(found)}); delete it`],
+];
+
+const codeOf = (character: string): string =>
+  `U+${character.charCodeAt(0).toString(16).toUpperCase().padStart(4, "0")}`;
+
+/** The first mark of each line. Comments and quoted text may hold anything. Pure. */
+export function editorMarks(text: string): readonly EditorMark[] {
+  if (text.startsWith("{\\rtf")) return [{ offset: 0, text: "this file is rich text (RTF); save it as plain text" }];
+  return [...text.matchAll(/[^\n]+/g)].flatMap(({ 0: line, index: start }) => {
+    if (!/[^\t -~]/.test(line)) return [];
+    const bare = line.replace(quotedOrComment, (part) => "_".repeat(part.length));
+    const [key = ""] = /^ *- |^.*?:[ \t]/.exec(bare) ?? [];
+    const checked = key === "" ? bare : key + bare.slice(key.length).replace(insideValue, "_");
+    for (const [pattern, say] of marks) {
+      const found = pattern.exec(checked);
+      if (found) return [{ offset: start + found.index, text: say(found[0]) }];
+    }
+    return [];
+  });
+}

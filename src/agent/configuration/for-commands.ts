@@ -1,0 +1,36 @@
+import { type AccountSettings, accountsOf } from "./accounts.ts";
+import type { ConfigurationText } from "./configuration-text.ts";
+import { accountKeys, choiceKeys, copyPlaceKeys, keys, placeKeys } from "./keys.ts";
+import { type Keys, named, optional, section, type Values } from "./kinds.ts";
+import { copyRepositoryOf, type RepositorySettings, repositoryOf } from "./settings.ts";
+
+/**
+ * Reads only these keys. A restore must not fail for a key that it does not use, such as a webhook whose variable only
+ * the agent has. Throws CONFIGURATION_INVALID.
+ */
+function readPart<Known extends Keys>(text: ConfigurationText, known: Known): Values<Known> {
+  const values = section(known, { amongOthers: true }).read(text.root, text);
+  text.throwFaults();
+  return values as Values<Known>;
+}
+
+export const readRepository = (text: ConfigurationText): RepositorySettings => repositoryOf(readPart(text, placeKeys));
+
+/** The further repositories. */
+export function readCopies(text: ConfigurationText): readonly RepositorySettings[] {
+  const copies = optional(named("", section(copyPlaceKeys, { amongOthers: true })), "", "");
+  const given = readPart(text, { ...placeKeys, copies });
+  return [...(given.copies?.values() ?? [])].map((copy) => copyRepositoryOf(copy, given));
+}
+
+export function readAccounts(text: ConfigurationText): readonly AccountSettings[] {
+  const accounts = accountsOf(readPart(text, accountKeys), text);
+  text.throwFaults();
+  return accounts;
+}
+
+export const readSystemContext = (text: ConfigurationText): string | undefined =>
+  readPart(text, { "system context": keys["system context"] })["system context"];
+
+/** Which streams are backed up. */
+export const readChoice = (text: ConfigurationText): Values<typeof choiceKeys> => readPart(text, choiceKeys);

@@ -1,0 +1,57 @@
+import { closeSync, createReadStream, openSync, readSync } from "node:fs";
+import { buffer } from "node:stream/consumers";
+import { type ErrorCode, RelightError } from "../../errors.ts";
+import { fileSystemFailure } from "./file-system-error.ts";
+
+/** The most MiB in each kind of file that people write or name. docs/limits.md states them. */
+const largest = {
+  "a configuration": 1,
+  "a context": 1,
+  "a file of users": 1,
+  "a password, key or certificate": 16,
+  "a stream's configuration": 64,
+  "a plan": 64,
+} as const;
+
+export interface LimitedFile {
+  readonly kind: keyof typeof largest;
+  /** Of the error for a file that is too large. */
+  readonly code: ErrorCode;
+  /** Throws for a file that cannot be read. Default: FILE_SYSTEM. */
+  readonly onError?: (error: NodeJS.ErrnoException) => never;
+}
+
+const limitOf = ({ kind }: LimitedFile): number => largest[kind] * 1024 * 1024;
+
+/** Reads a file, or refuses it at its limit. It counts what it reads, because a pipe has no size. */
+export async function readLimited(path: string, file: LimitedFile): Promise<Buffer> {
+  const { onError = fileSystemFailure(`cannot read ${path}`) } = file;
+  return withinLimit(await buffer(createReadStream(path, { end: limitOf(file) })).catch(onError), path, file);
+}
+
+/** The same, for callers that cannot wait. */
+export function readLimitedSync(path: string, file: LimitedFile): Buffer {
+  const { onError = fileSystemFailure(`cannot read ${path}`) } = file;
+  const bytes = Buffer.allocUnsafe(limitOf(file) + 1);
+  let [length, handle]: [number, number | undefined] = [0, undefined];
+  try {
+    handle = openSync(path, "r");
+    for (let read = 1; read > 0 && length < bytes.length; length += read) {
+      read = readSync(handle, bytes, length, bytes.length - length, null);
+    }
+  } catch (error) {
+    onError(error as NodeJS.ErrnoException);
+  } finally {
+    if (handle !== undefined) closeSync(handle);
+  }
+  return withinLimit(bytes.subarray(0, length), path, file);
+}
+
+function withinLimit(bytes: Buffer, path: string, file: LimitedFile): Buffer {
+  if (bytes.length <= limitOf(file)) return bytes;
+  const { kind, code } = file;
+  throw new RelightError(code, `${path} is larger than ${largest[kind]} MiB, the limit for ${kind}`, {
+    context: { path },
+    hint: "Check that this is the right file.",
+  });
+}
