@@ -53,7 +53,10 @@ describe("a restore on the page", () => {
     const replaced = await page.ended(
       await page.post<JobDocument>("/api/restore", { plan: replacing.plan, confirm: "ORDERS" }),
     );
-    assert.match(replaced.text, /^30 messages are back in ORDERS\. The stream that was replaced is in .*replaced/);
+    assert.match(
+      replaced.text,
+      /^30 messages are back in ORDERS\. The stream that was replaced is in the held snapshot \d{8}T/,
+    );
     assert.equal((await readStream(server.nc, "ORDERS")).messages.length, 30);
 
     const [first, second] = ["Restore of ORDERS as ORDERS_COPY", "Restore of ORDERS"];
