@@ -58,7 +58,7 @@ describe("a v1 archive that is written", () => {
   });
 
   it("V1-72 marks the last sequence behind the last message in the same block, which is where nats-server 2.9 finds it", () => {
-    assert.deepEqual(blocks(write([3], 9)), [[3, "skip 9"]]);
+    assert.deepEqual(blocks(write([6], 9)), [[6, "skip 7", "skip 8", "skip 9"]]);
     assert.equal(inspectArchive(write([3], 9)).lastSequence, 9);
     assert.deepEqual(blocks(write([3], 2000)), [[3], ["skip 2000"]]);
   });

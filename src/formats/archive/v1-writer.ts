@@ -126,13 +126,14 @@ export class V1Writer {
       this.#index?.giveUp();
       // Servers list every missing sequence of a block, so a large gap starts a new block.
       if (this.#last > 0 && lastSequence - this.#last > maxFill) this.#endBlock();
-      if (this.#at + 30 > this.#end) this.#makeRoomFor(30);
+      // 2.10 takes the sequences before a lone skip record for live ones.
+      const first = this.#last > 0 ? this.#last + 1 : lastSequence;
+      const bytes = 30 * (lastSequence - first + 1);
+      if (this.#at + bytes > this.#end) this.#makeRoomFor(bytes);
       this.#useKey();
-      this.#at = this.#kernels.buildSkipped(
-        this.#at,
-        lastSequence,
-        lastTime > this.#lastTime ? lastTime : this.#lastTime,
-      );
+      const time = lastTime > this.#lastTime ? lastTime : this.#lastTime;
+      for (let sequence = first; sequence <= lastSequence; sequence++)
+        this.#at = this.#kernels.buildSkipped(this.#at, sequence, time);
     }
     if (this.#at > this.#start) this.#endBlock();
     this.#writeIndex();
