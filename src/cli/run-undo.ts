@@ -59,11 +59,12 @@ export async function undoStream(
       hint: `For several streams: ${shellCommand`relight restore ${to?.toISOString() ?? "latest"} ${name} --if-exists merge`}`,
     });
   }
-  const accidents = to ? [] : await (await Accidents.open(repository, session)).of(state.entry);
+  const finder = to ? undefined : await Accidents.open(repository, session);
+  const accidents = (await finder?.of(state.entry)) ?? [];
   const [last, ...earlier] = accidents;
   if (last && !json) printText(`${accidentText(last)}.\n`);
   // States do not show every loss, so the messages have the last word.
-  const states = last?.states ?? [state];
+  const states = last?.states ?? (await finder?.latestStates(state)) ?? [state];
   // Of a key, the newest entry counts, also if it is a deletion after the loss.
   const isLaterWanted =
     isBucketName(state.entry.stream) && states.every(({ entry }) => entry.takenAt < state.entry.takenAt);

@@ -25,6 +25,8 @@ export interface MergeNote {
   readonly backups: readonly NotedState[];
   /** The live streams that it has saved before it deleted them, oldest first. */
   readonly saved: readonly StreamEntry[];
+  /** The creation time of the merged stream, once that is complete. */
+  readonly complete?: string | undefined;
 }
 
 /** One report has the notes of several streams. */

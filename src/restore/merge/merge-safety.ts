@@ -23,6 +23,8 @@ export interface UnfinishedMerge extends BegunMerge {
   readonly since: string;
   /** The live streams that it saved, and may have deleted; oldest first. */
   readonly saved: readonly BackupSource[];
+  /** The creation time of the merged stream, if that was noted as complete. */
+  readonly complete?: string | undefined;
 }
 
 /**
@@ -37,6 +39,8 @@ export interface MergeSafety {
   begin(merges: readonly BegunMerge[], live: readonly StreamInfo[]): Promise<void>;
   /** Saves a stream that takes no messages, and adds it to its note. */
   save(info: StreamInfo, merge: BegunMerge): Promise<SavedStream>;
+  /** Notes that this is the merged stream. A queue whose consumers have emptied it no longer shows that. */
+  complete?(info: StreamInfo, merge: BegunMerge): Promise<void>;
   /** The stream is complete, or as it was before the merge: its note is not needed any more. */
   end(stream: string): Promise<void>;
   /** Removes the notes that are not needed any more. Never throws. */

@@ -114,8 +114,9 @@ export async function planMerge(
     isRestored: live && safety.isRestored(live.info),
     mayHaveNewTimes,
   });
-  const isComplete =
-    isClosed && live !== undefined && live.lastSequence >= older.lastSequence && found.comingBack.size === 0;
+  const isNoted = Date.parse(unfinished?.complete ?? "") === Date.parse(info?.created ?? "");
+  const isMerged = isNoted || (isClosed && found.comingBack.size === 0);
+  const isComplete = isMerged && live !== undefined && live.lastSequence >= older.lastSequence;
   const isConsumed = live !== undefined && !saved && !options.evenIfConsumed && onlyConsumed(found, live);
   const merge = isComplete || isConsumed ? nothingOf(found) : found;
   const merged = applyMerge(merge, newer);

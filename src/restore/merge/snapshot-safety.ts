@@ -103,6 +103,10 @@ export class SnapshotSafety implements MergeSafety {
     return { history, place: { snapshot: snapshot.id } };
   }
 
+  async complete({ created }: StreamInfo, merge: BegunMerge): Promise<void> {
+    await this.#note([merge], [], created);
+  }
+
   async end(stream: string): Promise<void> {
     this.#ended.add(this.#keyOf(stream));
   }
@@ -126,7 +130,7 @@ export class SnapshotSafety implements MergeSafety {
     return keyOf({ account: this.#options.account, stream });
   }
 
-  async #note(merges: readonly BegunMerge[], saved: readonly StreamEntry[]): Promise<void> {
+  async #note(merges: readonly BegunMerge[], saved: readonly StreamEntry[], complete?: string): Promise<void> {
     const { account } = this.#options;
     const now = (await this.#repository.store.now()).toISOString();
     const notes = merges.map(({ config, backups }): MergeNote => {
@@ -143,6 +147,8 @@ export class SnapshotSafety implements MergeSafety {
         config,
         backups: states,
         saved: [...(before?.saved ?? []), ...saved],
+        // A run that only opens the stream begins with a note too.
+        complete: complete ?? (saved.length === 0 ? before?.complete : undefined),
       };
     });
     for (const note of notes) this.#notes.set(note.stream, note);

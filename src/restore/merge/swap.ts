@@ -84,11 +84,11 @@ export class Swap {
    */
   async run(): Promise<ExecutedRestore> {
     const started = Date.now();
-    const { prepared, config, merge, live } = this.#planned;
+    const { prepared, merge, live } = this.#planned;
     const done = await this.#restore().catch(async (error: unknown) => {
       throw await this.#giveUp(error);
     });
-    const info = await this.#open(config);
+    const info = await this.#open(done.info);
     const refusedSeconds = this.#blockedAt === undefined ? undefined : (Date.now() - this.#blockedAt) / 1000;
     this.#options.onEvent?.({ kind: "opened", stream: this.#stream });
     const [first, ...others] = live ? this.#deleted : [undefined, ...this.#deleted];
@@ -226,10 +226,15 @@ export class Swap {
     };
   }
 
-  async #open(config: StreamConfig): Promise<StreamInfo> {
+  async #open(restored: StreamInfo): Promise<StreamInfo> {
+    const { config } = this.#planned;
+    const isQueue = (config.retention ?? "limits") !== "limits";
+    // Publishers should not wait longer because one of these fails.
+    await Promise.allSettled([
+      (config.num_replicas ?? 1) > 1 && awaitQuorum(this.#session.api, this.#stream, replicaWait()),
+      isQueue && this.#options.safety.complete?.(restored, this.#planned),
+    ]);
     try {
-      if ((config.num_replicas ?? 1) > 1)
-        await awaitQuorum(this.#session.api, this.#stream, replicaWait()).catch(() => {});
       return await openStream(this.#session, config);
     } catch (error) {
       throw told(error, `"${this.#stream}" is complete, but takes no messages yet`, againHint);

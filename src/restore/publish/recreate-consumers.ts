@@ -1,3 +1,4 @@
+import { isRelightError } from "../../errors.ts";
 import type { ArchiveFacts, ConsumerFacts } from "../../formats/directory/archive-facts.ts";
 import { adaptConsumer, withFields } from "../../jetstream/adapt-consumer.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
@@ -40,6 +41,22 @@ export async function recreateConsumers(
 ): Promise<void> {
   for (const consumer of consumers) {
     const config = startWithin(recreatedConsumer(consumer, stream, api.serverVersion), streamLastSequence);
-    await api.request(`CONSUMER.CREATE.${stream.name}.${consumer.name}`, { stream_name: stream.name, config });
+    await createConsumer(api, stream.name, consumer.name, config);
+  }
+}
+
+/** A controller may be quicker each time. */
+const attempts = 5;
+
+/** A controller may have created the consumer already, at the start of the stream. No update can change that. */
+async function createConsumer(api: JetStreamApi, stream: string, name: string, config: object): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      await api.request(`CONSUMER.CREATE.${stream}.${name}`, { stream_name: stream, config });
+      return;
+    } catch (error) {
+      if (attempt === attempts || !isRelightError(error) || error.context.errCode === undefined) throw error;
+      await api.request(`CONSUMER.DELETE.${stream}.${name}`).catch(() => Promise.reject(error));
+    }
   }
 }

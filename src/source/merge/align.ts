@@ -51,6 +51,8 @@ export async function align(older: History, newer: History, options: AlignOption
   const goesOn =
     forkPlace > shared.older.place(older.sequences.last) && shared.newer.place(newer.lastSequence) >= olderEnd;
   const relation = !isSameStream ? "created-anew" : goesOn ? "continued" : "went-back";
+  const isUnknown = options.mayHaveNewTimes && options.isRestored && shared.last === 0 && newer.sequences.count > 0;
+  if (isUnknown && relation === "went-back") throw unrecognisable(newer.source.stream);
   const further = relation === "continued" ? 0 : Math.max(olderEnd, options.after ?? 0) + 1 - forkPlace;
   return {
     relation,
@@ -139,6 +141,16 @@ const outOfOrder = (stream: string): RelightError =>
     context: { stream },
     hint: "A merge could double them. Restore the backup beside the stream: --if-exists side-by-side",
   });
+
+const unrecognisable = (stream: string): RelightError =>
+  new RelightError(
+    "RESTORE_REFUSED",
+    `a restore gave the messages of "${stream}" new times, so it may have those of this backup`,
+    {
+      context: { stream },
+      hint: "A merge could double them. Restore the backup beside the stream: --if-exists side-by-side",
+    },
+  );
 
 async function sharedByContent(older: History, newer: History): Promise<Shared | undefined> {
   const both = older.sequences.intersection(newer.sequences);

@@ -186,7 +186,7 @@ export class RestoreService implements AsyncDisposable {
     const [last, ...earlier] = await (await Accidents.open(this.#repository, session)).of(state.entry);
     const more = earlier.map((one) => `Earlier, ${accidentText(one)}. Undo again for that.`);
     return {
-      states: last?.states ?? states,
+      states: last?.states ?? (await withLosses(this.#repository, session, states)),
       endsLoss: last !== undefined,
       found: last ? [`${accidentText(last)}.`, ...more] : [],
     };
