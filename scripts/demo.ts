@@ -1,23 +1,22 @@
-// npm run demo: shows a repository on a temporary nats-server. It backs up a growing stream, damages it, and restores
-// its earlier state. It exits with 1 if any message or consumer differs.
+// npm run demo: shows a repository on a temporary nats-server. It backs up a growing stream, purges it while a
+// publisher runs, and undoes that. It exits with 1 if an acknowledged message is missing or doubled.
 import { spawn } from "node:child_process";
+import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { styleText } from "node:util";
+import { isDeepStrictEqual, styleText } from "node:util";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { findServer } from "../src/drill/servers/find-server.ts";
 import { LocalServer } from "../src/drill/servers/local-server.ts";
-import { compareStreams } from "../test/support/compare-streams.ts";
+import { Publisher } from "../test/support/accidents/publisher.ts";
 import { consumersWritten } from "../test/support/consumers-written.ts";
-import { describeDifferences } from "../test/support/difference.ts";
 import { fillStream } from "../test/support/fill.ts";
 import { answer, fetchMessages } from "../test/support/pull.ts";
 import { readStream } from "../test/support/read-stream.ts";
-import { createConsumer, createStream } from "../test/support/stream-setup.ts";
+import { createConsumer, createStream, purgeStream } from "../test/support/stream-setup.ts";
 import { buildIfStale } from "./build-if-stale.ts";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
@@ -65,8 +64,8 @@ async function relight(server: LocalServer, ...args: string[]): Promise<void> {
 }
 
 let orders = 0;
-async function takeOrders(nc: NatsConnection, messages: number, subject = "orders.new"): Promise<void> {
-  await fillStream(nc, "ORDERS", { messages, size: 600, kind: "json", subjects: [subject], seed: ++orders });
+async function takeOrders(nc: NatsConnection, messages: number): Promise<void> {
+  await fillStream(nc, "ORDERS", { messages, size: 600, kind: "json", subjects: ["orders.new"], seed: ++orders });
 }
 
 try {
@@ -89,28 +88,32 @@ try {
   say("\n1,000 more orders arrive. The next backup reads and stores only these:");
   await relight(server, "backup");
 
-  step("An accident");
-  await takeOrders(nc, 500);
   const before = await readStream(nc, "ORDERS");
-  // Times of messages are more exact than a moment.
-  await sleep(2);
-  const moment = new Date().toISOString();
-  await sleep(2);
-  await takeOrders(nc, 300, "orders.broken");
-  say("500 more orders arrive. Then a faulty program adds 300 broken ones, and nobody");
-  say("notices before the next backup:");
-  await relight(server, "backup");
 
-  step("Restore the moment before it");
-  await relight(server, "restore", "latest", "--at", moment, "--if-exists", "replace");
+  step("An accident");
+  await purgeStream(nc, "ORDERS");
+  const shop = new Publisher(nc, { name: "order", subjectOf: () => "orders.new", retries: true });
+  resources.defer(() => shop.stop());
+  await shop.start().acknowledged(30);
+  say("Somebody purges ORDERS. The shop does not stop: it publishes 50 orders a second.");
 
-  step("Compare every message and every consumer");
-  const after = await readStream(nc, "ORDERS");
-  const differences = compareStreams(before, after);
-  if (differences.length > 0) throw new Error(`the restored stream differs:\n${describeDifferences(differences)}`);
-  say(
-    `${after.messages.length.toLocaleString("en")} messages and the consumer "billing" are as they were at that moment.`,
-  );
+  step("Undo it, while the shop goes on");
+  const undoBegan = performance.now();
+  await relight(server, "undo", "ORDERS", "--yes");
+  await shop.acknowledged(10);
+  await shop.stop();
+
+  step("Compare every message");
+  const messages = [...(await readStream(nc, "ORDERS")).messages];
+  const [old, newer] = [messages.slice(0, before.messages.length), messages.slice(before.messages.length)];
+  if (!isDeepStrictEqual(old, [...before.messages])) throw new Error("the old orders differ");
+  const hashOf = (text: string): string => createHash("sha256").update(text).digest("hex").slice(0, 32);
+  const acknowledged = shop.sent.filter(({ seq }) => seq > 0).map(({ seq, text }) => [seq, hashOf(text)]);
+  const stored = newer.map(({ sequence, payloadHash }) => [sequence, payloadHash]);
+  if (!isDeepStrictEqual(stored, acknowledged)) throw new Error("the new orders differ");
+  say(`${old.length.toLocaleString("en")} old orders are back, with their sequences and times.`);
+  say(`Each of the ${newer.length} orders that the shop has placed since is there once.`);
+  say(`The shop had to try again for ${shop.longestGap(undoBegan).toFixed(1)} s.`);
   const seconds = ((performance.now() - began) / 1000).toFixed(0);
   say(styleText("bold", `\nNothing was lost. (${seconds} s)`));
 } catch (error) {

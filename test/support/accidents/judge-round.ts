@@ -28,6 +28,10 @@ const fault = (texts: readonly string[], what: string): string[] =>
 
 const wants = ({ plan: { filter } }: Worker, subject: string): boolean => !filter || subject.endsWith(`.${filter}`);
 
+/** Such a stream gets new times, and a controller can create a consumer while it is filled. */
+const isPublishedAgain = ({ config, setting }: Round): boolean =>
+  config.storage === "memory" && !versionAtLeast(`${setting.version}.0`, "2.12.0");
+
 /** The acknowledged messages, without those that came after the backup and that the accident may have hit. */
 function owed({ round, sent, backupBegan, accidentEnded }: Evidence): Sent[] {
   const isSpared = ({ subject }: Sent): boolean =>
@@ -46,8 +50,7 @@ export function judgeStream(evidence: Evidence, contents: LeaderContents): strin
   // Only a stream that began again gives new sequences, and a controller may have made one during the undo.
   const keepsSequence = ({ began, ended }: Sent): boolean =>
     ended < accidentBegan || began > undoEnded || (round.accident !== "re-creation" && !round.controllerMs);
-  const keepsTimes = round.config.storage === "file" || versionAtLeast(`${round.setting.version}.0`, "2.12.0");
-  const earlier = keepsTimes ? seen.flatMap(({ messages }) => messages) : [];
+  const earlier = isPublishedAgain(round) ? [] : seen.flatMap(({ messages }) => messages);
   const mayBeGone = excuses(evidence, contents);
   return [
     ...fault(texts(owed(evidence).filter((one) => !copies.has(one.text) && !mayBeGone(one))), "messages are missing"),
@@ -108,7 +111,8 @@ export function judgeWorker(evidence: Evidence, worker: Worker, { messages }: Le
   const all = [...messages.map((one) => ({ ...one, text: textOf(one) })), ...(isQueue ? owed(evidence) : [])];
   const missed = all.filter(({ text, subject }) => wants(worker, subject) && !worker.answered.has(text));
   const foreign = evidence.sent.filter(({ text, subject }) => !wants(worker, subject) && worker.got.has(text));
-  const repeats = worker.repeats
+  const mayRepeatAll = isPublishedAgain(evidence.round) && evidence.round.controllerMs !== undefined;
+  const repeats = (mayRepeatAll ? [] : worker.repeats)
     .filter(({ confirmed }) => !evidence.uncounted.some(([from, to]) => from <= confirmed && confirmed <= to))
     .map(({ text }) => text);
   return [

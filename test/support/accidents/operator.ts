@@ -13,6 +13,7 @@ export class Operator {
   readonly #repository: string;
   /** The last plan of each run of a merge. */
   readonly #plans: { readonly consumers: readonly { readonly name: string; readonly twice: number }[] }[] = [];
+  readonly #began = Date.now();
   #homes = 0;
 
   constructor(directory: string, account: string, port: number) {
@@ -40,11 +41,12 @@ export class Operator {
     ]);
   }
 
-  /** Throws unless it ends with 0. */
-  async undo(words: readonly string[]): Promise<void> {
+  /** Returns whether it has restored a stream. Throws unless it ends with 0. */
+  async undo(words: readonly string[]): Promise<boolean> {
     const run = await startRelight(await this.#home(), [...words, "--yes", "--json", ...this.#flags]).ended;
     this.#notePlan(run);
     this.#check(words, run, [0]);
+    return run.stdout.includes('"status":"restored"');
   }
 
   /** Returns whether it was killed. Throws if it fails before that. */
@@ -81,7 +83,7 @@ export class Operator {
   }
 
   #check(words: readonly string[], { code, stdout, stderr }: RelightRun, codes: readonly number[]): void {
-    this.story.push(`${words.join(" ")}: exit code ${code}`);
+    this.story.push(`${words.join(" ")}: exit code ${code} at ${((Date.now() - this.#began) / 1000).toFixed(0)} s`);
     if (!codes.includes(code ?? -1)) throw new Error(`${words[0]} failed: ${stderr.trim()} ${errorsIn(stdout)}`);
   }
 

@@ -38,6 +38,8 @@ export interface Round {
   readonly witness: "none" | "backup" | "agent";
   readonly command: "undo" | "restore";
   readonly kill: KillPoint | undefined;
+  /** The command is run once more after its success, and must change nothing. */
+  readonly isRepeated: boolean;
 }
 
 export interface RoundOptions {
@@ -81,6 +83,7 @@ export function planRound(seed: number, number: number, options: RoundOptions = 
     witness: dice.pick(["none", "none", "backup", "backup", "agent"] as const),
     command: dice.chance(35) && !isKeys ? "restore" : "undo",
     kill: (turn + place) % 2 === 1 ? planKill(dice, accident) : undefined,
+    isRepeated: dice.chance(40),
   };
 }
 

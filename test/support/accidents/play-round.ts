@@ -62,7 +62,7 @@ export async function playRound(
     if (!isGone) await goOn();
     if (round.witness === "backup") await operator.backUp([0, diverged]);
     await using agent = round.witness === "agent" ? await operator.startAgent() : undefined;
-    await agent?.says("backup");
+    await agent?.says(isGone ? "alarm" : "backup");
     if (!isGone) seen.push(await read());
 
     const words =
@@ -84,6 +84,7 @@ export async function playRound(
     await operator.undo(words);
     const undoEnded = performance.now();
     await goOn();
+    if (round.isRepeated && (await operator.undo(words))) faults.push("the same command changed the stream again");
     await agent?.stop();
     await application.rest();
     await operator.backUp().catch((error: Error) => faults.push(`the next ${error.message}`));

@@ -15,7 +15,7 @@ const steps = {
   start: /^/,
   block: /^\$JS\.API\.STREAM\.UPDATE\..*_RELIGHT\.BLOCKED/s,
   delete: /^\$JS\.API\.STREAM\.DELETE\./,
-  restore: /^\$JS\.API\.STREAM\.(?:RESTORE|CREATE)\..*_RELIGHT\.RESTORED/s,
+  restore: /^\$JS\.API\.STREAM\.(?:RESTORE|CREATE)\..*_RELIGHT\.(?:RESTORED|ORIGIN|\w{22})/s,
   open: /^\$JS\.API\.STREAM\.UPDATE\.(?!.*_RELIGHT\.)/s,
   write: /^\$KV\./,
 } as const;
