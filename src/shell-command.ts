@@ -15,6 +15,8 @@ export type CommandValue =
 /** Flags whose values must not be printed. */
 const secret = /^--(?:system-)?(?:password|token|seed|jwt)$/;
 
+const takesUrl = /^(?:-s|--server|--s3-endpoint)=?$/;
+
 /**
  * Builds a command, or some flags of one, that works when it is pasted into a POSIX shell, whatever the names hold:
  *
@@ -73,9 +75,13 @@ function shown(word: Word): readonly string[] {
     if ("typed" in word && secret.test(texts[at - 1] ?? "")) return "...";
     if ("typed" in word && value !== undefined && secret.test(flag)) return `${flag}=...`;
     const [front = ""] = /^--[a-z-]+=(?=.)/.exec(text) ?? [];
-    return front + quoted(text.slice(front.length).replace(/(:\/\/)[^/@]*@/g, "$1...@"));
+    return front + quoted(withoutUserInfo(text.slice(front.length), takesUrl.test(front || (texts[at - 1] ?? ""))));
   });
 }
+
+/** A server may be written without a scheme, and a password may hold an @. */
+const withoutUserInfo = (text: string, isUrl: boolean): string =>
+  isUrl ? text.replace(/(^|,)(\s*[a-z]+:\/\/)?[^,]*@/gi, "$1$2...@") : text.replace(/(:\/\/)[^/]*@/g, "$1...@");
 
 function quoted(text: string): string {
   // zsh expands a word that begins with "=".

@@ -15,8 +15,8 @@ export function accountSettings(
 
 /** The flags that lead a command to the agent's repository, and to an account. Pure. */
 export function agentWhereabouts(settings: AgentSettings, facts: RepositoryFacts, account: string | null): Whereabouts {
-  // Commands take the profile from $AWS_PROFILE.
-  const { s3Profile: _profile, ...repository } = settings.repository;
+  // Commands take the profile from $AWS_PROFILE. The password command may hold the password, and alarms go to others.
+  const { s3Profile: _profile, passwordCommand: _command, ...repository } = settings.repository;
   return {
     repository: optionWords(repository),
     connection: connectionWords({ ...accountSettings(settings, facts, account)?.connection }),

@@ -3,6 +3,7 @@ import type { RelightError } from "../errors.ts";
 import { reportOf } from "../maintenance/overview/facts.ts";
 import { nextNewStreams, streamsWithoutBackup } from "../maintenance/overview/new-streams.ts";
 import { keyOf } from "../repository/latest-entries.ts";
+import { ifWritable } from "../repository/reports.ts";
 import { countText, groupDigits, shortNameList, shortTextList } from "../text.ts";
 import type { AccountLine } from "./account-line.ts";
 import { backUpRound } from "./backup-round.ts";
@@ -50,7 +51,7 @@ export class Backups {
       underWay: this.#first,
       onListed: async (listed) => {
         const streams = nextNewStreams(view.facts, listed, view.now.toISOString());
-        if (streams) await reportOf(repository, "new-streams", { streams });
+        if (streams) await ifWritable(reportOf(repository, "new-streams", { streams }));
       },
     });
     for (const line of lines) if (!round.waiting.has(line)) line.triedAt = began;

@@ -56,7 +56,9 @@ export class Copies {
       });
       const deleted = thinned?.forgotten ? `, and deleted ${thinned.forgotten} there` : "";
       const left = damaged.length > 0 ? `; ${damaged.length} could not be copied` : "";
-      report("copy", `copied ${countText(copied, "snapshot")} to ${name}${deleted}${left}`);
+      report("copy", `copied ${countText(copied, "snapshot")} to ${name}${deleted}${left}`, undefined, {
+        failed: damaged.length > 0,
+      });
       return damaged.length === 0;
     } catch (thrown) {
       this.#opened.delete(name);

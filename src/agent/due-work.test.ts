@@ -69,6 +69,22 @@ describe("the work that is due", () => {
     assert.deepEqual(dueWork(settings, tried, noFacts, overviewOf(noFacts, now)).backups, []);
   });
 
+  it("is no drill that did not end, until a growing pause has passed, and then only of that stream", () => {
+    const targets = { at: before(0), content: { ...settings.targets, accounts } };
+    const drillsOf = (names: readonly string[], minutes: number, count: number): readonly string[] => {
+      const attempts = ["APP/A", "APP/B"].map((stream) => ({ stream, at: before(minutes), count }));
+      const newest = { targets, "drill-attempts": { at: before(minutes), content: { attempts } } };
+      return due(
+        names.map((name) => entry(name, 1)),
+        { newest },
+      ).drills;
+    };
+    assert.deepEqual(drillsOf(["A", "B", "C"], 61, 1), ["APP/C"]);
+    assert.deepEqual(drillsOf(["A", "B"], 59, 1), []);
+    assert.equal(drillsOf(["A", "B"], 61, 1).length, 1);
+    assert.deepEqual(drillsOf(["A", "B"], 200, 2), []);
+  });
+
   it("is an early drill of a stream that has grown tenfold", () => {
     const proven = { at: before(90), messages: 20, restoreMs: 1 };
     const drills = new Map([["APP/FILES", { lastAt: before(90), hasFailed: false, proven }]]);

@@ -1,12 +1,18 @@
 import { crc32 } from "node:zlib";
 import { hourMs } from "../duration.ts";
-import { copyReport, type RepositoryFacts, type StreamDrills } from "../maintenance/overview/facts.ts";
+import { unfinishedDrills } from "../maintenance/overview/drill-attempts.ts";
+import {
+  copyReport,
+  type DrillAttempt,
+  type RepositoryFacts,
+  type StreamDrills,
+} from "../maintenance/overview/facts.ts";
 import type { RepositoryOverview, StreamOverview } from "../maintenance/overview/overview.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import { restoresSince } from "../repository/restore-records.ts";
-import { isInFuture } from "../repository/times.ts";
+import { ageOf, isInFuture } from "../repository/times.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
-import { isDue, type Schedule } from "./schedule.ts";
+import { isDue, longestGap, type Schedule } from "./schedule.ts";
 
 /** An account as the agent knows it. */
 export interface DueAccount {
@@ -45,11 +51,16 @@ export function dueWork(
   const since = (time: string | undefined): Date | undefined => (time === undefined ? undefined : new Date(time));
   const { verification: verified, retention: retained } = facts.newest;
   const hasBackups = facts.streams.length > 0;
+  const unfinished = unfinishedDrills(facts);
   const drilled = overview.streams
     .filter(({ vanishedAt }) => vanishedAt === null)
     .filter((stream) => isDrillDue(drill, stream, facts.drills.get(keyOf(stream)), now))
     .map((stream) => ({ name: keyOf(stream), last: facts.drills.get(keyOf(stream))?.lastAt }))
-    .sort((a, b) => ((a.last ?? "") < (b.last ?? "") ? -1 : 1));
+    .sort((a, b) => ((a.last ?? "") < (b.last ?? "") ? -1 : 1))
+    .map(({ name }) => name);
+  const usual = drilled.filter((name) => !unfinished.has(name)).slice(0, drilledAtOnce);
+  // A stream whose drill did not end comes last and alone, so that it takes no others along again.
+  const retried = drilled.find((name) => mayRetry(drill, unfinished.get(name), now));
   return {
     backups: accounts
       .filter(
@@ -60,7 +71,7 @@ export function dueWork(
       .map(({ label }) => label),
     verification: hasBackups && isDue(verify.when, { last: since(verified?.at), name: "verification" }, now),
     retention: hasBackups && isDue(retention.when, { last: since(retained?.at), name: "retention" }, now),
-    drills: drilled.slice(0, drilledAtOnce).map(({ name }) => name),
+    drills: usual.length === 0 && retried !== undefined ? [retried] : usual,
     copies: copies
       .filter(({ name, repository: { repository: place }, when }) => {
         const { doneAt } = copyReport(facts.newest, { name, place });
@@ -81,6 +92,13 @@ function wasRestored(
   );
   const since = restoresSince(fresh);
   return fresh.length > 0 && facts.streams.some((entry) => since(entry).length > 0);
+}
+
+/** The pause after a drill that did not end is an hour at first, and grows fourfold up to the time between drills. */
+function mayRetry(when: Schedule, attempt: DrillAttempt | undefined, now: Date): boolean {
+  if (attempt === undefined) return false;
+  const gap = longestGap(when, now);
+  return ageOf(attempt.at, now) >= Math.min(gap, Math.min(hourMs, gap / 8) * 4 ** (attempt.count - 1));
 }
 
 /** Streams share this many moments in each period. Otherwise each would need its own server start and report. */

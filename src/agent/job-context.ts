@@ -1,7 +1,7 @@
+import type { AlarmOrigin } from "../maintenance/overview/alarm.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { AccountLine } from "./account-line.ts";
 import type { AgentSettings, RepositorySettings } from "./configuration/settings.ts";
-import type { AlarmOrigin } from "./notifications/messages.ts";
 import type { RepositoryView } from "./repository-view.ts";
 
 /** Something that the agent did or found, for its log. */

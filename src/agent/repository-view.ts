@@ -1,7 +1,7 @@
 import { asRelightError, RelightError } from "../errors.ts";
-import type { Alarm } from "../maintenance/overview/alarm.ts";
+import { type Alarm, failureOf } from "../maintenance/overview/alarm.ts";
 import { alarmsOf } from "../maintenance/overview/alarms.ts";
-import { FactReader, noFacts, type RepositoryFacts } from "../maintenance/overview/facts.ts";
+import { FactReader, noFacts, type RepositoryFacts, type WorkFailures } from "../maintenance/overview/facts.ts";
 import { overviewOf, type RepositoryOverview } from "../maintenance/overview/overview.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
@@ -26,6 +26,8 @@ export class RepositoryView {
   /** A read that took too long and has not ended yet. */
   #overdue: Promise<void> | undefined;
   facts: RepositoryFacts = noFacts;
+  /** Set while this process does the agent's work. Alarms name these as their causes. */
+  failures: WorkFailures | undefined;
 
   /** The flags for suggested commands about an account. */
   readonly whereabouts: (account: string | null) => Whereabouts;
@@ -110,6 +112,8 @@ export class RepositoryView {
   }
 
   get alarms(): readonly Alarm[] {
-    return alarmsOf(this.facts, this.overview, this.whereabouts);
+    const repository = this.#trouble && failureOf(this.#trouble);
+    const failures = this.failures && { ...this.failures, repository };
+    return alarmsOf({ ...this.facts, failures }, this.overview, this.whereabouts);
   }
 }

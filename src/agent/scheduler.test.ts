@@ -6,6 +6,7 @@ import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
 import { type Watch, watchedStore } from "../../test/support/watched-store.ts";
 import { RelightError } from "../errors.ts";
+import { unfinishedDrills } from "../maintenance/overview/drill-attempts.ts";
 import { streamsWithoutBackup } from "../maintenance/overview/new-streams.ts";
 import { listReports, writeReport } from "../repository/reports.ts";
 import { AccountLine } from "./account-line.ts";
@@ -24,7 +25,7 @@ async function startStory(): Promise<RepositoryStory> {
 
 /** A scheduler in this process, so that a test can disturb its store. */
 async function prepareScheduler(story: RepositoryStory, more: string, watch: Watch = (_, work) => work()) {
-  const text = `server: ${story.server.server.url}\nrepository: /b\ndrill: {every: never}\n${more}`;
+  const text = `server: ${story.server.server.url}\nrepository: /b\n${more.includes("drill:") ? "" : "drill: {every: never}"}\n${more}`;
   const settings = readSettings(text, "/relight.yaml");
   const repository = await story.open(watchedStore(story.store, watch));
   const log: string[] = [];
@@ -62,7 +63,7 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
     );
     await scheduler.runUntil(/retention: /);
     hangs = true;
-    await scheduler.runUntil(/alarm: .* been backed up/).finally(release);
+    await scheduler.runUntil(/alarm: .* been backed up.* Cause: .* does not answer/).finally(release);
   });
 
   it("raises an alarm if it could never read the repository", async () => {
@@ -86,6 +87,29 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
     await scheduler.runUntil(/backup: backed up.*retention failed.*verification: verified/s);
     scheduler.context.view.outdate();
     assert.ok(scheduler.context.view.isRead, "/readyz would fail after each job");
+  });
+
+  it("RP-72 backs up although no report can be written, and says what that costs", async () => {
+    await using story = await startStory();
+    await using scheduler = await prepareScheduler(story, "lose at most: 10s", async ({ kind, name }, work) => {
+      if (kind === "put" && name.startsWith("reports/")) throw new RelightError("STORE_DENIED", "denied");
+      return await work();
+    });
+    await scheduler.runUntil(/backup: backed up.*alarm: the agent cannot store its targets.*Cause: denied/s);
+  });
+
+  it("records a drill before it begins, and keeps it within its space", async () => {
+    await using story = await startStory();
+    await story.server.fill("HUGE", 1);
+    const written: string[] = [];
+    await using scheduler = await prepareScheduler(story, "drill: {space: 1MiB}", ({ kind, name }, work) => {
+      if (kind === "put") written.push(...(name.match(/drill-\w+$/) ?? []));
+      return work();
+    });
+    await scheduler.runUntil(/drill: restored 1 stream.*drill failed: the drill of \$G\/HUGE .* only 1.00 MiB/s);
+    assert.deepEqual(written, ["drill-attempts", "drill-restore"]);
+    await scheduler.context.view.refresh({ atOnce: true });
+    assert.equal(unfinishedDrills(scheduler.context.view.facts).size, 0);
   });
 
   it("delivers an alarm that the last scheduler could not deliver", async () => {

@@ -1,17 +1,20 @@
 import { isDeepStrictEqual } from "node:util";
 import { asRelightError, isRelightError } from "../errors.ts";
-import { reportOf } from "../maintenance/overview/facts.ts";
+import { failureOf } from "../maintenance/overview/alarm.ts";
+import { unfinishedDrills, unfinishedFailure } from "../maintenance/overview/drill-attempts.ts";
+import { reportOf, type WorkFailures } from "../maintenance/overview/facts.ts";
 import { strictestLossMs, type Targets } from "../repository/targets.ts";
 import { systemClock } from "../system/clock.ts";
 import { GarbageNudge } from "../system/files/garbage-nudge.ts";
 import { Backups } from "./backups.ts";
 import { ClusterWatch } from "./cluster-watch.ts";
 import { Copies } from "./copies.ts";
+import { drill } from "./drills.ts";
 import { dueWork } from "./due-work.ts";
 import { endsWithin } from "./ends-within.ts";
 import type { JobContext, JobName } from "./job-context.ts";
 import { AlarmRound } from "./notifications/alarm-round.ts";
-import { drill, retain, verify } from "./upkeep.ts";
+import { retain, type UpkeepResult, verify } from "./upkeep.ts";
 
 const tickMs = 2_000;
 /** The pause after a failure of the repository. A strict `lose at most` shortens it. */
@@ -32,6 +35,7 @@ export class Scheduler {
   readonly #running = new Map<string, Promise<void>>();
   readonly #notBefore = new Map<string, number>();
   readonly #againAfterMs: number;
+  readonly #failures: WorkFailures = {};
 
   constructor(context: JobContext, signal: AbortSignal) {
     this.#context = context;
@@ -53,6 +57,14 @@ export class Scheduler {
 
   /** Ends when the signal is aborted and all work has ended. Throws WRONG_KEY. */
   async run(): Promise<void> {
+    const { view } = this.#context;
+    view.failures = this.#failures;
+    await this.#run().finally(() => {
+      view.failures = undefined;
+    });
+  }
+
+  async #run(): Promise<void> {
     let isFailing = false;
     const pause = (ms: number): Promise<void> => systemClock.sleep(ms, this.#signal);
     const watching = this.#watch?.run(this.#signal, pause);
@@ -60,6 +72,11 @@ export class Scheduler {
     // the first backup are sent again, so that their end is sent too.
     await this.#context.view.refresh({ atOnce: true }).catch(() => {});
     await this.#alarms.tell();
+    const [attempt] = unfinishedDrills(this.#context.view.facts).values();
+    if (attempt) {
+      const { text, hint } = unfinishedFailure(attempt);
+      this.#context.report("paused", `${text}, so it is tried again later`, hint);
+    }
     // Alarms have their own loop, because a store that hangs blocks the one below.
     const telling = this.#alarms.run(() => pause(tickMs));
     while (!this.#signal.aborted) {
@@ -83,7 +100,7 @@ export class Scheduler {
   async #tick(): Promise<void> {
     const { settings, view, lines, repository } = this.#context;
     await view.refresh();
-    await this.#promise();
+    await this.#record("targets", () => this.#promise());
     const accounts = lines.map(({ name, triedAt, settings: { label } }) => ({ label, name, triedAt }));
     const due = dueWork(settings, accounts, view.facts, view.overview);
     const late = lines.filter(({ settings: { label } }) => due.backups.includes(label));
@@ -95,13 +112,28 @@ export class Scheduler {
     if (isFree() && due.retention) this.#begin("retention", () => this.#upkeep("retention", retain(upkeep)));
     if (isFree() && due.verification) this.#begin("verification", () => this.#upkeep("verification", verify(upkeep)));
     if (isFree() && due.drills.length > 0 && repository.readsMessages) {
-      this.#begin("drill", () => this.#upkeep("drill", drill(upkeep, due.drills)));
+      this.#begin("drill", () => drill(upkeep, due.drills));
     }
     // Copies run beside the other jobs, because they mostly wait for the network.
     for (const copy of settings.copies.filter(({ name }) => due.copies.includes(name))) {
       this.#begin("copy", () => this.#copies.run(copy), `copy to ${copy.name}`);
     }
-    await this.#alarms.write();
+    await this.#record("alarms", () => this.#alarms.write());
+  }
+
+  /** A report that cannot be written must not hold up the backups. Throws WRONG_KEY, LEASE_LOST. */
+  async #record(what: string, write: () => Promise<void>): Promise<void> {
+    if (performance.now() < (this.#notBefore.get(what) ?? 0)) return;
+    try {
+      await write();
+      this.#notBefore.delete(what);
+    } catch (thrown) {
+      if (isRelightError(thrown, "WRONG_KEY", "LEASE_LOST")) throw thrown;
+      const { text, hint } = failureOf(asRelightError(thrown));
+      if (!this.#notBefore.has(what)) this.#context.report("trouble", `cannot store the ${what}: ${text}`, hint);
+      this.#failures.reports = { text, hint };
+      this.#notBefore.set(what, performance.now() + this.#againAfterMs);
+    }
   }
 
   /** Stores the targets where they changed, so that others can judge the repository, too. */
@@ -128,10 +160,15 @@ export class Scheduler {
     const running = repository
       .checkPlace()
       .then(work)
+      .then((ok) => {
+        this.#failures[job] = undefined;
+        return ok;
+      })
       .catch((thrown: unknown) => {
         if (this.#signal.aborted) return false;
         const { message, hint } = asRelightError(thrown);
         report("trouble", `${called} failed: ${message}`, hint);
+        this.#failures[job] = { text: message, hint };
         this.#notBefore.set(called, performance.now() + (isBackup ? this.#againAfterMs : 60 * againAfterMs));
         return false;
       })
@@ -145,8 +182,9 @@ export class Scheduler {
     this.#running.set(called, running);
   }
 
-  async #upkeep(job: "verification" | "retention" | "drill", work: Promise<string>): Promise<boolean> {
-    this.#context.report(job, await work);
-    return true;
+  async #upkeep(job: "verification" | "retention", work: Promise<UpkeepResult>): Promise<boolean> {
+    const { text, failed } = await work;
+    this.#context.report(job, text, undefined, { failed });
+    return !failed;
   }
 }

@@ -7,7 +7,8 @@ import { createStream } from "../../test/support/stream-setup.ts";
 import { RelightError } from "../errors.ts";
 import { FactReader } from "../maintenance/overview/facts.ts";
 import { readSettings } from "./configuration/settings.ts";
-import { inPartsIfNeeded, retain, type UpkeepContext, verify } from "./upkeep.ts";
+import { inPartsIfNeeded } from "./drills.ts";
+import { retain, type UpkeepContext, verify } from "./upkeep.ts";
 
 describe("the upkeep of a repository", () => {
   it("finds damaged messages, and looks at them again until they are whole", async () => {
@@ -26,11 +27,11 @@ describe("the upkeep of a repository", () => {
     const damaged = Buffer.from(whole);
     damaged[damaged.length - 20] = (damaged[damaged.length - 20] as number) ^ 1;
     writeFileSync(path, damaged);
-    assert.match(await verify(await context("100%")), /1 object damaged/);
-    assert.match(await verify(await context("0%")), /1 object damaged/);
+    assert.match((await verify(await context("100%"))).text, /1 object damaged/);
+    assert.match((await verify(await context("0%"))).text, /1 object damaged/);
     writeFileSync(path, whole);
-    assert.match(await verify(await context("0%")), /nothing is wrong/);
-    assert.match(await retain(await context("0%")), /deleted 0 snapshots and kept 1/);
+    assert.match((await verify(await context("0%"))).text, /nothing is wrong/);
+    assert.match((await retain(await context("0%"))).text, /deleted 0 snapshots and kept 1/);
     const { newest } = await new FactReader(repository).read();
     assert.deepEqual([newest.verification?.content.damages, newest.retention?.content.kept], [[], 1]);
   });
@@ -41,7 +42,6 @@ it("a stream that is too large for a drill does not block the drills of others",
   const drilling = inPartsIfNeeded(["A", "HUGE", "B", "C", "D"], async (some) => {
     if (some.includes("HUGE")) throw new RelightError("FILE_SYSTEM", "no space");
     drilled.push(...some);
-    return "";
   });
   await assert.rejects(drilling, /no space/);
   assert.deepEqual(drilled, ["A", "B", "C", "D"]);

@@ -1,6 +1,7 @@
 import { isRelightError, RelightError } from "../errors.ts";
 import type { Catalogue } from "./catalogue.ts";
 import { findSnapshot } from "./find-snapshot.ts";
+import { listOwn } from "./object-names.ts";
 import { timeIn } from "./times.ts";
 
 const prefix = "snapshots/hold-";
@@ -11,7 +12,7 @@ interface HoldOptions {
 
 /** Returns the ids of the snapshots that are on hold. */
 export async function heldSnapshots(catalogue: Catalogue): Promise<ReadonlySet<string>> {
-  return new Set((await catalogue.store.list(prefix)).map(({ name }) => name.slice(prefix.length)));
+  return new Set((await listOwn(catalogue.store, prefix)).map(({ name }) => name.slice(prefix.length)));
 }
 
 /** Protects a snapshot from every forget policy, and returns its id. Throws SNAPSHOT_NOT_FOUND. */

@@ -3,7 +3,8 @@ import { isRelightError, RelightError } from "../errors.ts";
 import { readAhead } from "../in-parallel.ts";
 import type { Catalogue } from "./catalogue.ts";
 import { type KeyHolder, keyKind, lockKeys, newKeyPair, type RepositoryKeys, type Unlock, unlockKeys } from "./keys.ts";
-import type { Store } from "./store/store.ts";
+import { listOwn } from "./object-names.ts";
+import { isWithheld, type Store } from "./store/store.ts";
 
 const prefix = "keys/";
 
@@ -36,12 +37,13 @@ export class KeyRing {
     { isEncrypted }: { readonly isEncrypted: boolean },
   ): Promise<KeyRing> {
     // A rotation that was killed leaves older files for the same password.
-    const files = [...(await store.list(prefix))].sort((a, b) => b.modified.getTime() - a.modified.getTime());
+    const files = [...(await listOwn(store, prefix))].sort((a, b) => b.modified.getTime() - a.modified.getTime());
     if (files.length === 0)
       throw new RelightError("OBJECT_MISSING", `${store.address} has no file in ${prefix}`, {
         hint: "Restore a key file from a copy. The repository cannot be read without one.",
       });
     let damage: unknown;
+    let withheld: unknown;
     const kinds = new Set<string>();
     for (const { name } of files) {
       try {
@@ -55,10 +57,11 @@ export class KeyRing {
       } catch (error) {
         // Try the next file. A rotation can remove files at any time.
         if (isRelightError(error, "REPOSITORY_DAMAGED")) damage = error;
+        else if (isWithheld(error)) withheld = error;
         else if (!isRelightError(error, "OBJECT_MISSING")) throw error;
       }
     }
-    if (damage) throw damage;
+    if (damage ?? withheld) throw damage ?? withheld;
     const given = unlock.identities ? "age key" : "password";
     const others = [...kinds].map((kind) => (kind === given ? `another ${kind}` : `its ${kind}`)).join(" or ");
     throw new RelightError("WRONG_KEY", `${store.address} does not open with this ${given}, only with ${others}`);
@@ -78,7 +81,7 @@ export class KeyRing {
 
   /** Ids of the other files. */
   async others(): Promise<readonly string[]> {
-    const files = await this.#store.list(prefix);
+    const files = await listOwn(this.#store, prefix);
     return files.map(({ name }) => name.slice(prefix.length)).filter((id) => id !== this.id);
   }
 
@@ -134,6 +137,25 @@ export class KeyRing {
       hint: "Open the repository with a key that reads messages. This ensures that one such key remains.",
     });
   }
+}
+
+export interface ListedKey {
+  readonly id: string;
+  readonly opens: ReturnType<typeof keyKind> | "unknown: not readable";
+  /** RFC 3339. */
+  readonly added: string;
+}
+
+/** Lists the key files, which needs no key. Throws the store's errors. */
+export async function listKeys(store: Store): Promise<readonly ListedKey[]> {
+  const listed = (await listOwn(store, prefix)).map(async ({ name, modified }): Promise<ListedKey> => {
+    const opens = await store.get(name).then(keyKind, (error: unknown) => {
+      if (isWithheld(error)) return "unknown: not readable" as const;
+      throw error;
+    });
+    return { id: name.slice(prefix.length), opens, added: modified.toISOString() };
+  });
+  return await Promise.all(listed);
 }
 
 async function write(store: Store, keys: RepositoryKeys, holder: KeyHolder | undefined): Promise<string> {

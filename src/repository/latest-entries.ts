@@ -3,6 +3,7 @@ import { readAhead } from "../in-parallel.ts";
 import type { Catalogue, SnapshotName } from "./catalogue.ts";
 import { retryIfForgotten } from "./find-snapshot.ts";
 import type { Snapshot, StreamEntry } from "./snapshot.ts";
+import { isWithheld } from "./store/store.ts";
 
 /** How many of the newest snapshots are merged. Overlapping runs do not see each other's results. */
 export const newestRuns = 4;
@@ -53,6 +54,9 @@ export const keyOf = ({ account, stream }: Pick<StreamEntry, "account" | "stream
 /** Whether the error means that an object is missing or corrupt. */
 export const isDamage = (error: unknown): error is RelightError =>
   isRelightError(error, "REPOSITORY_DAMAGED", "OBJECT_MISSING");
+
+/** Whether the error means that an object is missing, corrupt, or not for this user to read. */
+export const isUnreadable = (error: unknown): error is RelightError => isDamage(error) || isWithheld(error);
 
 /** Returns undefined for a damaged snapshot. Throws OBJECT_MISSING for one that was forgotten since it was listed. */
 export function readUndamaged(catalogue: Catalogue, name: SnapshotName): Promise<Snapshot | undefined> {

@@ -1,5 +1,6 @@
 import { ignoring, isRelightError, RelightError } from "../errors.ts";
 import { type Clock, systemClock } from "../system/clock.ts";
+import { listOwn } from "./object-names.ts";
 import type { Store, StoredObject } from "./store/store.ts";
 
 export const leasePrefix = "leases/";
@@ -58,7 +59,7 @@ export class Lease {
 
   /** Returns the `holder` value of the current lease, or undefined if the lease is free. */
   async holder(): Promise<Uint8Array | undefined> {
-    const last = (await this.#store.list(leasePrefix)).at(-1);
+    const last = (await listOwn(this.#store, leasePrefix)).at(-1);
     if (last === undefined || last.bytes === 0) return undefined;
     return await this.#store.get(last.name).catch(() => undefined);
   }
@@ -73,7 +74,7 @@ export class Lease {
 
   async #ask(): Promise<boolean> {
     const began = this.#clocks();
-    const found = await this.#store.list(leasePrefix);
+    const found = await listOwn(this.#store, leasePrefix);
     const last = found.at(-1);
     if (last && !(await this.#isOwn(last)) && !(await this.#isOver(last))) {
       this.#since = undefined;
@@ -93,7 +94,8 @@ export class Lease {
     const old = found.filter(
       ({ modified }) => Math.abs((last as StoredObject).modified.getTime() - modified.getTime()) > lastsMs,
     );
-    for (const { name } of old) await this.#store.delete(name);
+    // Best effort: the lease is ours, and only the highest number counts.
+    for (const { name } of old) await this.#store.delete(name).catch(() => {});
     return true;
   }
 

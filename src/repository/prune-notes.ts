@@ -2,7 +2,9 @@ import { randomBytes } from "node:crypto";
 import { isRelightError } from "../errors.ts";
 import { inParallel } from "../in-parallel.ts";
 import type { Catalogue } from "./catalogue.ts";
+import { isUnreadable } from "./latest-entries.ts";
 import { leasePrefix } from "./lease.ts";
+import { listOwn } from "./object-names.ts";
 import type { StoredObject } from "./store/store.ts";
 
 /** Packs that a later prune deletes, unless a snapshot needs them by then. */
@@ -30,13 +32,17 @@ export const pendingMs = 30 * 24 * 3_600_000;
 export const isNote = (name: string): boolean =>
   [prefix, pendingPrefix, leasePrefix].some((one) => name.startsWith(one));
 
-export async function readPruneNotes(catalogue: Catalogue): Promise<readonly PruneNote[]> {
+export async function readPruneNotes(
+  catalogue: Catalogue,
+  onUnreadable?: (note: StoredObject) => void,
+): Promise<readonly PruneNote[]> {
   return await readNotes(
     catalogue,
     prefix,
     ({ name, modified }, note: { packs: readonly string[]; graceMs: number }) => {
       return { name, packs: note.packs, written: modified, due: new Date(modified.getTime() + note.graceMs) };
     },
+    onUnreadable,
   );
 }
 
@@ -60,19 +66,22 @@ interface PendingNote {
   readonly since?: string | undefined;
 }
 
-/** All notes of a kind, without those that were deleted meanwhile. */
+/** All notes of a kind, without those that were deleted meanwhile. Without `onUnreadable` it throws for a bad one. */
 export async function readNotes<Content, Note>(
   catalogue: Catalogue,
   under: string,
   noteOf: (object: StoredObject, content: Content) => Note,
+  onUnreadable?: (note: StoredObject) => void,
 ): Promise<readonly Note[]> {
   const notes: Note[] = [];
-  await inParallel(await catalogue.store.list(under), atOnce, async (object) => {
+  await inParallel(await listOwn(catalogue.store, under), atOnce, async (object) => {
     try {
       notes.push(noteOf(object, (await catalogue.readNote(object.name)) as Content));
     } catch (error) {
       // The note's writer has finished since the listing.
-      if (!isRelightError(error, "OBJECT_MISSING")) throw error;
+      if (isRelightError(error, "OBJECT_MISSING")) return;
+      if (!onUnreadable || !isUnreadable(error)) throw error;
+      onUnreadable(object);
     }
   });
   return notes;

@@ -15,9 +15,11 @@ const prefix = "snapshots/release-";
 
 /** List the snapshots first: that finds the times which a wrong clock gave. */
 export function readReleases(catalogue: Catalogue): Promise<readonly Release[]> {
-  return readNotes(catalogue, prefix, (_object, release: Release) => {
+  const corrected = (_: unknown, release: Release): Release => {
     return { ...release, until: catalogue.timeline?.corrections.ofTime(release.until) ?? release.until };
-  });
+  };
+  // A release that cannot be read only keeps a backup for longer.
+  return readNotes(catalogue, prefix, corrected, () => {});
 }
 
 export async function writeRelease(catalogue: Catalogue, release: Release): Promise<void> {

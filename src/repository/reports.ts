@@ -1,5 +1,7 @@
+import { ignoring, RelightError } from "../errors.ts";
 import type { Catalogue } from "./catalogue.ts";
 import { snapshotId, timeOf } from "./snapshot.ts";
+import { isWithheld } from "./store/store.ts";
 import { isInFuture } from "./times.ts";
 
 /** A small JSON object about the repository or its streams, such as the result of a drill. It is written once. */
@@ -17,7 +19,7 @@ export const changeKind = "page-change";
 
 type Reports = Pick<Catalogue, "store" | "readNote" | "writeNote">;
 
-const prefix = "reports/";
+export const reportPrefix = "reports/";
 
 /** `kind` consists of lowercase letters, digits and hyphens. Throws the store's errors. */
 export async function writeReport(repository: Reports, kind: string, content: object): Promise<ReportName> {
@@ -25,28 +27,50 @@ export async function writeReport(repository: Reports, kind: string, content: ob
   const now = await repository.store.now();
   // Names give the order, so a report's name follows the last one even if the clock has gone back.
   const place = new Date(Math.max(now.getTime(), Number(timeOf(last?.id ?? "") ?? 0) + 1));
-  const report = reportName(`${prefix}${snapshotId(place)}-${kind}`, now);
+  const report = reportName(`${reportPrefix}${snapshotId(place)}-${kind}`, now);
   if (report === undefined) throw new RangeError(`"${kind}" is not a kind of report`);
   await repository.writeNote(report.name, content);
   return report;
 }
 
-/** Lists reports, oldest first. Without `kind`, it lists all of them. */
+/**
+ * Lists reports, oldest first. Without `kind`, it lists all of them. A folder that this user may not read counts as
+ * empty, because reports must not stop a backup. `verify` names it.
+ */
 export async function listReports(repository: Reports, kind?: string): Promise<readonly ReportName[]> {
-  const objects = await repository.store.list(prefix);
+  const objects = await repository.store.list(reportPrefix).catch((error: unknown) => {
+    if (isWithheld(error) && error.code === "FILE_SYSTEM") return [];
+    throw error;
+  });
   return objects.flatMap(({ name, modified }) => {
     const report = reportName(name, modified);
     return report && (kind === undefined || report.kind === kind) ? [report] : [];
   });
 }
 
-/** The content of `writeReport`. Throws OBJECT_MISSING, REPOSITORY_DAMAGED. */
-export function readReport(repository: Reports, { name }: Pick<ReportName, "name">): Promise<unknown> {
-  return repository.readNote(name);
+/** The content of `writeReport`. Throws OBJECT_MISSING, and REPOSITORY_DAMAGED also if this user may not read it. */
+export async function readReport(repository: Reports, { name }: Pick<ReportName, "name">): Promise<unknown> {
+  try {
+    return await repository.readNote(name);
+  } catch (error) {
+    if (!isWithheld(error)) throw error;
+    throw new RelightError("REPOSITORY_DAMAGED", error.message, { context: { name }, cause: error, hint: error.hint });
+  }
+}
+
+/** Returns undefined for a damaged or deleted report, which must not stop backups. Verification reports the damage. */
+export async function readIntactReport<Content>(repository: Reports, report: ReportName): Promise<Content | undefined> {
+  const content = await readReport(repository, report).catch(ignoring("REPOSITORY_DAMAGED", "OBJECT_MISSING"));
+  return content as Content | undefined;
+}
+
+/** For a report that must not fail the work it is about, as with read-only access. Returns whether it was written. */
+export async function ifWritable(writing: Promise<unknown>): Promise<boolean> {
+  return (await writing.then(() => true, ignoring("STORE_DENIED", "FILE_SYSTEM"))) ?? false;
 }
 
 function reportName(name: string, written: Date): ReportName | undefined {
-  const id = name.slice(prefix.length);
+  const id = name.slice(reportPrefix.length);
   const time = timeOf(id);
   const [, kind] = /^[^-]+-[0-9a-f]{8}-([a-z][a-z0-9-]*)$/.exec(id) ?? [];
   return time && kind ? { id, name, kind, time: isInFuture(time, written) ? written : time } : undefined;

@@ -6,6 +6,7 @@ import { compress } from "./compress.ts";
 import { KeyRing } from "./key-ring.ts";
 import { KeyedHash } from "./keyed-hash.ts";
 import type { KeyHolder, KeyPair, Unlock } from "./keys.ts";
+import { listOwn } from "./object-names.ts";
 import { PackReader } from "./pack-reader.ts";
 import { PackWriter, type PiecePlace, packPrefix } from "./pack-writer.ts";
 import { ObjectReader, ObjectWriter } from "./sealed-object.ts";
@@ -127,7 +128,12 @@ export class Repository implements Catalogue {
   /** The JSON in an object of `writeNote`. Throws OBJECT_MISSING, REPOSITORY_DAMAGED. */
   async readNote(name: string): Promise<unknown> {
     const bytes = await this.store.get(name);
-    const object = await ObjectReader.open(name, bytes, this.keyRing.keys.catalogue);
+    const object = await ObjectReader.open(name, bytes, this.keyRing.keys.catalogue).catch(async (error: unknown) => {
+      // After a rotation there is another key file. Without one, the report was copied from another repository.
+      const isReport = isRelightError(error, "WRONG_KEY") && name.startsWith("reports/");
+      if (!isReport || (await this.keyRing.others()).length > 0) throw error;
+      throw new RelightError("REPOSITORY_DAMAGED", `${name} belongs to another repository`, { context: { name } });
+    });
     return JSON.parse((await object.read(object.start, bytes.subarray(object.start))).toString("utf8"));
   }
 
@@ -138,7 +144,7 @@ export class Repository implements Catalogue {
   }
 
   async packs(): Promise<readonly PackObject[]> {
-    const found = await this.store.list(packPrefix);
+    const found = await listOwn(this.store, packPrefix);
     return found.map((object) => ({ ...object, id: object.name.slice(packPrefix.length) }));
   }
 

@@ -1,8 +1,9 @@
 import { randomBytes } from "node:crypto";
-import { isRelightError, RelightError } from "../errors.ts";
+import { RelightError } from "../errors.ts";
 import { newestTime } from "../newest-time.ts";
 import type { Catalogue, PieceWriter } from "./catalogue.ts";
-import { keyOf, latestEntries } from "./latest-entries.ts";
+import { isUnreadable, keyOf, latestEntries } from "./latest-entries.ts";
+import { listOwn } from "./object-names.ts";
 import { pendingMs, pendingPrefix, readPruneNotes } from "./prune-notes.ts";
 import { chooseRunTime, type RunTime, type ServerClock } from "./run-time.ts";
 import { packsOf, type Snapshot, type StreamEntry, snapshotId } from "./snapshot.ts";
@@ -184,9 +185,19 @@ export class Run implements AsyncDisposable {
 
 /** The packs that no prune may delete yet, with their sizes. */
 async function usablePacks(repository: Catalogue, now: Date): Promise<ReadonlyMap<string, number>> {
-  const due = (await readPruneNotes(repository)).filter((note) => note.due <= now);
+  const unread: Date[] = [];
+  const notes = await readPruneNotes(repository, ({ modified }) => unread.push(modified));
+  const due = notes.filter((note) => note.due <= now);
   const doomed = new Set(due.flatMap(({ packs }) => packs));
-  return new Map((await repository.packs()).filter(({ id }) => !doomed.has(id)).map(({ id, bytes }) => [id, bytes]));
+  const all = await repository.packs();
+  if (unread.length > 0) {
+    // Such a note may list any older pack. But no prune deletes one that the latest backups need.
+    const needed = new Set(
+      [...(await latestEntries(repository)).values()].flatMap(({ record, packs }) => [record.pack, ...packs]),
+    );
+    for (const { id, modified } of all) if (!needed.has(id) && unread.some((noted) => modified < noted)) doomed.add(id);
+  }
+  return new Map(all.filter(({ id }) => !doomed.has(id)).map(({ id, bytes }) => [id, bytes]));
 }
 
 const newNoteName = (): string => `${pendingPrefix}${randomBytes(8).toString("hex")}`;
@@ -221,7 +232,7 @@ async function readProgress(
   const entries: StreamEntry[] = [];
   const parts: StreamRecord[] = [];
   const abandoned: string[] = [];
-  for (const { name, modified } of await catalogue.store.list(pendingPrefix)) {
+  for (const { name, modified } of await listOwn(catalogue.store, pendingPrefix)) {
     try {
       const stored = (await catalogue.readNote(name)) as StoredProgress;
       // A note without `since` belongs to a run that is about to write its snapshot, so it is kept longer.
@@ -230,8 +241,8 @@ async function readProgress(
       for (const entry of stored.entries ?? []) entries.push(entry);
       parts.push(...(stored.parts ?? []).map((part) => decodeRecord(Buffer.from(part, "base64"))));
     } catch (error) {
-      // That run has ended since.
-      if (!isRelightError(error, "OBJECT_MISSING")) throw error;
+      // That run has ended since, or its work is done again.
+      if (!isUnreadable(error)) throw error;
     }
   }
   return { entries, parts, abandoned };

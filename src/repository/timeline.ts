@@ -1,8 +1,9 @@
 import { randomBytes } from "node:crypto";
 import { isRelightError } from "../errors.ts";
 import type { Move, SnapshotName, SnapshotOrder } from "./catalogue.ts";
-import { isDamage } from "./latest-entries.ts";
+import { isUnreadable } from "./latest-entries.ts";
 import { placeByContent } from "./misdated-snapshots.ts";
+import { listOwn } from "./object-names.ts";
 import { byPlace, type PiecePlace } from "./pack-writer.ts";
 import { decodeSnapshot, type Snapshot, timeOf } from "./snapshot.ts";
 import type { Store } from "./store/store.ts";
@@ -39,7 +40,7 @@ export class Timeline implements SnapshotOrder {
 
   /** Oldest first. It writes nothing. Throws the store's errors. */
   async list(): Promise<readonly SnapshotName[]> {
-    const objects = await this.#objects.store.list("snapshots/");
+    const objects = await listOwn(this.#objects.store, "snapshots/");
     const notes = new Map<string, readonly TimeCorrection[]>();
     for (const { name } of objects.filter((one) => one.name.startsWith(correctionPrefix))) {
       const content = this.#notes.get(name) ?? (await this.#read<{ corrections: TimeCorrection[] }>(name))?.corrections;
@@ -82,7 +83,7 @@ export class Timeline implements SnapshotOrder {
         newest = Math.max(newest, Date.parse(created) || 0, Date.parse(state.last_ts) || 0);
       }
     } catch (error) {
-      if (!isUnreadable(error)) throw error;
+      if (!isNoEvidence(error)) throw error;
     }
     return newest;
   }
@@ -119,13 +120,13 @@ export class Timeline implements SnapshotOrder {
     try {
       return (await this.#objects.readNote(name)) as Content;
     } catch (error) {
-      if (isUnreadable(error)) return undefined;
+      if (isNoEvidence(error)) return undefined;
       throw error;
     }
   }
 }
 
-const isUnreadable = (error: unknown): boolean => isDamage(error) || isRelightError(error, "WRONG_KEY");
+const isNoEvidence = (error: unknown): boolean => isUnreadable(error) || isRelightError(error, "WRONG_KEY");
 
 /** Snapshots of the same time keep the order of their ids. */
 const sorted = (names: readonly SnapshotName[], corrections: TimeCorrections): readonly SnapshotName[] =>

@@ -1,5 +1,7 @@
-import { isRelightError } from "../errors.ts";
+import { ignoring, isRelightError } from "../errors.ts";
 import type { Catalogue } from "./catalogue.ts";
+import { listOwn } from "./object-names.ts";
+import { isWithheld } from "./store/store.ts";
 
 const prefix = "snapshots/";
 const isNote = /^snapshots\/(?:pending|prune|release)-/;
@@ -9,7 +11,7 @@ const isNote = /^snapshots\/(?:pending|prune|release)-/;
  * has reported that snapshot, and the data of all other snapshots is complete.
  */
 export async function removeTruncatedObjects(catalogue: Catalogue): Promise<void> {
-  const names = (await catalogue.store.list(prefix)).map(({ name }) => name);
+  const names = (await listOwn(catalogue.store, prefix)).map(({ name }) => name);
   for (const name of names.filter((one) => isNote.test(one))) {
     const note = await readUnlessTruncated(catalogue, name);
     const written = prefix + String((note as { readonly snapshot?: string } | undefined)?.snapshot);
@@ -17,16 +19,16 @@ export async function removeTruncatedObjects(catalogue: Catalogue): Promise<void
     if (isWritten && (await readUnlessTruncated(catalogue, written)) === undefined)
       await catalogue.store.delete(written);
     // A note is obsolete once its snapshot exists.
-    if (isWritten || note === undefined) await catalogue.store.delete(name);
+    if (isWritten || note === undefined) await catalogue.store.delete(name).catch(ignoring("FILE_SYSTEM"));
   }
 }
 
-/** Returns undefined for a truncated object. An object that was deleted meanwhile counts as empty. */
+/** Returns undefined for a truncated object. An object that is gone, or that this user may not read, counts as empty. */
 async function readUnlessTruncated(catalogue: Catalogue, name: string): Promise<unknown> {
   try {
     return await catalogue.readNote(name);
   } catch (error) {
-    if (isRelightError(error, "OBJECT_MISSING")) return {};
+    if (isRelightError(error, "OBJECT_MISSING") || isWithheld(error)) return {};
     if (isRelightError(error, "REPOSITORY_DAMAGED")) return undefined;
     throw error;
   }

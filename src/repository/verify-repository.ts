@@ -1,9 +1,10 @@
 import { randomInt } from "node:crypto";
-import { asRelightError, type ErrorCode, ignoring, isRelightError } from "../errors.ts";
+import { asRelightError, type ErrorCode, isRelightError } from "../errors.ts";
 import { groupDigits } from "../text.ts";
 import { isDamage, readableSnapshots } from "./latest-entries.ts";
+import { listOwn } from "./object-names.ts";
 import type { PiecePlace } from "./pack-writer.ts";
-import { listReports, readReport, writeReport } from "./reports.ts";
+import { ifWritable, listReports, readReport, reportPrefix, writeReport } from "./reports.ts";
 import type { Repository } from "./repository.ts";
 import { SegmentReader } from "./segment-reader.ts";
 import type { Segment } from "./stream-record.ts";
@@ -54,8 +55,9 @@ export async function verifyRepository(
   const report = (damage: Found): void => void (found.has(damage.object) || found.set(damage.object, damage));
   const { snapshots, segments } = await readCatalogue(repository, report, { signal, onRead });
   const others = [
+    [reportPrefix, () => repository.store.list(reportPrefix)] as const,
     ...(await listReports(repository)).map((one) => [one.name, () => readReport(repository, one)] as const),
-    ...(await repository.store.list(correctionPrefix)).map(
+    ...(await listOwn(repository.store, correctionPrefix)).map(
       ({ name }) => [name, () => repository.readNote(name)] as const,
     ),
     ...(await repository.keyRing.others()).map((id) => [`keys/${id}`, () => repository.keyRing.verify(id)] as const),
@@ -186,23 +188,19 @@ const reportedDamages = 100;
 
 /**
  * Verifies a repository and writes a report. Later backups use the report to store the data of damaged packs again.
- * Throws CANCELLED and the repository's errors.
+ * Without `mustReport` it also works with read-only access. Throws CANCELLED and the repository's errors.
  */
 export async function verifyAndReport(
   repository: Repository,
-  options: Omit<VerifyOptions, "suspects"> = {},
+  { mustReport, ...options }: Omit<VerifyOptions, "suspects"> & { readonly mustReport?: boolean } = {},
 ): Promise<VerifiedRepository> {
   const known = repository.readsMessages ? await lastDamages(repository) : [];
   const suspects = new Set(known.map(({ object }) => object));
   const verified = await verifyRepository(repository, { ...options, suspects });
   const report = { ...verified, damages: verified.damages.slice(0, reportedDamages) };
-  await ifWritable(writeReport(repository, kind, report));
+  const writing = writeReport(repository, kind, report);
+  await (mustReport ? writing : ifWritable(writing));
   return verified;
-}
-
-/** Verification must also work with read-only access. Returns whether the report was written. */
-export async function ifWritable(writing: Promise<unknown>): Promise<boolean> {
-  return (await writing.then(() => true, ignoring("STORE_DENIED", "FILE_SYSTEM"))) ?? false;
 }
 
 /** Packs that the last verification found damaged. */

@@ -169,7 +169,7 @@ describe("a repository whose clock is wrong for a while", () => {
 
   it("reports, prune notes and leases from the future do not last until then", async () => {
     const { store, repository } = await begin();
-    await store.put("packs/spare", new Uint8Array(1));
+    await store.put(`packs/${"0".repeat(32)}`, new Uint8Array(1));
     for (const [number, offset] of [0, year, 0, -year].entries()) {
       store.aheadMs = offset;
       await writeReport(repository, "test", { number });

@@ -48,7 +48,7 @@ claims:
   # content is lost with the pod.
   state: ""
 
-# Drills and restores need space for a copy of the streams.
+# Drills and restores need space for a copy of the streams. A drill that needs more than this does not begin.
 temporarySpace: 10Gi
 
 resources:

@@ -136,6 +136,11 @@ export const keys = {
       section({
         ...whenKeys,
         every: optional(time.longOrNever, "7d", "How often for each stream; or: never."),
+        space: optional(
+          of.size,
+          "10GiB",
+          "Disk space that a drill may use; default: $RELIGHT_DRILL_SPACE, or what is free.",
+        ),
         "lift max age": optional(
           of.truth,
           "true",

@@ -1,5 +1,6 @@
 import { Cron } from "croner";
 import { hasUserInfo } from "../../redact-url.ts";
+import { sizeIn } from "../../size.ts";
 import { parseListenAddress } from "../listen.ts";
 import type { ConfigurationText } from "./configuration-text.ts";
 import { type Kind, scalar, switchOf } from "./kinds.ts";
@@ -36,6 +37,11 @@ export const context = scalar("the name of a context", { type: "string" }, (type
 
 export const count = scalar("a whole number above 0", { type: "integer", minimum: 1 }, (typed) =>
   /^[1-9]\d{0,8}$/.test(typed) ? Number(typed) : undefined,
+);
+
+/** In bytes. A bare number is refused, because nobody means bytes. */
+export const size = scalar("a size such as 10GiB", { type: "string" }, (typed) =>
+  /[a-z]/i.test(typed) ? sizeIn(typed) : undefined,
 );
 
 export const truth = scalar("true or false", { type: "boolean" }, switchOf);

@@ -18,6 +18,7 @@ export interface AgentSettings {
   readonly verify: { readonly when: Schedule; readonly share: number };
   readonly drill: Schedule;
   readonly drillLiftsMaxAge: boolean;
+  readonly drillBytes: number | undefined;
   readonly retention: { readonly when: Schedule; readonly policy: ForgetPolicy };
   readonly copies: readonly CopySettings[];
   readonly alarms: Configuration["alarms"];
@@ -153,6 +154,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
     verify: { when: verified, share: verify.read },
     drill: drilled,
     drillLiftsMaxAge: drill["lift max age"] ?? false,
+    drillBytes: drill.space,
     retention: retained,
     ...{ copies, alarms, heartbeat, listen },
     page: {

@@ -1,6 +1,13 @@
 import { isDeepStrictEqual } from "node:util";
 import { isRelightError } from "../../errors.ts";
-import type { Alarm, AlarmChanges, RaisedAlarm } from "../../maintenance/overview/alarm.ts";
+import {
+  type Alarm,
+  type AlarmChanges,
+  causedBy,
+  failureOf,
+  overdue,
+  type RaisedAlarm,
+} from "../../maintenance/overview/alarm.ts";
 import { alarmChanges } from "../../maintenance/overview/alarms.ts";
 import { type AgentReports, reportOf } from "../../maintenance/overview/facts.ts";
 import { strictestLossMs } from "../../repository/targets.ts";
@@ -118,8 +125,11 @@ export class AlarmRound {
   #unusable(): readonly Alarm[] {
     const { view, settings } = this.#context;
     if (performance.now() - this.#began <= strictestLossMs(settings.targets)) return [];
-    const text = `no backups are made, because the repository cannot be used: ${view.trouble?.message ?? "writes fail"}`;
-    const hint = view.trouble?.hint ?? "Check the agent's log.";
-    return [{ id: "no-backup", kind: "no-backup", account: null, stream: null, until: null, text, cure: hint }];
+    const { trouble, failures } = view;
+    const failure = trouble ? failureOf(trouble) : failures?.backup;
+    const words = failure
+      ? causedBy("no backups are made, because the repository cannot be used", failure)
+      : overdue("the agent cannot store its targets, so it would not notice a late backup", failures?.reports, true);
+    return [{ id: "no-backup", kind: "no-backup", account: null, stream: null, until: null, ...words }];
   }
 }

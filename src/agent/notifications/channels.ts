@@ -1,9 +1,10 @@
+import type { AlarmOrigin } from "../../maintenance/overview/alarm.ts";
 import { visibleJson } from "../../visible-text.ts";
 import { openAccount } from "../agent-host.ts";
 import type { AccountSettings } from "../configuration/accounts.ts";
 import type { Receiver } from "../configuration/receiver.ts";
 import type { AgentSettings } from "../configuration/settings.ts";
-import { type AlarmOrigin, alertmanagerAlerts, plainMessage, type SentNews, slackMessage } from "./messages.ts";
+import { alertmanagerAlerts, plainMessage, type SentNews, slackMessage } from "./messages.ts";
 import { publishAlarms, request } from "./request.ts";
 
 /** The way to one receiver of alarms. */

@@ -1,18 +1,9 @@
 import { hostname } from "node:os";
 import { hourMs } from "../../duration.ts";
-import type { AlarmKind, RaisedAlarm } from "../../maintenance/overview/alarm.ts";
+import type { AlarmKind, AlarmOrigin, RaisedAlarm } from "../../maintenance/overview/alarm.ts";
 import { timeText } from "../../text.ts";
 import { visibleText } from "../../visible-text.ts";
 import type { AgentSettings } from "../configuration/settings.ts";
-
-/** Which installation an alarm is from. */
-export interface AlarmOrigin {
-  /** The same for all agents of a repository. */
-  readonly installation: string;
-  readonly host: string;
-  /** The address of the page. */
-  readonly page: string;
-}
 
 /** `served`: the address at which this agent serves its page. */
 export function alarmOrigin({ alarms, repository, accounts }: AgentSettings, served: string): AlarmOrigin {

@@ -1,5 +1,5 @@
 import type { RelightError } from "../../errors.ts";
-import { type Alarm, causedBy, type RaisedAlarm } from "../../maintenance/overview/alarm.ts";
+import { type Alarm, causedBy, failureOf, type RaisedAlarm } from "../../maintenance/overview/alarm.ts";
 import { alarmChanges } from "../../maintenance/overview/alarms.ts";
 import type { Report } from "../job-context.ts";
 import { AlarmService } from "./alarm-service.ts";
@@ -30,7 +30,7 @@ export class StartAlarm {
   }
 }
 
-const alarmOf = ({ message, hint }: RelightError): Alarm => ({
+const alarmOf = (error: RelightError): Alarm => ({
   ...{ id: "no-start", kind: "no-backup", account: null, stream: null, until: null },
-  ...causedBy("the agent makes no backups, because it cannot use the repository", { text: message, hint }),
+  ...causedBy("the agent makes no backups, because it cannot use the repository", failureOf(error)),
 });

@@ -3,6 +3,7 @@ import { withoutAside } from "../../jetstream/aside.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import { unlessTooLarge } from "../../jetstream/link-limit.ts";
 import { markDifference } from "../../repository/differences.ts";
+import { ifWritable } from "../../repository/reports.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshot.ts";
 import { encodeRecord, packsOfRecord, type StreamRecord } from "../../repository/stream-record.ts";
 import { type CheckedBackup, checkBackup, type LastBackup } from "./check-backup.ts";
@@ -72,7 +73,7 @@ export async function storeStream(
   const history = last && (await judgeHistory(context, last, { ...stored, checked, isContinued: how === "continued" }));
   if (last && history === undefined) return undefined;
   const { notes = [], difference, pinned, beforeLosses = before?.beforeLosses } = history ?? {};
-  if (difference) await markDifference(repository, difference);
+  if (difference) await ifWritable(markDifference(repository, difference));
   for (const { code, text } of notes) note(code, text);
   if (stored.incomplete) note("incomplete", stored.incomplete);
   const earlier = [...(known?.before ?? [])];

@@ -4,8 +4,8 @@ import { ExitCode } from "../../errors.ts";
 import { drillHistoryJson, restoreDrillJson } from "../../results/drill-json.ts";
 import { countText, groupDigits } from "../../text.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { snapshotName, streamInRepository } from "../options/values.ts";
-import { printJson, printText } from "../output/print-text.ts";
+import { parseSize, snapshotName, streamInRepository } from "../options/values.ts";
+import { printJson, printNotice, printText } from "../output/print-text.ts";
 import { renderTable } from "../output/table.ts";
 import { runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
@@ -13,6 +13,7 @@ import { tool } from "../version.ts";
 interface Flags extends RepositoryFlags {
   readonly serverVersion?: string;
   readonly liftMaxAge?: boolean;
+  readonly maxSpace?: number;
   readonly json?: boolean;
 }
 
@@ -31,6 +32,11 @@ export function registerDrillRestore(parent: Command): void {
   )
     .option("--server-version <version>", "version of nats-server, fetched if it is missing (default: the backup's)")
     .option("--lift-max-age", "drill a restore with --lift-max-age, which keeps messages that are older than max_age")
+    .option(
+      "--max-space <size>",
+      "disk space that the drill may use, e.g. 10GiB (default: $RELIGHT_DRILL_SPACE)",
+      parseSize,
+    )
     .option("--no-progress", "has no effect: this command always prints lines")
     .option("--json", "one JSON document on stdout, at the end")
     .addHelpText(
@@ -48,6 +54,11 @@ export function registerDrillRestore(parent: Command): void {
       const printer = new RestoreDrillPrinter();
       const report = await drillRestore(await openRepository(flags), {
         ...{ snapshot, streams, serverVersion, tool, signal, liftMaxAge: flags.liftMaxAge },
+        maxBytes: flags.maxSpace,
+        onUnreported: ({ message }) => {
+          const hint = "The result below holds, but `relight drill list` and the page will not show this drill.";
+          printNotice({ text: `the report was not stored: ${message}`, hint });
+        },
         onEvent: (event) => {
           if (!json) printer.take(event);
         },

@@ -99,17 +99,8 @@ export function registerKey(parent: Command): void {
   list.addHelpText("after", examples("key list -r /backups/nats"));
   list.action(async (flags: KeyFlags) => {
     await runCommand(list, {}, async () => {
-      const { keyKind } = await import("../../repository/keys.ts");
-      const store = await storeOf(flags);
-      const keys = await Promise.all(
-        (await store.list("keys/")).map(async ({ name, modified }) => {
-          return {
-            id: name.slice("keys/".length),
-            opens: keyKind(await store.get(name)),
-            added: modified.toISOString(),
-          };
-        }),
-      );
+      const { listKeys } = await import("../../repository/key-ring.ts");
+      const keys = await listKeys(await storeOf(flags));
       if (flags.json) printSummary("key list", ExitCode.ok, { keys });
       else
         printText(

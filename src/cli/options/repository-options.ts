@@ -97,9 +97,8 @@ async function unlockOf(store: Store, flags: RepositoryFlags, { variable, questi
 }
 
 async function takesPassword(store: Store): Promise<boolean> {
-  const { keyKind } = await import("../../repository/keys.ts");
-  for (const { name } of await store.list("keys/")) if (keyKind(await store.get(name)) === "password") return true;
-  return false;
+  const { listKeys } = await import("../../repository/key-ring.ts");
+  return (await listKeys(store)).some(({ opens }) => opens === "password" || opens === "unknown: not readable");
 }
 
 /** Returns the password for a new key. If none is given, it prompts twice. Throws USAGE, WRONG_KEY. */

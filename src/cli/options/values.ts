@@ -2,20 +2,16 @@ import { InvalidArgumentError, Option } from "commander";
 import { ambiguousUnit, dayMs, durationWords, parseDuration, parseWrittenDuration } from "../../duration.ts";
 import { isStreamName } from "../../formats/directory/backup-json.ts";
 import { timeIn } from "../../repository/times.ts";
+import { sizeIn } from "../../size.ts";
 import { shownName } from "../../visible-text.ts";
-
-const powers: Readonly<Record<string, number>> = { "": 0, k: 1, m: 2, g: 3, t: 4 };
 
 /**
  * Parses a size as the `nats` CLI takes it: "131072", "128K", "128KB", "128KiB", "1M". All units are binary.
  * Throws commander's InvalidArgumentError.
  */
 export function parseSize(text: string): number {
-  const match = /^\s*(\d+(?:\.\d+)?)\s*([kmgt]?)(?:i?b)?\s*$/i.exec(text);
-  const size = match
-    ? Math.round(Number(match[1]) * 1024 ** (powers[(match[2] ?? "").toLowerCase()] ?? 0))
-    : Number.NaN;
-  if (!Number.isSafeInteger(size) || size <= 0) {
+  const size = sizeIn(text);
+  if (size === undefined) {
     throw new InvalidArgumentError(`"${text}" is not a size such as 131072, 128K or 1MiB.`);
   }
   return size;

@@ -6,13 +6,12 @@ import { eventually } from "../../../test/support/eventually.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createConsumer, createStream } from "../../../test/support/stream-setup.ts";
 import { testedVersions } from "../../../test/support/tested-versions.ts";
-import { isRelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { lastDrills } from "../../maintenance/overview/last-drills.ts";
 import type { DrilledStream, RestoreDrillReport } from "../../maintenance/overview/restore-drill-report.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { drillRestore } from "./drill-restore.ts";
-import { checkSpace } from "./plan-drill.ts";
+import { checkRoom, findRoom } from "./drill-room.ts";
 import { MessageAges } from "./restore-batch.ts";
 
 const { signal } = new AbortController();
@@ -120,8 +119,12 @@ describe("a restore drill", () => {
     ]);
   });
 
-  it("does not begin where the disk is too small", async () => {
-    const plan = { batches: [], bytes: Number.MAX_SAFE_INTEGER, newest: undefined };
-    await assert.rejects(checkSpace(plan, "."), (error) => isRelightError(error, "FILE_SYSTEM"));
+  it("does not begin where the disk, the budget or the memory is too small", async () => {
+    const plan = { batches: [], bytes: 1_000, memoryBytes: 100, newest: undefined };
+    const room = await findRoom(".", undefined);
+    checkRoom(plan, room);
+    assert.throws(() => checkRoom({ ...plan, bytes: Number.MAX_SAFE_INTEGER }, room), { code: "FILE_SYSTEM" });
+    assert.throws(() => checkRoom(plan, { ...room, budget: 999 }), /may use only 999 B/);
+    assert.throws(() => checkRoom(plan, { ...room, memory: 150 }), /200 B of memory/);
   });
 });

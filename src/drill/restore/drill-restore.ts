@@ -19,7 +19,8 @@ import { secondsSince } from "../cluster/prepare-drill.ts";
 import { type FoundServer, findServer } from "../servers/find-server.ts";
 import { LocalServer } from "../servers/local-server.ts";
 import { compareRestored } from "./compare-restored.ts";
-import { checkSpace, planDrill } from "./plan-drill.ts";
+import { checkRoom, findRoom } from "./drill-room.ts";
+import { planDrill } from "./plan-drill.ts";
 import { type RestoredStream, restoreBatch } from "./restore-batch.ts";
 
 export interface RestoreDrillOptions extends StreamSelection {
@@ -27,6 +28,12 @@ export interface RestoreDrillOptions extends StreamSelection {
   readonly serverVersion?: string | undefined;
   /** Drill a restore with --lift-max-age: messages that are older than `max_age` are no failure. */
   readonly liftMaxAge?: boolean | undefined;
+  /** The disk space that it may use. Default: $RELIGHT_DRILL_SPACE, or all that is free. */
+  readonly maxBytes?: number | undefined;
+  /** Called when the drill is known to fit, before it uses any space. If it throws, the drill does not begin. */
+  readonly beforeStart?: (() => Promise<void>) | undefined;
+  /** Gets the error if the repository does not take the report. Without it, that error is thrown. */
+  readonly onUnreported?: ((error: RelightError) => void) | undefined;
   readonly tool: string;
   readonly signal: AbortSignal;
   readonly onEvent: (event: RestoreDrillEvent) => void;
@@ -37,7 +44,7 @@ export interface RestoreDrillOptions extends StreamSelection {
  * compares every message and consumer with the repository, which keeps the report.
  *
  * Always cleans up. Differences are part of the report. Throws WRONG_KEY with a key that reads no messages, FILE_SYSTEM
- * where the disk is too small, SERVER_NOT_FOUND, SERVER_START_FAILED, CANCELLED, and what selecting the streams throws.
+ * where the drill does not fit, SERVER_NOT_FOUND, SERVER_START_FAILED, CANCELLED, and what selecting the streams throws.
  */
 export async function drillRestore(repository: Repository, options: RestoreDrillOptions): Promise<RestoreDrillReport> {
   if (!repository.readsMessages) {
@@ -47,7 +54,10 @@ export async function drillRestore(repository: Repository, options: RestoreDrill
   }
   try {
     const report = await runDrill(repository, options);
-    await writeReport(repository, restoreDrill, report);
+    await writeReport(repository, restoreDrill, report).catch((error: unknown) => {
+      if (!options.onUnreported || !isRelightError(error)) throw error;
+      options.onUnreported(error);
+    });
     return report;
   } catch (error) {
     if (!options.signal.aborted) throw error;
@@ -64,12 +74,13 @@ async function runDrill(repository: Repository, options: RestoreDrillOptions): P
   const directory = tmpdir();
   const messages = states.reduce((sum, { entry }) => sum + entry.messages, 0);
   onEvent({ kind: "planned", streams: states.length, messages, bytes: plan.bytes, directory });
-  await checkSpace(plan, directory);
+  checkRoom(plan, await findRoom(directory, options.maxBytes));
   signal.throwIfAborted();
   const found = await findDrillServer(plan.newest, options.serverVersion, (text) =>
     onEvent({ kind: "preparing", text }),
   );
   signal.throwIfAborted();
+  await options.beforeStart?.();
   const accounts = [...new Set(states.map(({ entry }) => entry.account))];
   await using server = await startDrillServer(found.path, accounts.length);
   const start = secondsSince(begin);

@@ -1,5 +1,3 @@
-import { statfs } from "node:fs/promises";
-import { RelightError } from "../../errors.ts";
 import { isAtLeast, parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
@@ -17,6 +15,8 @@ export interface DrillPlan {
   readonly batches: readonly (readonly PlannedStream[])[];
   /** The most disk space that the drill takes. */
   readonly bytes: number;
+  /** The most that streams in memory hold at one time. */
+  readonly memoryBytes: number;
   /** The newest server that one of the streams was backed up from. */
   readonly newest: string | undefined;
 }
@@ -24,6 +24,8 @@ export interface DrillPlan {
 /** Streams in memory are compared and deleted after each batch. */
 const batchBytes = 256 * 1024 * 1024;
 const batchStreams = 200;
+/** For the server's indexes and logs, and so that a drill never fills the disk. */
+const margin = 1.15;
 
 /** Throws what reading the repository throws. */
 export async function planDrill(repository: Repository, states: readonly StreamState[]): Promise<DrillPlan> {
@@ -33,7 +35,13 @@ export async function planDrill(repository: Repository, states: readonly StreamS
   const batches = planBatches(streams);
   // The server keeps what it receives in a file before it builds the stream.
   const passing = streams.reduce((most, { record }) => Math.max(most, record.state.bytes), 0);
-  return { batches, bytes: bytesOf(streams) + passing, newest: versions.reduce(newer, versions[0])?.text };
+  const inMemory = batches.map((batch) => bytesOf(batch.filter(({ record }) => record.config.storage === "memory")));
+  return {
+    batches,
+    bytes: Math.ceil((bytesOf(streams) + passing) * margin),
+    memoryBytes: Math.max(0, ...inMemory),
+    newest: versions.reduce(newer, versions[0])?.text,
+  };
 }
 
 /** Pure. */
@@ -54,17 +62,6 @@ function planBatches(streams: readonly PlannedStream[]): readonly (readonly Plan
     if (copies.length > 0) batches.push(copies);
   }
   return batches;
-}
-
-/** Throws FILE_SYSTEM where the directory has less space than the drill needs. */
-export async function checkSpace({ bytes }: DrillPlan, directory: string): Promise<void> {
-  const { bavail, bsize } = await statfs(directory);
-  if (bavail * bsize >= bytes) return;
-  const mebibytes = (size: number): string => `${Math.ceil(size / 1024 / 1024).toLocaleString("en")} MiB`;
-  const message = `the drill needs up to ${mebibytes(bytes)} in ${directory}, which has ${mebibytes(bavail * bsize)}`;
-  throw new RelightError("FILE_SYSTEM", message, {
-    hint: "Set TMPDIR to a directory with more space, or name some of the streams.",
-  });
 }
 
 const isCopy = ({ record: { config } }: PlannedStream): boolean => Boolean(config.mirror || config.sources?.length);

@@ -1,6 +1,8 @@
 import { randomBytes } from "node:crypto";
+import { ignoring } from "../../errors.ts";
 import type { SnapshotName } from "../../repository/catalogue.ts";
 import { isDamage, keyOf } from "../../repository/latest-entries.ts";
+import { listOwn } from "../../repository/object-names.ts";
 import type { PiecePlace } from "../../repository/pack-writer.ts";
 import { pendingPrefix } from "../../repository/prune-notes.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -76,9 +78,13 @@ export class CopiedPieces {
 
   /** Loads the checkpoints of killed copies. */
   async continue(): Promise<void> {
-    const notes = await this.#target.store.list(progressPrefix);
+    const notes = await listOwn(this.#target.store, progressPrefix);
     for (const { name } of notes) {
-      const { source, segments } = (await this.#target.readNote(name)) as Progress;
+      // Without its checkpoint, a copy only takes longer.
+      const note = await this.#target
+        .readNote(name)
+        .catch(ignoring("OBJECT_MISSING", "REPOSITORY_DAMAGED", "FILE_SYSTEM"));
+      const { source, segments = [] } = (note ?? {}) as Partial<Progress>;
       if (source !== this.#source.config.id) continue;
       this.#notes = [...this.#notes, name];
       for (const [place, copy] of segments) if (this.#isUsable(copy.pack)) this.segments.set(place, copy);

@@ -1,3 +1,5 @@
+import type { RelightError } from "../../errors.ts";
+
 export type AlarmKind =
   /** An account was not backed up in time: the backup failed, or there was none. */
   | "no-backup"
@@ -46,12 +48,26 @@ export interface Failure {
   readonly hint: string;
 }
 
+export const failureOf = ({ message, hint }: RelightError): Failure => ({ text: message, hint });
+
+type Words = Pick<Alarm, "text" | "cause" | "cure">;
+
 /** The words of an alarm whose cause is known. */
-export const causedBy = (wrong: string, { text, hint }: Failure): Pick<Alarm, "text" | "cause" | "cure"> => ({
-  text: `${wrong}. Cause: ${text}`,
-  cause: text,
-  cure: hint,
-});
+export function causedBy(wrong: string, { text, hint }: Failure): Words {
+  // An unexpected error has its stack below, which the log shows.
+  const [cause = ""] = text.split(/\n +at /);
+  return { text: `${wrong}. Cause: ${cause}`, cause, cure: hint };
+}
+
+/** The words of an alarm about work that is overdue. `isWorking`: they come from the agent that does the work. */
+export function overdue(wrong: string, failure: Failure | undefined, isWorking: boolean): Words {
+  if (failure) return causedBy(wrong, failure);
+  if (!isWorking) return { text: wrong, cure: "Check that an agent is running, and read its log." };
+  return causedBy(wrong, {
+    text: "nothing has failed, but no agent was running or the work takes too long",
+    hint: "The agent is catching up. If this alarm does not end soon, read its log.",
+  });
+}
 
 export interface RaisedAlarm extends Alarm {
   readonly since: string;
@@ -68,3 +84,12 @@ export type AlarmNews = Omit<AlarmChanges, "lasting">;
 
 /** Messages that have not arrived, oldest first. The key is the receiver's place in the configuration: "webhook 0". */
 export type UnsentAlarms = Readonly<Record<string, readonly AlarmNews[]>>;
+
+/** Which installation an alarm is from. */
+export interface AlarmOrigin {
+  /** The same for all agents of a repository. */
+  readonly installation: string;
+  readonly host: string;
+  /** The address of the page. */
+  readonly page: string;
+}

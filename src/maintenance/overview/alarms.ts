@@ -5,7 +5,7 @@ import { type Targets, targetFinder } from "../../repository/targets.ts";
 import { ageOf, isInFuture } from "../../repository/times.ts";
 import { nowhere, type Whereabouts, withWhereabouts } from "../../suggested-commands.ts";
 import { timeText } from "../../text.ts";
-import type { Alarm, AlarmChanges, RaisedAlarm } from "./alarm.ts";
+import { type Alarm, type AlarmChanges, causedBy, overdue, type RaisedAlarm } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { contentAlarms, historyAlarms, mergeAlarms } from "./history-alarms.ts";
 import { streamsWithoutBackup } from "./new-streams.ts";
@@ -59,6 +59,13 @@ interface AccountState {
   readonly now: number;
 }
 
+const pastLimit = (ms: number): string => `so more than the allowed ${spanText(ms)} of messages would be lost`;
+const streamHint = "See what is wrong with the stream: relight cluster status";
+const unfinished = {
+  text: "its first backup has not finished",
+  hint: "A large stream takes a while. Check the agent's log for errors.",
+};
+
 function accountAlarms({ label, name, streams, reason, facts, now }: AccountState): readonly Alarm[] {
   const { targets } = facts.newest;
   // Before the first backup, the time counts from when the targets were stored.
@@ -68,6 +75,8 @@ function accountAlarms({ label, name, streams, reason, facts, now }: AccountStat
     ...streams.map(({ target }) => target.loseAtMostMs),
     ...(last === "" ? [targets?.content.loseAtMostMs ?? 0] : []),
   );
+  const { failures } = facts;
+  const repositoryFailure = failures?.repository ?? failures?.backup;
   const alarms: Alarm[] = [];
   const who = name ? `account ${name}` : label;
   if (last !== "" && isInFuture(last, now)) {
@@ -81,28 +90,33 @@ function accountAlarms({ label, name, streams, reason, facts, now }: AccountStat
   }
   if (lossMs > strictest) {
     const since = last === "" ? "has never been backed up" : `has not been backed up since ${timeText(last)}`;
-    const why = reason && reason.at > last ? `: ${reason.text}` : "";
+    const hint = "Check the server and the credentials with: relight agent --check";
+    const failure = repositoryFailure ?? (reason && reason.at > last ? { text: reason.text, hint } : undefined);
     alarms.push({
       ...{ id: `no-backup ${label}`, kind: "no-backup", account: name, stream: null, until: null },
-      text: `${who} ${since}; ${spanText(strictest)} may be lost at most${why}`,
-      cure: why ? "Try it with: relight agent --check" : "Check that an agent is running, and read its log.",
+      ...overdue(`${who} ${since}, ${pastLimit(strictest)}`, failure, failures !== undefined),
     });
   }
   for (const { account, stream, target, lossMs: own, safeUntil, restoreMs } of streams) {
     const about = { account, stream, until: null };
     // Where the whole account is late, one alarm says so.
     if (own > target.loseAtMostMs && (lossMs <= strictest || own - lossMs > target.loseAtMostMs)) {
-      const failed = facts.unexpected.findLast((one) => one.account === account && one.stream === stream);
+      const failed = facts.unexpected.findLast(
+        (one) => one.account === account && one.stream === stream && one.at >= safeUntil,
+      );
       alarms.push({
         ...{ id: `stream-not-backed-up ${account}/${stream}`, kind: "stream-not-backed-up", ...about },
-        text: `${account}/${stream} has not been backed up since ${timeText(safeUntil)}${failed ? `: ${failed.text}` : ""}`,
-        cure: "See what is wrong with the stream: relight cluster status",
+        ...overdue(
+          `${account}/${stream} has not been backed up since ${timeText(safeUntil)}, ${pastLimit(target.loseAtMostMs)}`,
+          failed ? { text: failed.text, hint: streamHint } : repositoryFailure,
+          failures !== undefined,
+        ),
       });
     }
     if (restoreMs !== null && target.backWithinMs !== null && restoreMs > target.backWithinMs) {
       alarms.push({
         ...{ id: `slow-restore ${account}/${stream}`, kind: "slow-restore", ...about },
-        text: `a restore of ${account}/${stream} takes longer than ${spanText(target.backWithinMs)}`,
+        text: `a restore of ${account}/${stream} would take about ${spanText(restoreMs)} by its last drill, but \`back within\` allows ${spanText(target.backWithinMs)}`,
         cure: "Give the stream limits, split it, or allow more time with `back within`.",
       });
     }
@@ -121,10 +135,10 @@ function neverBackedUp(facts: RepositoryFacts, targets: Targets, now: number): r
       const failure = failures.get(key);
       return {
         ...{ id: `stream-not-backed-up ${key}`, kind: "stream-not-backed-up", account, stream, until: null },
-        text: `${key} has never been backed up: ${failure?.text ?? "its first backup has not finished"}`,
-        cure: failure
-          ? "See what is wrong with the stream: relight cluster status"
-          : "A large stream takes a while. Check the agent's log for errors.",
+        ...causedBy(
+          `${key} has never been backed up`,
+          (failure && { text: failure.text, hint: streamHint }) ?? facts.failures?.["first-backup"] ?? unfinished,
+        ),
       };
     });
 }

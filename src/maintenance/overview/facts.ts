@@ -1,14 +1,13 @@
-import { ignoring } from "../../errors.ts";
 import { keyOf, mergeEntries, newestRuns, readUndamaged } from "../../repository/latest-entries.ts";
 import { type MergeNote, readMergeReports, unfinishedMerges } from "../../repository/merge-notes.ts";
-import { listReports, type ReportName, readReport, writeReport } from "../../repository/reports.ts";
+import { listReports, type ReportName, readIntactReport, writeReport } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { type RestoreRecord, readRestores } from "../../repository/restore-records.ts";
 import { readUnderWay } from "../../repository/restores-under-way.ts";
 import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshot.ts";
 import { type CopyTarget, coverage, type Targets } from "../../repository/targets.ts";
 import type { VerifiedRepository } from "../../repository/verify-repository.ts";
-import type { RaisedAlarm, UnsentAlarms } from "./alarm.ts";
+import type { Failure, RaisedAlarm, UnsentAlarms } from "./alarm.ts";
 import { type FoundDrills, findDrills } from "./last-drills.ts";
 import { type RestoreDrillReport, restoreDrill } from "./restore-drill-report.ts";
 
@@ -25,9 +24,28 @@ export interface AgentReports {
     readonly unsent?: UnsentAlarms | undefined;
   };
   readonly "new-streams": { readonly streams: readonly NewStream[] };
+  /** Written before each drill: its streams, and those whose earlier drill did not end. */
+  readonly "drill-attempts": { readonly attempts: readonly DrillAttempt[] };
   /** Of the further repository of that name. */
   readonly [copy: `copy-${string}`]: CopyReport;
 }
+
+export interface DrillAttempt {
+  /** "ACCOUNT/STREAM". */
+  readonly stream: string;
+  /** RFC 3339, by the store's clock. */
+  readonly at: string;
+  /** How many drills in a row have begun without an end. */
+  readonly count: number;
+}
+
+/** Why the last try of each kind of work failed. `repository`: reading it. `reports`: writing them. */
+export type WorkFailures = Partial<
+  Record<
+    "repository" | "reports" | "backup" | "first-backup" | "verification" | "retention" | "drill" | "copy",
+    Failure | undefined
+  >
+>;
 
 /** A stream that waits for its first backup or its first drill. */
 export interface NewStream {
@@ -77,6 +95,8 @@ export interface StreamDrills {
   /** When it was restored last, and whether all came back; RFC 3339. */
   readonly lastAt: string;
   readonly hasFailed: boolean;
+  /** The first thing that differed then. */
+  readonly difference?: string | undefined;
   /** The last time that all came back; null: never. */
   readonly proven: { readonly at: string; readonly messages: number; readonly restoreMs: number } | null;
 }
@@ -95,6 +115,8 @@ export interface RepositoryFacts {
   readonly blocked: NonNullable<Snapshot["blocked"]>;
   /** By "ACCOUNT/STREAM". */
   readonly drills: ReadonlyMap<string, StreamDrills>;
+  /** Only the agent that does the work knows these. */
+  readonly failures?: WorkFailures | undefined;
   /** The newest report of each kind. */
   readonly newest: { readonly [Kind in keyof AgentReports]?: Reported<AgentReports[Kind]> };
 }
@@ -113,7 +135,8 @@ export const noFacts: RepositoryFacts = {
 const drillsRead = 500;
 
 const isOfAgent = (kind: string): kind is keyof AgentReports =>
-  ["targets", "verification", "retention", "alarms", "new-streams"].includes(kind) || kind.startsWith("copy-");
+  ["targets", "verification", "retention", "alarms", "new-streams", "drill-attempts"].includes(kind) ||
+  kind.startsWith("copy-");
 
 /** Reads the facts again and again. What was read before is not read again, as no object changes. */
 export class FactReader {
@@ -130,7 +153,8 @@ export class FactReader {
     const needed = new Map<string, unknown>();
     const once = async <Content>(name: string, load: () => Promise<unknown>): Promise<Content> => {
       const content = this.#known.has(name) ? this.#known.get(name) : await load();
-      needed.set(name, content);
+      // What cannot be read may be mended.
+      if (content !== undefined) needed.set(name, content);
       return content as Content;
     };
     const names = (await repository.snapshots()).slice(-newestRuns);
@@ -187,19 +211,11 @@ async function abandonedMerges(
     .map(({ account, stream, since }) => ({ account, stream, since }));
 }
 
-/** Returns undefined for a damaged or deleted report, which must not stop backups. Verification reports the damage. */
-export async function readIntactReport<Content>(
-  repository: Repository,
-  report: ReportName,
-): Promise<Content | undefined> {
-  const content = await readReport(repository, report).catch(ignoring("REPOSITORY_DAMAGED", "OBJECT_MISSING"));
-  return content as Content | undefined;
-}
-
 function streamDrills({ latest, proven }: FoundDrills): StreamDrills {
   return {
     lastAt: latest.time.toISOString(),
     hasFailed: latest !== proven,
+    difference: latest.stream.differences[0],
     proven: proven
       ? {
           at: proven.time.toISOString(),

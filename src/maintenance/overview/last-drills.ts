@@ -1,5 +1,5 @@
 import { keyOf } from "../../repository/latest-entries.ts";
-import { listReports, type ReportName, readReport } from "../../repository/reports.ts";
+import { listReports, type ReportName, readIntactReport } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { entriesOf } from "../../source/choose-state.ts";
 import type { DrilledStream, RestoreDrillReport } from "./restore-drill-report.ts";
@@ -26,7 +26,7 @@ export async function lastDrills(repository: Repository): Promise<readonly Drill
   const entries = [...(await entriesOf(repository, "latest")).values()].filter(({ vanishedAt }) => vanishedAt === null);
   const reports = await listReports(repository, restoreDrill);
   const found = await findDrills(reports, entries.map(keyOf), async (report) => {
-    return (await readReport(repository, report)) as RestoreDrillReport;
+    return await readIntactReport<RestoreDrillReport>(repository, report);
   });
   return entries.map((entry) => {
     const { latest, proven } = found.get(keyOf(entry)) ?? {};

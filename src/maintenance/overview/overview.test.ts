@@ -77,7 +77,10 @@ describe("alarms", () => {
     const failure = { account: "APP", stream: "*", code: "failed", text: "no answer", at: at("10:15") } as const;
     const failed = facts(streams, { unexpected: [failure] });
     const [alarm] = alarmsOf(failed, overviewOf(failed, new Date(at("10:16"))));
-    assert.match(alarm?.text ?? "", /since 2026-12-18 10:00:00 UTC; 15 min may be lost at most: no answer$/);
+    assert.match(
+      alarm?.text ?? "",
+      /since 2026-12-18 10:00:00 UTC, so more than the allowed 15 min .* lost\. Cause: no answer$/,
+    );
     assert.deepEqual(alarms(facts([]), "08:14"), []);
     assert.deepEqual(alarms(facts([]), "08:16"), ["no-backup context app"]);
   });
@@ -155,7 +158,7 @@ describe("alarms", () => {
     assert.deepEqual(alarms(known({ doneAt: at("09:30"), place: "s3://other" }), "10:01"), ["no-copy offsite"]);
     const failed = known({ doneAt: at("09:30"), failure });
     const [alarm] = alarmsOf(failed, overviewOf(failed, new Date(at("10:01"))));
-    assert.equal(alarm?.text, "nothing was copied to offsite since 2026-12-18 09:30:00 UTC: no answer");
+    assert.equal(alarm?.text, "nothing was copied to offsite since 2026-12-18 09:30:00 UTC. Cause: no answer");
     assert.deepEqual(alarms(known({ doneAt: at("10:00"), damaged: ["1"] }), "10:01"), ["damaged copy offsite"]);
   });
 

@@ -3,7 +3,8 @@ import { keyOf } from "../../repository/latest-entries.ts";
 import { ageOf } from "../../repository/times.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { countText, shortNameList, timeText } from "../../text.ts";
-import type { Alarm } from "./alarm.ts";
+import { type Alarm, causedBy, overdue } from "./alarm.ts";
+import { unfinishedDrills, unfinishedFailure } from "./drill-attempts.ts";
 import { copyReport, type RepositoryFacts } from "./facts.ts";
 import type { RepositoryOverview } from "./overview.ts";
 
@@ -20,38 +21,52 @@ export function upkeepAlarms(facts: RepositoryFacts, overview: RepositoryOvervie
 
 const general = { account: null, stream: null, until: null } as const;
 
-function verificationAlarms({ newest }: RepositoryFacts, now: number): readonly Alarm[] {
+function verificationAlarms({ newest, failures }: RepositoryFacts, now: number): readonly Alarm[] {
   const { targets, verification } = newest;
   const alarms: Alarm[] = [];
   const damages = verification?.content.damages ?? [];
-  if (damages.length > 0) {
+  const [first] = damages;
+  if (first) {
     const streams = [...new Set(damages.flatMap((one) => one.streams))];
     alarms.push({
       ...{ id: "damaged", kind: "damaged", ...general },
-      text: `the repository is damaged; these streams need what is missing: ${shortNameList(streams) || "none"}`,
-      cure: "New backups store again what the streams still have. See which snapshots lack something: relight verify",
+      ...causedBy(
+        streams.length > 0
+          ? `the repository is damaged, so backups of ${shortNameList(streams)} may not restore`
+          : `${countText(damages.length, "object")} in the repository cannot be read`,
+        {
+          text: `${first.object}: ${first.text}`,
+          hint:
+            streams.length > 0
+              ? "New backups store again what the streams still have. See which snapshots lack something: relight verify"
+              : "Mend the permissions, or put back a copy. List the objects with: relight verify",
+        },
+      ),
     });
   }
   const last = verification?.at ?? targets?.at ?? "";
   if (ageOf(last, now) > (targets?.content.verifiedWithinMs ?? Number.POSITIVE_INFINITY)) {
     alarms.push({
       ...{ id: "no-verification", kind: "no-verification", ...general },
-      text: `the repository has not been verified since ${timeText(last)}`,
-      cure: "Check that an agent is running, and read its log.",
+      ...overdue(
+        `the repository has not been verified since ${timeText(last)}`,
+        failures?.repository ?? failures?.verification,
+        failures !== undefined,
+      ),
     });
   }
   return alarms;
 }
 
-function retentionAlarms({ newest: { targets, retention } }: RepositoryFacts, now: number): readonly Alarm[] {
+function retentionAlarms({ newest: { targets, retention }, failures }: RepositoryFacts, now: number): readonly Alarm[] {
   const last = retention?.at ?? targets?.at ?? "";
   if (ageOf(last, now) <= (targets?.content.retainedWithinMs ?? Number.POSITIVE_INFINITY)) return [];
   const text = `the repository keeps growing: old backups have not been deleted since ${timeText(last)}`;
-  const hint = "Check the agent's log. If it should delete nothing, set `retention: {every: never}`.";
-  return [{ id: "no-retention", kind: "no-retention", ...general, text, cure: hint }];
+  const words = overdue(text, failures?.repository ?? failures?.retention, failures !== undefined);
+  return [{ id: "no-retention", kind: "no-retention", ...general, ...words }];
 }
 
-function copyAlarms({ newest }: RepositoryFacts, now: number): readonly Alarm[] {
+function copyAlarms({ newest, failures }: RepositoryFacts, now: number): readonly Alarm[] {
   const { targets } = newest;
   return (targets?.content.copies ?? []).flatMap((copy) => {
     const { name, withinMs } = copy;
@@ -61,8 +76,7 @@ function copyAlarms({ newest }: RepositoryFacts, now: number): readonly Alarm[] 
       const since = doneAt === null ? `was ever copied to ${name}` : `was copied to ${name} since ${timeText(doneAt)}`;
       alarms.push({
         ...{ id: `no-copy ${name}`, kind: "no-copy", ...general },
-        text: `nothing ${since}${failure ? `: ${failure.text}` : ""}`,
-        cure: failure?.hint ?? "Check that an agent is running, and read its log.",
+        ...overdue(`nothing ${since}`, failure ?? failures?.repository, failures !== undefined),
       });
     }
     if (damaged.length > 0) {
@@ -76,15 +90,18 @@ function copyAlarms({ newest }: RepositoryFacts, now: number): readonly Alarm[] 
   });
 }
 
-function drillAlarms({ newest }: RepositoryFacts, { streams }: RepositoryOverview, now: number): readonly Alarm[] {
+function drillAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview, now: number): readonly Alarm[] {
+  const { newest, drills, failures } = facts;
   const { targets } = newest;
   const present = streams.filter(({ vanishedAt }) => vanishedAt === null);
   const failed = present.filter(({ hasFailedDrill }) => hasFailedDrill);
   const alarms = failed.map(
     ({ account, stream }): Alarm => ({
       ...{ id: `failed-drill ${account}/${stream}`, kind: "failed-drill", account, stream, until: null },
-      text: `the last drill of ${account}/${stream} did not bring everything back`,
-      cure: `See what differs with: ${shellCommand`relight drill restore latest ${account}/${stream}`}`,
+      ...causedBy(`the last drill of ${account}/${stream} did not bring everything back`, {
+        text: drills.get(keyOf({ account, stream }))?.difference ?? "the restored stream differs from its backup",
+        hint: `See what differs with: ${shellCommand`relight drill restore latest ${account}/${stream}`}`,
+      }),
     }),
   );
   const withinMs = targets?.content.provenWithinMs ?? Number.POSITIVE_INFINITY;
@@ -97,10 +114,12 @@ function drillAlarms({ newest }: RepositoryFacts, { streams }: RepositoryOvervie
   });
   if (unproven.length > 0) {
     const names = shortNameList(unproven.map(keyOf));
+    const attempts = unfinishedDrills(facts);
+    const [attempt] = unproven.flatMap((one) => attempts.get(keyOf(one)) ?? []);
+    const failure = failures?.repository ?? failures?.drill ?? (attempt && unfinishedFailure(attempt));
     alarms.push({
       ...{ id: "no-drill", kind: "no-drill", ...general },
-      text: `no drill has restored ${names} for more than ${spanText(withinMs)}`,
-      cure: "See why with: relight drill restore",
+      ...overdue(`no drill has restored ${names} for more than ${spanText(withinMs)}`, failure, failures !== undefined),
     });
   }
   return alarms;

@@ -5,8 +5,8 @@ import { silentStream } from "../../jetstream/api-error.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { reportSuspects } from "../../repository/differences.ts";
 import { keyOf, latestEntries, readableSnapshots } from "../../repository/latest-entries.ts";
+import { ifWritable } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { ifWritable } from "../../repository/verify-repository.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { compareLiveStream, type LiveStreamOptions, noFindings, type StreamFindings } from "./live-stream.ts";
 

@@ -1,10 +1,11 @@
 import { randomBytes } from "node:crypto";
 import { link, open, readdir, rm, stat } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
+import { getSystemErrorMap } from "node:util";
 import { RelightError } from "../../errors.ts";
-import { fileSystemError, fileSystemFailure } from "../../system/files/file-system-error.ts";
-import { makeDirectory } from "../../system/files/make-directory.ts";
+import { isDirectory, makeDirectory } from "../../system/files/make-directory.ts";
 import { syncDirectory, writeDurably } from "../../system/files/staged-directory.ts";
+import { accessOf, giveAccess, giveFolderAccess } from "./disk-access.ts";
 import {
   type ByteRange,
   gatherPaced,
@@ -21,7 +22,7 @@ const partial = ".partial";
 /** A partial file of this age is abandoned: an active writer changes it more often. */
 const abandonedMs = 24 * 3_600_000;
 
-/** Objects as files in a directory. */
+/** Objects as files in a directory. New ones get the owner and mode of the repository. */
 export class DiskStore implements Store {
   readonly address: string;
   readonly #tidied = new Set<string>();
@@ -44,7 +45,7 @@ export class DiskStore implements Store {
       return found.filter((one) => one !== undefined);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
-      throw fileSystemError(`cannot list ${this.address}`, error);
+      throw this.#error(`cannot list ${join(this.address, folder)}`, error);
     }
   }
 
@@ -59,7 +60,7 @@ export class DiskStore implements Store {
       const { buffer, bytesRead } = await file.read(Buffer.alloc(range.length), 0, range.length, range.offset);
       return buffer.subarray(0, bytesRead);
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw fileSystemError(`cannot read ${name}`, error);
+      if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw this.#error(`cannot read ${name}`, error);
       throw objectMissing(this, name);
     }
   }
@@ -68,22 +69,29 @@ export class DiskStore implements Store {
     const path = join(this.address, name);
     const staged = join(dirname(path), `${randomBytes(8).toString("hex")}${partial}`);
     try {
-      await makeDirectory(dirname(path));
-      await this.#tidy(dirname(path));
-      await writeDurably(staged, pace ? pacedParts(bytes, pace) : bytes);
+      const isNew = !(await isDirectory(dirname(path)));
+      if (isNew) await makeDirectory(dirname(path));
+      const access = await accessOf(this.address);
+      if (isNew) await giveFolderAccess(dirname(path), access);
+      // Best effort: what is left only takes space.
+      await this.#tidy(dirname(path)).catch(() => {});
+      await writeDurably(staged, pace ? pacedParts(bytes, pace) : bytes, (file) => giveAccess(file, access));
       // Unlike a rename, a link never replaces an existing file.
       await link(staged, path);
       await syncDirectory(dirname(path));
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "EEXIST") throw objectExists(this, name);
-      throw error instanceof RelightError ? error : fileSystemError(`cannot write ${path}`, error);
+      const { code, syscall } = error as NodeJS.ErrnoException;
+      if (code === "EEXIST" && syscall === "link") throw objectExists(this, name);
+      throw this.#error(`cannot write to ${dirname(path)}`, error);
     } finally {
       await rm(staged, { force: true }).catch(() => {});
     }
   }
 
   async delete(name: string): Promise<void> {
-    await rm(join(this.address, name), { force: true }).catch(fileSystemFailure(`cannot delete ${name}`));
+    await rm(join(this.address, name), { force: true }).catch((error: unknown) => {
+      throw this.#error(`cannot delete ${name}`, error);
+    });
   }
 
   /** Returns the file system's time, which may come from another host. */
@@ -94,10 +102,24 @@ export class DiskStore implements Store {
       await (await open(path, "wx", 0o600)).close();
       return (await stat(path)).mtime;
     } catch (error) {
-      throw fileSystemError(`cannot write ${path}`, error);
+      throw this.#error(`cannot write to ${this.address}`, error);
     } finally {
       await rm(path, { force: true }).catch(() => {});
     }
+  }
+
+  /** The message may become an alarm, so it has plain words and no name of a temporary file. */
+  #error(what: string, error: unknown): RelightError {
+    const cause = (error instanceof RelightError ? error.cause : error) as NodeJS.ErrnoException | undefined;
+    const [code, reason] = getSystemErrorMap().get(cause?.errno ?? 0) ?? [];
+    if (code === undefined && error instanceof RelightError) return error;
+    const mine = `Give the user that runs Relight (id ${process.getuid?.() ?? "unknown"}) access to all of ${this.address}.`;
+    const hints: Readonly<Record<string, string>> = {
+      ...{ EACCES: mine, EPERM: mine, EROFS: "Mount the repository's volume for writing." },
+      ENOSPC: "The disk is full. Free some space, or enlarge the repository's volume.",
+    };
+    const message = `${what}: ${code === undefined ? cause?.message : `${reason} (${code})`}`;
+    return new RelightError("FILE_SYSTEM", message, { cause, hint: hints[code ?? ""] });
   }
 
   /** Removes what killed writers left in a folder. */

@@ -1,4 +1,4 @@
-import { RelightError } from "../../errors.ts";
+import { isRelightError, RelightError } from "../../errors.ts";
 
 export interface StoredObject {
   readonly name: string;
@@ -43,6 +43,12 @@ export const objectMissing = ({ address }: Store, name: string): RelightError =>
 
 export const objectExists = ({ address }: Store, name: string): RelightError =>
   new RelightError("OBJECT_EXISTS", `${address} has an object ${name} already`, { context: { name } });
+
+/** Whether the store works, but does not let this user have the object. A retry would not help. */
+export function isWithheld(error: unknown): error is RelightError {
+  if (!isRelightError(error, "FILE_SYSTEM")) return isRelightError(error, "STORE_DENIED");
+  return ["EACCES", "EPERM", "ENOTDIR", "EIO"].includes((error.cause as NodeJS.ErrnoException | undefined)?.code ?? "");
+}
 
 /** Resolves when the rate limit allows this many more bytes. */
 export type Pace = (bytes: number) => Promise<void>;

@@ -1,4 +1,4 @@
-import { open, readdir, rename, rm, rmdir, stat } from "node:fs/promises";
+import { type FileHandle, open, readdir, rename, rm, rmdir, stat } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { RelightError } from "../../errors.ts";
 import { partialName, removeDeadLeftovers } from "./dead-leftovers.ts";
@@ -139,13 +139,15 @@ export function replacedTarget(name: string): string | undefined {
   return /^\.(.+)\.relight-[^/]*\.partial\.replaced$/.exec(name)?.[1];
 }
 
-/** Writes a small file and makes it durable. Throws FILE_SYSTEM. */
+/** Writes a small file and makes it durable. `prepare` gets it while it is empty. Throws FILE_SYSTEM. */
 export async function writeDurably(
   path: string,
   content: string | Uint8Array | AsyncIterable<Uint8Array>,
+  prepare?: (file: FileHandle) => Promise<void>,
 ): Promise<void> {
   try {
     await using file = await open(path, "wx", 0o600);
+    await prepare?.(file);
     await file.writeFile(content);
     await file.sync();
   } catch (error) {

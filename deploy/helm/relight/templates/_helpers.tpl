@@ -70,12 +70,14 @@ spec:
       {{- end }}
       args: {{- toYaml $arguments | nindent 8 }}
       {{- end }}
-      {{- with .Values.environment }}
       env:
-        {{- range $name, $value := . }}
+        {{- if not (hasKey (.Values.environment | default dict) "RELIGHT_DRILL_SPACE") }}
+        # A drill that fills the volume would get the pod evicted.
+        - { name: RELIGHT_DRILL_SPACE, value: {{ .Values.temporarySpace | toString | quote }} }
+        {{- end }}
+        {{- range $name, $value := .Values.environment }}
         - { name: {{ $name }}, value: {{ $value | toString | quote }} }
         {{- end }}
-      {{- end }}
       {{- with .Values.secrets.environment }}
       envFrom:
         - secretRef: { name: {{ . }} }

@@ -1,8 +1,7 @@
 import type { PastDrillReport } from "../../../drill/restore/sign-report.ts";
-import { readIntactReport } from "../../../maintenance/overview/facts.ts";
 import { type RestoreDrillReport, restoreDrill } from "../../../maintenance/overview/restore-drill-report.ts";
 import { keyOf } from "../../../repository/latest-entries.ts";
-import { listReports, type ReportName } from "../../../repository/reports.ts";
+import { listReports, type ReportName, readIntactReport } from "../../../repository/reports.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import type { DrillDocument, DrillRow } from "../api.ts";
 

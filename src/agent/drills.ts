@@ -1,0 +1,61 @@
+import { asRelightError } from "../errors.ts";
+import { nextAttempts } from "../maintenance/overview/drill-attempts.ts";
+import { reportOf } from "../maintenance/overview/facts.ts";
+import { countText, shortNameList } from "../text.ts";
+import type { JobContext } from "./job-context.ts";
+import type { UpkeepContext, UpkeepResult } from "./upkeep.ts";
+
+type DrillContext = UpkeepContext & Pick<JobContext, "view" | "report">;
+
+/** Restores streams into a server of its own, and writes down what came back. */
+export async function drill(context: DrillContext, streams: readonly string[]): Promise<boolean> {
+  let isGood = true;
+  await inPartsIfNeeded(streams, async (some) => {
+    const { text, failed } = await drillTogether(context, some);
+    context.report("drill", text, undefined, { failed });
+    isGood &&= !failed;
+  });
+  return isGood;
+}
+
+/** A stream that is damaged or too large for the disk must not block the drills of others. Its error is thrown last. */
+export async function inPartsIfNeeded(
+  streams: readonly string[],
+  work: (some: readonly string[]) => Promise<void>,
+): Promise<void> {
+  try {
+    await work(streams);
+  } catch (error) {
+    const { code } = asRelightError(error);
+    if (streams.length < 2 || !["FILE_SYSTEM", "REPOSITORY_DAMAGED", "OBJECT_MISSING"].includes(code)) throw error;
+    const half = Math.ceil(streams.length / 2);
+    const [first] = await Promise.allSettled([inPartsIfNeeded(streams.slice(0, half), work)]);
+    await inPartsIfNeeded(streams.slice(half), work);
+    if (first.status === "rejected") throw first.reason;
+  }
+}
+
+async function drillTogether(
+  { repository, settings, view, tool, signal }: DrillContext,
+  streams: readonly string[],
+): Promise<UpkeepResult> {
+  const { drillRestore } = await import("../drill/restore/drill-restore.ts");
+  const drilled = await drillRestore(repository, {
+    ...{ snapshot: "latest", streams, tool, signal },
+    ...{ liftMaxAge: settings.drillLiftsMaxAge, maxBytes: settings.drillBytes },
+    // A drill may get this process killed. The next agent must not begin the same one at once.
+    beforeStart: async () => {
+      await view.refresh({ atOnce: true });
+      const at = (await repository.store.now()).toISOString();
+      await reportOf(repository, "drill-attempts", { attempts: nextAttempts(view.facts, streams, at) });
+    },
+    onEvent: () => {},
+  });
+  const failed = drilled.streams.filter(({ differences }) => differences.length > 0);
+  const names = shortNameList(failed.map(({ stream }) => stream));
+  const came = failed.length === 0 ? "everything came back" : `these differ: ${names}`;
+  return {
+    text: `restored ${countText(streams.length, "stream")} in a drill in ${Math.ceil(drilled.seconds.restore)} s: ${came}`,
+    failed: failed.length > 0,
+  };
+}

@@ -1,0 +1,56 @@
+import { statfs } from "node:fs/promises";
+import { RelightError } from "../../errors.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
+import { sizeIn } from "../../size.ts";
+import { fileSystemFailure } from "../../system/files/file-system-error.ts";
+import { formatBytes, shortNameList } from "../../text.ts";
+import type { DrillPlan } from "./plan-drill.ts";
+
+/** What a drill may use, in bytes. */
+export interface DrillRoom {
+  readonly directory: string;
+  readonly free: number;
+  /** A pod sees the free space of its node, and not the limit of its volume. */
+  readonly budget: number;
+  readonly memory: number;
+}
+
+/** The default budget is $RELIGHT_DRILL_SPACE. Throws FILE_SYSTEM, and USAGE if that is no size. */
+export async function findRoom(directory: string, budget: number | undefined): Promise<DrillRoom> {
+  const { bavail, bsize } = await statfs(directory).catch(fileSystemFailure(`cannot use ${directory} for a drill`));
+  return {
+    ...{ directory, free: bavail * bsize, budget: budget ?? usualBudget() },
+    memory: process.constrainedMemory() || Number.POSITIVE_INFINITY,
+  };
+}
+
+function usualBudget(text = process.env.RELIGHT_DRILL_SPACE): number {
+  const budget = text ? sizeIn(text) : Number.POSITIVE_INFINITY;
+  if (budget !== undefined) return budget;
+  throw new RelightError("USAGE", `RELIGHT_DRILL_SPACE: "${text}" is not a size`, { hint: "Write it like 10GiB." });
+}
+
+/** Throws FILE_SYSTEM if the drill does not fit. Pure. */
+export function checkRoom(
+  { batches, bytes, memoryBytes }: DrillPlan,
+  { directory, free, budget, memory }: DrillRoom,
+): void {
+  const streams = batches.flat().map(({ record }) => keyOf(record));
+  const refuse = (needs: string, hint: string): never => {
+    const fewer = streams.length > 1 ? " Or name fewer streams." : "";
+    throw new RelightError("FILE_SYSTEM", `the drill of ${shortNameList(streams, 3)} needs ${needs}`, {
+      hint: hint + fewer,
+    });
+  };
+  const space = `up to ${formatBytes(bytes)} in ${directory}`;
+  if (bytes > budget) {
+    const hint = "Allow more with --max-space, RELIGHT_DRILL_SPACE, or `space` below `drill` in the agent's file.";
+    refuse(`${space}, but may use only ${formatBytes(budget)}`, hint);
+  }
+  if (bytes > free) refuse(`${space}, which has ${formatBytes(free)}`, "Set TMPDIR to a directory with more space.");
+  // The other half is for Relight, and for what the server needs beside the messages.
+  if (memoryBytes > memory / 2) {
+    const needs = `${formatBytes(2 * memoryBytes)} of memory, but the limit here is ${formatBytes(memory)}`;
+    refuse(needs, "Raise the memory limit of the container or service.");
+  }
+}
