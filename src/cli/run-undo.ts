@@ -1,9 +1,9 @@
+import { isBucketName } from "../archive/read/bucket-content.ts";
 import { accountName } from "../backup/repository/account-name.ts";
 import { ExitCode, RelightError } from "../errors.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { StreamEntry } from "../repository/snapshot.ts";
-import { isBucketName } from "../restore/merge/merge-with-buckets.ts";
 import { entryWord, type KeysPlan } from "../restore/plan/keys-plan.ts";
 import type { Accident, FoundAccident } from "../restore/undo/find-accidents.ts";
 import { Accidents } from "../restore/undo/find-accidents.ts";

@@ -192,3 +192,5 @@ export async function readObjects(
   for await (const messages of copiedMessages(read, options)) for (const message of messages) list.add(message);
   return list.objects();
 }
+
+export const isBucketName = (stream: string): boolean => /^(?:KV|OBJ)_/.test(stream);

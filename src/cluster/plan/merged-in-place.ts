@@ -1,8 +1,9 @@
+import { isBucketName } from "../../archive/read/bucket-content.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 import { countText } from "../../text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { knownOr } from "../state/known.ts";
-import { knownTimes } from "../state/stream-identity.ts";
+import { creationTimes, knownTimes } from "../state/stream-identity.ts";
 import type { Loss } from "./find-losses.ts";
 import type { UsableBackup } from "./plan-request.ts";
 
@@ -17,8 +18,8 @@ export function isMergedInPlace({ health, cutOff, another }: Loss, backup: Usabl
   if (!cutOff && remembered?.deletedAt != null && isCreatedAgain(health)) return true;
   // A copy would fill up from an origin that is back before it.
   if (settings?.mirror || settings?.sources.length) return false;
-  if (cutOff) return state.lastSeq > backup.lastSeq || (isBucket(name) && hasLaterMessages(health, backup));
-  return state.lastSeq > 0 || (another === true && isBucket(name)) || newConsumers(health, backup, another).length > 0;
+  if (cutOff) return state.lastSeq > backup.lastSeq || (isBucketName(name) && hasLaterMessages(health, backup));
+  return state.lastSeq > 0 || (another === true && isBucketName(name)) || newConsumers(health, backup).length > 0;
 }
 
 /** Whether a stream has another creation time than the lost one. A stub that the cluster makes keeps it. Pure. */
@@ -27,14 +28,13 @@ export function isCreatedAgain({ seen, remembered }: StreamHealth): boolean {
   return created !== null && remembered !== null && !isAmong(created, knownTimes(remembered));
 }
 
-const isBucket = (stream: string): boolean => /^(KV|OBJ)_/.test(stream);
-
 const hasLaterMessages = ({ state }: StreamHealth, { trace, takenAt }: UsableBackup): boolean =>
   Date.parse(state?.lastTime ?? "") > Date.parse(trace?.lastTime ?? takenAt);
 
 /** Consumers that were made since the loss. The cluster gives a stub those of the lost stream, without their positions. */
-export function newConsumers({ seen, remembered }: StreamHealth, backup: UsableBackup, another = false): string[] {
-  const old = new Set([...(backup.consumers ?? []), ...(another ? [] : (remembered?.consumers ?? []))].map(nameOf));
+export function newConsumers({ seen, remembered }: StreamHealth, { created, consumers }: UsableBackup): string[] {
+  const isStub = created === null || !seen || isAmong(created, creationTimes(seen));
+  const old = new Set([...(consumers ?? []), ...(isStub ? (remembered?.consumers ?? []) : [])].map(nameOf));
   const durable = (seen ? knownOr(seen.consumers, []) : []).filter((one) => knownOr(one.durable, true));
   return durable.map(nameOf).filter((name) => !old.has(name));
 }
@@ -42,14 +42,11 @@ export function newConsumers({ seen, remembered }: StreamHealth, backup: UsableB
 const nameOf = ({ name }: { readonly name: string }): string => name;
 
 /** What comes back and what stays, as far as counters tell. Pure. */
-export function mergeText({ key, name, health, another }: Loss, backup: UsableBackup): string {
-  if (isBucket(name)) {
+export function mergeText({ key, name, health }: Loss, backup: UsableBackup): string {
+  if (isBucketName(name)) {
     return `${key}: the bucket stays with what was written since, and gets back the keys that it lacks`;
   }
-  const [messages, consumers] = [
-    health?.state?.messages ?? 0,
-    health ? newConsumers(health, backup, another).length : 0,
-  ];
+  const [messages, consumers] = [health?.state?.messages ?? 0, health ? newConsumers(health, backup).length : 0];
   const staying = [
     ...(messages > 0 ? [`the ${countText(messages, "message")} that it has now`] : []),
     ...(consumers > 0 ? [countText(consumers, "newer consumer")] : []),

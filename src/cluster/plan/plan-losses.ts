@@ -1,3 +1,4 @@
+import { isBucketName } from "../../archive/read/bucket-content.ts";
 import { originsFirst } from "../../jetstream/origins-first.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { streamKey } from "../state/ledger.ts";
@@ -18,6 +19,8 @@ const stillCharged =
   "; this server version counts the data of a removed server against the account's limits until every server was restarted: if the " +
   "account has little room left, the servers refuse the restore";
 
+const bucketRisk =
+  "old values come back as new revisions, and what was written between the backup and the loss stays lost";
 const mergeRisk =
   "publishers get errors during the merge, newer messages may get new sequences, and those between the backup and the loss stay lost";
 
@@ -113,8 +116,9 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
     }
     after.push(...order.before(loss));
     const known = view.memory.get(key);
-    // What an unfinished restore has left has only one replica.
-    const wanted = known?.scaledFrom ?? health?.wanted ?? known?.replicas ?? 1;
+    // What an unfinished restore has left has only one replica. A live bucket keeps its replicas.
+    const isBucket = isMerged && isBucketName(name);
+    const wanted = isBucket ? 1 : (known?.scaledFrom ?? health?.wanted ?? known?.replicas ?? 1);
     const restore = makeStep({
       kind: "restore",
       id: key,
@@ -123,11 +127,11 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
         wanted > 1
           ? `${loss.why}; it gets one replica first, because large restores to several replicas are known to fail`
           : loss.why,
-      risk: `${isMerged ? mergeRisk : "messages that were published after the backup are not in it"}${comesBack(coverage)}${view.rules.chargesForDeadPeers ? stillCharged : ""}`,
+      risk: `${isBucket ? bucketRisk : isMerged ? mergeRisk : "messages that were published after the backup are not in it"}${comesBack(coverage)}${view.rules.chargesForDeadPeers ? stillCharged : ""}`,
       precondition: [oneMetaLeader, condition("candidates", "a living server can take it")],
       after,
       verify: verifications.contentEqual,
-      undo: isMerged ? "restore its safety backup" : "delete it",
+      undo: isBucket ? "delete those keys" : isMerged ? "restore its safety backup" : "delete it",
       blockers,
       safe: fresh,
       evidence: [

@@ -1,4 +1,4 @@
-import { bucketKind } from "../../archive/read/bucket-content.ts";
+import { bucketKind, isBucketName } from "../../archive/read/bucket-content.ts";
 import { RelightError } from "../../errors.ts";
 import { readAhead } from "../../in-parallel.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
@@ -60,8 +60,6 @@ export async function mergeWithBuckets(session: Session, options: MergeStreamsOp
   return [...results, ...streams];
 }
 
-export const isBucketName = (stream: string): boolean => /^(?:KV|OBJ)_/.test(stream);
-
 async function liveBuckets(session: Session, options: MergeStreamsOptions): Promise<readonly LiveBucket[]> {
   const { target, pending, as, cut } = options;
   // The merge of streams refuses these.
@@ -73,6 +71,7 @@ async function liveBuckets(session: Session, options: MergeStreamsOptions): Prom
   for (const name of new Set(names.filter(isBucketName))) {
     // A killed merge of a bucket that was gone has saved values that only its next run knows of.
     if (pending.found.some(({ restore }) => restore.stream === name && restore.merge)) continue;
+    if ((await options.mergeSafety?.unfinished(name))?.saved.length) continue;
     const isSilent = target.missing.includes(name);
     const info = isSilent
       ? await findLed(session, name).catch(() => undefined)

@@ -53,12 +53,13 @@ for (const version of ["2.15", "2.10"]) {
     for (const how of ["--restore", "--if-exists"]) {
       it(`CA-20: ${how} merges streams that were created again`, async () => {
         await using on = await RecoveryCluster.start({ version, size: 3 });
-        const names = ["AFTER", "BEFORE", "EMPTY", "TWICE", "SEEN", "BUSY"];
+        const names = ["AFTER", "BEFORE", "EMPTY", "TWICE", "SEEN", "BUSY", "MIXED"];
+        await createStream(on.nc, { name: "QUIET", subjects: ["quiet"] });
         let bucket = await RawBucket.create(on.nc, "conf");
         await bucket.putAll({ old: "1", both: "1", third: "1" });
-        const { scenes, texts, publish, backUp, assertAll } = await goodDay(on, [...names, ..."ABCDEFGHI"]);
-        const [after, before, empty, twice, seen, busy] = scenes as [UndoScene, ...UndoScene[]];
-        assert.ok(before && empty && twice && seen && busy);
+        const { scenes, texts, publish, backUp, assertAll } = await goodDay(on, names);
+        const [after, before, empty, twice, seen, busy, mixed] = scenes as [UndoScene, ...UndoScene[]];
+        assert.ok(before && empty && twice && seen && busy && mixed);
         for (const scene of [before, empty, twice]) await scene.createAgain();
         for (const scene of [before, twice]) await publish(scene, 20);
         await backUp();
@@ -75,6 +76,10 @@ for (const version of ["2.15", "2.10"]) {
         bucket = await RawBucket.create(on.nc, "conf");
         await bucket.put("both", "2");
         const { created } = await on.session.api.streamInfo("KV_conf");
+
+        // A stream with sources is saved and deleted before its restore.
+        await mixed.createAgain({ sources: [{ name: "QUIET" }] });
+        await publish(mixed, 20);
 
         const words = how === "--restore" ? [...names, "KV_conf"].map((name) => `APP/${name}`) : ["merge"];
         const flags = ["-s", on.cluster.url, "--system-user", "sys", "--system-password", "sys", "--yes"];

@@ -123,6 +123,12 @@ async function lostConfig(
 
 /** Throws the error of a restore that has failed. */
 function evidenceOf(result: StreamRestoreResult | undefined, backup: string): readonly string[] {
+  const keys = result && "done" in result ? result.done?.keys : undefined;
+  // A key that was written during the merge has a newer value, which stays.
+  if (keys?.left.every(({ outcome }) => outcome === "changed")) {
+    const text = `the bucket kept what it had, and got ${countText(keys.broughtBack, "value")} back`;
+    return [text, ...(result?.plan?.warnings ?? [])].map((one) => warningMark + one);
+  }
   if (result?.status === "failed" || result?.status === "refused") throw result.error;
   if (result?.status === "skipped") return [`it lacks nothing of ${backup}`];
   if (result?.status !== "restored") throw new RelightError("RESTORE_FAILED", `${backup} was not restored`);
