@@ -121,8 +121,7 @@ export function printRestoreResult(
 }
 
 function printRelease(snapshot: string | undefined): void {
-  if (snapshot)
-    printText(suggest(`  When you no longer need that snapshot: ${shellCommand`relight release ${snapshot}`}\n`));
+  if (snapshot) printText(suggest(`  When you no longer need it: ${shellCommand`relight release ${snapshot}`}\n`));
 }
 
 function printKeysResult(result: StreamRestoreResult, plan: RestorePlan, keys: KeysPlan): void {

@@ -19,7 +19,7 @@ import { prepareRestore } from "../plan/prepare-restore.ts";
 import type { MergePlan, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
 import type { LiveHistory } from "./live-history.ts";
-import { findLed, liveHistory, noHistory } from "./live-history.ts";
+import { findLed, liveHistory, noHistory, reportedConsumers } from "./live-history.ts";
 import type { BegunMerge, MergeSafety, UnfinishedMerge } from "./merge-safety.ts";
 import { MergeSteps } from "./merge-steps.ts";
 import { mergeWarnings, summaryOf } from "./merge-summary.ts";
@@ -117,7 +117,8 @@ export async function planMerge(
   const isNoted = Date.parse(unfinished?.complete ?? "") === Date.parse(info?.created ?? "");
   const isMerged = isNoted || (isClosed && found.comingBack.size === 0);
   const isComplete = isMerged && live !== undefined && live.lastSequence >= older.lastSequence;
-  const isConsumed = live !== undefined && !saved && !options.evenIfConsumed && onlyConsumed(found, live);
+  const isConsumed =
+    live !== undefined && !saved && !options.evenIfConsumed && (await onlyConsumed(session, found, live));
   const merge = isComplete || isConsumed ? nothingOf(found) : found;
   const merged = applyMerge(merge, newer);
 
@@ -179,10 +180,16 @@ async function allOf(sources: readonly BackupSource[], signal: AbortSignal | und
   return first && (await mergeHistories([first, ...later], { signal }));
 }
 
-function onlyConsumed({ older, alignment, returning }: Merge, live: LiveHistory): boolean {
-  if (alignment.relation !== "continued") return false;
+async function onlyConsumed(
+  session: Session,
+  { older, alignment, returning }: Merge,
+  live: LiveHistory,
+): Promise<boolean> {
+  if (alignment.relation !== "continued" || (live.info.config.retention ?? "limits") === "limits") return false;
+  // Again, after the messages: each that was gone by then has been delivered by now.
+  const after = await reportedConsumers(session, live.info);
   return wereConsumed({
-    ...{ config: live.info.config, gone: returning, before: older.consumers.map(consumerFacts), after: live.reported },
+    ...{ config: live.info.config, gone: returning, before: older.consumers.map(consumerFacts), after },
     unseen: unseenAfter(
       alignment.older.place(older.lastSequence) - alignment.newer.last,
       live.sequences,

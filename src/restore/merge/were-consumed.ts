@@ -12,17 +12,29 @@ export interface Consumption {
   readonly unseen: number;
   readonly before: readonly Pick<ConsumerFacts, "name" | "state">[];
   readonly after: readonly ConsumerInfo[];
+  /** `after` was read before the messages, as a backup does. It lacks the last deliveries. */
+  readonly isEarly?: boolean | undefined;
 }
+
+/** The share of deliveries that a backup may miss, because it reads the consumers before the messages. */
+const missedShare = 0.02;
 
 /**
  * Whether the consumers have had enough deliveries to explain the messages that are gone. A purge moves a consumer on
  * without a delivery. Pure.
  */
-export function wereConsumed({ config: { retention = "limits" }, gone, unseen, before, after }: Consumption): boolean {
+export function wereConsumed({
+  config: { retention = "limits" },
+  gone,
+  unseen,
+  before,
+  after,
+  isEarly,
+}: Consumption): boolean {
   if (retention === "limits") return false;
   const floors = new Map(before.map(({ name, state }) => [name, state?.ack_floor]));
   const deliveriesOf = ({ name, delivered }: ConsumerInfo): number =>
-    delivered.consumer_seq - (floors.get(name)?.consumer_seq ?? 0);
+    Math.ceil((delivered.consumer_seq - (floors.get(name)?.consumer_seq ?? 0)) * (isEarly ? 1 + missedShare : 1));
   const deliveries = after.reduce((sum, one) => sum + Math.max(0, deliveriesOf(one)), 0);
   if (retention === "workqueue") return gone.count + unseen <= deliveries;
   // An interest stream drops what nobody wants, but a consumer without a filter wants everything.

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError, RelightError } from "../../errors.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
-import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import type { ConsumerInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
@@ -34,6 +34,8 @@ async function readBack(session: Session, { plan, facts }: PreparedRestore): Pro
     const [{ consumers }, info] = await Promise.all([listing, asked]);
     return { info, outcome: verifyRestored(plan, facts, info, consumers) };
   };
+  if (plan.action === "merge" && api.connection.info?.cluster)
+    await awaitLeaders(api, plan.stream, plan.expected.consumers);
   let { info, outcome } = await probe();
   // A cluster assigns consumers and deletes expired messages shortly after it has answered.
   for (let attempt = 1; attempt < 24 && outcome.mismatches.length > 0; attempt++) {
@@ -69,6 +71,25 @@ async function readBack(session: Session, { plan, facts }: PreparedRestore): Pro
   const again = await api.streamInfo(plan.stream);
   if (again.state.messages < info.state.messages) return { info: again, outcome };
   return { info, outcome: { ...outcome, mismatches: [`sequences that cannot be read: ${unreadable.join(", ")}`] } };
+}
+
+/** A cluster lists consumers only after this time if one of them has no leader yet. */
+const listMs = 4_000;
+/** The last consumers of an archive are the last to get a leader. */
+const mostAsked = 16;
+
+/** Waits for the leaders of new consumers, which is quicker than a list that waits for them. Never throws. */
+async function awaitLeaders(api: JetStreamApi, stream: string, names: readonly string[]): Promise<void> {
+  const until = Date.now() + listMs;
+  const isLed = (name: string, timeoutMs: number): Promise<boolean> =>
+    api.request<ConsumerInfo>(`CONSUMER.INFO.${stream}.${name}`, undefined, { timeoutMs }).then(
+      ({ cluster }) => !cluster || Boolean(cluster.leader),
+      (error: unknown) => isRelightError(error, "PERMISSION_DENIED"),
+    );
+  const awaitLeader = async (name: string): Promise<void> => {
+    for (let timeoutMs = 100; !(await isLed(name, timeoutMs)) && Date.now() < until; timeoutMs += 25) await sleep(20);
+  };
+  await Promise.all(names.slice(-mostAsked).map(awaitLeader));
 }
 
 /** After a timeout or a lost connection the restore may still have succeeded. Checks that; undefined if it failed. */

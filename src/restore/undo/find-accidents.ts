@@ -169,7 +169,7 @@ export class Accidents {
       const { config, created, state, live, consumers, takenAt: at } = later.record;
       const kind = lossBetween(
         record,
-        { info: { config, created, state }, live, consumers, at, isRestored: false },
+        { info: { config, created, state }, live, consumers, isEarly: true, at, isRestored: false },
         true,
       );
       if (kind) return accident(kind, entry, [{ entry }]);

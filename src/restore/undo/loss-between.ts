@@ -7,7 +7,7 @@ import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
 import { oldest } from "../../source/apply-limits.ts";
-import { wereConsumed } from "../merge/were-consumed.ts";
+import { unseenAfter, wereConsumed } from "../merge/were-consumed.ts";
 
 /** `purged` also stands for deleted messages. `went-back`: the stream lost its last messages, as after a crash. */
 export type LossKind = "purged" | "deleted" | "created-anew" | "went-back";
@@ -18,6 +18,8 @@ export interface LaterStream {
   /** Undefined if the server does not list them. */
   readonly live: SequenceRanges | undefined;
   readonly consumers: readonly ConsumerInfo[];
+  /** They were read before the messages, as a backup does. */
+  readonly isEarly?: boolean | undefined;
   /** RFC 3339. */
   readonly at: string;
   /** A restore has made it, which can give it a new creation time. */
@@ -29,7 +31,7 @@ export interface LaterStream {
  * takes for the work of a program. Pure.
  */
 export function lossBetween(known: StreamRecord, later: LaterStream, evenSmall = false): LossKind | undefined {
-  const { info, live, consumers, at, isRestored } = later;
+  const { info, live, consumers, isEarly, at, isRestored } = later;
   const { state, created } = info;
   const isOther = created !== known.created && !isRestored;
   const hasOldMessages = state.messages > 0 && Date.parse(state.first_ts) <= Date.parse(known.state.last_ts);
@@ -44,6 +46,9 @@ export function lossBetween(known: StreamRecord, later: LaterStream, evenSmall =
   const change = changeOf(known, current);
   const gone = change.gone.difference(oldest(change.gone, evicted(change, { now: () => at })));
   const before = archivedConsumers(known.consumers, known.through).map(consumerFacts);
-  const isExplained = wereConsumed({ config: info.config, gone, unseen: change.unseen, before, after: consumers });
+  // Messages may have come and gone since the consumers were read.
+  const reached = consumers.reduce((last, one) => Math.max(last, one.delivered.stream_seq), known.state.last_seq);
+  const unseen = Math.max(0, change.unseen - (isEarly ? unseenAfter(reached, live, state.last_seq) : 0));
+  const isExplained = wereConsumed({ config: info.config, gone, unseen, before, after: consumers, isEarly });
   return gone.count === 0 || isExplained ? undefined : "purged";
 }

@@ -50,7 +50,7 @@ export function judgeStream(evidence: Evidence, contents: LeaderContents): strin
   // Only a stream that began again gives new sequences, and a controller may have made one during the undo.
   const keepsSequence = ({ began, ended }: Sent): boolean =>
     ended < accidentBegan || began > undoEnded || (round.accident !== "re-creation" && !round.controllerMs);
-  const earlier = isPublishedAgain(round) ? [] : seen.flatMap(({ messages }) => messages);
+  const earlier = isPublishedAgain(round) ? [] : seen.flatMap(({ messages }) => messages.filter(textOf));
   const mayBeGone = excuses(evidence, contents);
   return [
     ...fault(texts(owed(evidence).filter((one) => !copies.has(one.text) && !mayBeGone(one))), "messages are missing"),

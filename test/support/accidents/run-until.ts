@@ -14,7 +14,7 @@ export interface KillPoint {
 const steps = {
   start: /^/,
   block: /^\$JS\.API\.STREAM\.UPDATE\..*_RELIGHT\.BLOCKED/s,
-  delete: /^\$JS\.API\.STREAM\.DELETE\./,
+  delete: /^\$JS\.API\.STREAM\.DELETE\.(?!\S*_relight_)/,
   restore: /^\$JS\.API\.STREAM\.(?:RESTORE|CREATE)\..*_RELIGHT\.(?:RESTORED|ORIGIN|\w{22})/s,
   open: /^\$JS\.API\.STREAM\.UPDATE\.(?!.*_RELIGHT\.)/s,
   write: /^\$KV\./,

@@ -1,0 +1,13 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { ConsumerInfo } from "../../jetstream/api-types.ts";
+import { wereConsumed } from "./were-consumed.ts";
+
+it("MG-07: a backup may miss the last deliveries of a busy queue, but not a purge", () => {
+  const after = [{ name: "worker", config: {}, delivered: { consumer_seq: 1_000, stream_seq: 1_000 } } as ConsumerInfo];
+  const queue = { config: { name: "WORK", retention: "workqueue" }, unseen: 0, before: [], after } as const;
+  const explains = (gone: number, isEarly: boolean): boolean =>
+    wereConsumed({ ...queue, gone: SequenceRanges.from([[1, gone]]), isEarly });
+  assert.deepEqual([explains(1_005, false), explains(1_005, true), explains(1_100, true)], [false, true, false]);
+});
