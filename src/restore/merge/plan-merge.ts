@@ -1,5 +1,5 @@
 import { RelightError } from "../../errors.ts";
-import { consumerFacts } from "../../formats/directory/archive-facts.ts";
+import { type ConsumerFacts, consumerFacts } from "../../formats/directory/archive-facts.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { asideStage, withoutAside } from "../../jetstream/aside.ts";
@@ -117,8 +117,10 @@ export async function planMerge(
   const isNoted = Date.parse(unfinished?.complete ?? "") === Date.parse(info?.created ?? "");
   const isMerged = isNoted || (isClosed && found.comingBack.size === 0);
   const isComplete = isMerged && live !== undefined && live.lastSequence >= older.lastSequence;
+  // A restore message by message has created the consumers again, and they count their deliveries from 0.
+  const before = mayHaveNewTimes && live && safety.isRestored(live.info) ? [] : older.consumers.map(consumerFacts);
   const isConsumed =
-    live !== undefined && !saved && !options.evenIfConsumed && (await onlyConsumed(session, found, live));
+    live !== undefined && !saved && !options.evenIfConsumed && (await onlyConsumed(session, found, live, before));
   const merge = isComplete || isConsumed ? nothingOf(found) : found;
   const merged = applyMerge(merge, newer);
 
@@ -184,12 +186,13 @@ async function onlyConsumed(
   session: Session,
   { older, alignment, returning }: Merge,
   live: LiveHistory,
+  before: readonly ConsumerFacts[],
 ): Promise<boolean> {
   if (alignment.relation !== "continued" || (live.info.config.retention ?? "limits") === "limits") return false;
   // Again, after the messages: each that was gone by then has been delivered by now.
   const after = await reportedConsumers(session, live.info);
   return wereConsumed({
-    ...{ config: live.info.config, gone: returning, before: older.consumers.map(consumerFacts), after },
+    ...{ config: live.info.config, gone: returning, before, after },
     unseen: unseenAfter(
       alignment.older.place(older.lastSequence) - alignment.newer.last,
       live.sequences,
