@@ -66,3 +66,10 @@ export function optionWords(values: Values): readonly string[] {
 /** Those of a connection. A user without a password is a token, which is as secret. */
 export const connectionWords = ({ user, ...flags }: Values): readonly string[] =>
   optionWords({ ...flags, ...(flags.password === undefined ? { token: user ?? flags.token } : { user }) });
+
+/** Those of a repository. A password command that spells the password out is left out, so that the command asks. */
+export const repositoryWords = ({ passwordCommand, ...flags }: Values): readonly string[] =>
+  optionWords({
+    ...flags,
+    passwordCommand: /\b(?:echo|printf)\b|<</.test(String(passwordCommand)) ? undefined : passwordCommand,
+  });

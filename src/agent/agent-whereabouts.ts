@@ -1,5 +1,6 @@
 import type { RepositoryFacts } from "../maintenance/overview/facts.ts";
-import { connectionWords, optionWords, type Whereabouts } from "../suggested-commands.ts";
+
+import { connectionWords, repositoryWords, type Whereabouts } from "../suggested-commands.ts";
 import type { AccountSettings } from "./configuration/accounts.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 
@@ -18,7 +19,7 @@ export function agentWhereabouts(settings: AgentSettings, facts: RepositoryFacts
   // Commands take the profile from $AWS_PROFILE. The password command may hold the password, and alarms go to others.
   const { s3Profile: _profile, passwordCommand: _command, ...repository } = settings.repository;
   return {
-    repository: optionWords(repository),
+    repository: repositoryWords(repository),
     connection: connectionWords({ ...accountSettings(settings, facts, account)?.connection }),
   };
 }

@@ -1,10 +1,12 @@
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { jsonIn } from "../formats/json/server-json.ts";
+import { noFacts } from "../maintenance/overview/facts.ts";
 import { Lease, leasePrefix } from "../repository/lease.ts";
 import { guardedStore } from "../repository/store/guarded-store.ts";
 import type { Store } from "../repository/store/store.ts";
 import { strictestLossMs } from "../repository/targets.ts";
+import { withWhereabouts } from "../suggested-commands.ts";
 import { systemClock } from "../system/clock.ts";
 import { AccountLine } from "./account-line.ts";
 import { type AgentHost, openConfigured } from "./agent-host.ts";
@@ -39,7 +41,9 @@ const hangingMs = 15 * 60_000;
  */
 export async function runAgent(settings: AgentSettings, host: AgentHost, options: RunOptions): Promise<void> {
   const { signal, onEvent } = options;
-  const report: Report = (kind, text, hint, outcome) => {
+  const whereabouts = agentWhereabouts(settings, noFacts, null);
+  const report: Report = (kind, text, given, outcome) => {
+    const hint = given && withWhereabouts(given, whereabouts);
     onEvent({ kind, at: new Date().toISOString(), text, ...(hint === undefined ? {} : { hint }), ...outcome });
   };
   const confirm = async (): Promise<void> => await lease?.confirm();

@@ -5,7 +5,9 @@ import { after, before, describe, it } from "node:test";
 import { pasteIntoShell, runRelight, summaryOf } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
+import { setAside } from "../jetstream/aside.ts";
 import { newKeyPair } from "../repository/keys.ts";
+import { writeMergeNotes } from "../repository/merge-notes.ts";
 import { commandsIn } from "../suggested-commands.ts";
 
 describe("a suggested command works when it is pasted", () => {
@@ -94,6 +96,23 @@ describe("a suggested command works when it is pasted", () => {
     assert.deepEqual(await typed(16, "backup", "--fail-until-released"), [undo, release]);
     await paste(earlier);
     assert.deepEqual([await count("TWO"), await typed(0, "backup", "--fail-until-released")], [60, []]);
+  });
+
+  it("after a merge was killed with its stream blocked", async () => {
+    const { api } = story.server.session;
+    await fill("BLOCKED");
+    const backups = (await story.backUp()).snapshot.streams
+      .filter(({ stream }) => stream === "BLOCKED")
+      .map((entry) => ({ entry }));
+    const { config } = await api.streamInfo("BLOCKED");
+    const since = await story.moment();
+    await writeMergeNotes(story.repository, [{ account: "$G", stream: "BLOCKED", since, config, backups, saved: [] }]);
+    await api.updateStream(setAside(config, "blocked"));
+    await paste((await typed(16, "backup"))[0]);
+    assert.deepEqual(
+      [(await api.streamInfo("BLOCKED")).config.subjects, await typed(0, "backup")],
+      [["BLOCKED.>"], []],
+    );
   });
 
   it("in hints and corrections", async () => {

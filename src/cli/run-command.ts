@@ -10,7 +10,7 @@ import { connectionFlags } from "./options/connection-options.ts";
 import { whereaboutsOf } from "./options/whereabouts.ts";
 import { printJson, reportError, terminalText } from "./output/print-text.ts";
 import { ProgressLine } from "./output/progress-line.ts";
-import { noteWhereabouts } from "./output/suggest.ts";
+import { noteWhereabouts, suggest } from "./output/suggest.ts";
 
 export interface CommandSettings {
   /** Whether a failure also ends stdout with a JSON summary. Default: the flag `--json`. */
@@ -77,7 +77,10 @@ export async function runCommand(
       controller.signal.aborted && followsCancel
         ? new RelightError("CANCELLED", "cancelled", { cause: thrown })
         : known;
-    if (json) printJson(failureJson(name, error));
+    if (json) {
+      const failure = failureJson(name, error);
+      printJson({ ...failure, error: { ...failure.error, hint: suggest(error.hint) } });
+    }
     lastCommand.exitCode = reportError(error);
   } finally {
     for (const [signal, action] of actions) process.off(signal, action);

@@ -3,7 +3,7 @@ import { globSync } from "node:fs";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { readProjectFile } from "../../test/support/documented-rules.ts";
-import { commandsIn, completed, withWhereabouts } from "../suggested-commands.ts";
+import { commandsIn, completed, repositoryWords, withWhereabouts } from "../suggested-commands.ts";
 import { buildProgram, everyCommand } from "./build-program.ts";
 import { commandPath } from "./command-path.ts";
 
@@ -66,6 +66,11 @@ describe("commands that Relight suggests", () => {
       "relight diff: an argument is missing",
       "relight snapshot: no such command",
     ]);
+  });
+
+  it("name a password command, unless the password is in it", () => {
+    assert.deepEqual(repositoryWords({ passwordCommand: "pass nats" }), ["--password-command", "pass nats"]);
+    assert.deepEqual(repositoryWords({ passwordCommand: "echo secret" }), []);
   });
 
   it("get the flags of the repository and the connection, if they take them and lack them", () => {

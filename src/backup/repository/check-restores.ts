@@ -2,6 +2,7 @@ import { isRelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { isAmong } from "../../jetstream/server-times.ts";
 import { isOtherSite, siteOf } from "../../jetstream/site-of.ts";
 import { inEffect, type RestoredState, type RestoreRecord } from "../../repository/restore-records.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
@@ -70,7 +71,7 @@ async function isRestoredStream(
   const lastTime = parseRfc3339(after.lastTime) ?? 0n;
   if (state.last_seq < lastSequence) return false;
   if (after.messages === 0) return true;
-  if (live.countUpTo(lastSequence) === 0) return Date.parse(info.created) === Date.parse(after.created);
+  if (live.countUpTo(lastSequence) === 0) return isAmong(info.created, [after.created]);
   const firstTime = parseRfc3339(state.first_ts) ?? 0n;
   if (state.first_seq === after.firstSequence && firstTime !== parseRfc3339(after.firstTime ?? "")) return false;
   if (state.first_seq <= lastSequence && firstTime > lastTime) return false;

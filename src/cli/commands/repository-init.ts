@@ -1,7 +1,6 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
 import type { KeyHolder } from "../../repository/keys.ts";
-import { shellCommand } from "../../shell-command.ts";
 import {
   addRepositoryOptions,
   examples,
@@ -12,6 +11,7 @@ import {
 } from "../options/repository-options.ts";
 import { collect } from "../options/values.ts";
 import { printSummary, printText } from "../output/print-text.ts";
+import { suggest } from "../output/suggest.ts";
 import { renderTable } from "../output/table.ts";
 import { type DryRunFlags, runCommand } from "../run-command.ts";
 import { registerKeyRotate } from "./repository-key-rotate.ts";
@@ -47,10 +47,7 @@ export function registerInit(parent: Command): void {
       }
       const { config } = await Repository.init(store, flags.encryption ? await holderOf(flags) : undefined);
       if (flags.json) printSummary("init", ExitCode.ok, { dry_run: false, repository: store.address, id: config.id });
-      else
-        printText(
-          `Made repository ${store.address}\nBack up with: ${shellCommand`relight backup -r ${store.address}`}\n`,
-        );
+      else printText(suggest(`Made repository ${store.address}\nBack up with: relight backup\n`));
       return ExitCode.ok;
     });
   });

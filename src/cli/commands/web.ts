@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { readOnlyStore } from "../../repository/store/guarded-store.ts";
-import { connectionWords, optionWords } from "../../suggested-commands.ts";
+import { connectionWords, optionWords, repositoryWords } from "../../suggested-commands.ts";
 import type { AccessFiles } from "../../web/server/access/access-settings.ts";
 import type { Servers } from "../../web/server/changes/servers.ts";
 import { askSecret } from "../ask-secret.ts";
@@ -50,7 +50,7 @@ export function registerWeb(parent: Command): void {
       const connection = connectionWords({ ...connectionFlags(command) });
       const servers: Servers = {
         tool,
-        repositoryOptions: optionWords(place),
+        repositoryOptions: repositoryWords(place),
         openAccount: (account) => openAccount(command, account, signal),
         openCluster: () => connectCluster(command, signal),
         connectionOptions: (to) => {

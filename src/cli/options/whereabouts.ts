@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { connectionWords, optionWords, type Whereabouts } from "../../suggested-commands.ts";
+import { connectionWords, optionWords, repositoryWords, type Whereabouts } from "../../suggested-commands.ts";
 import { connectionFlags } from "./connection-options.ts";
 import type { RepositoryFlags } from "./repository-options.ts";
 
@@ -11,7 +11,7 @@ export function whereaboutsOf(command: Command): Whereabouts {
   return {
     repository: [
       ...(repository ? ["-r", repository] : []),
-      ...optionWords({ s3Endpoint, passwordFile, passwordCommand, identity }),
+      ...repositoryWords({ s3Endpoint, passwordFile, passwordCommand, identity }),
     ],
     connection: hasPassword ? optionWords({ ...flags, user }) : connectionWords({ ...flags, user }),
   };

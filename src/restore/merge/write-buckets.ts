@@ -10,6 +10,7 @@ import type { KeysOutcome } from "../plan/keys-plan.ts";
 import { takeSafetySnapshot } from "../replace/safety-snapshot.ts";
 import type { LoggedStream } from "../restore-log.ts";
 import { known, type StreamRestoreResult } from "../restore-run.ts";
+import { sourceText } from "../restored-stream.ts";
 import type { MergeStreamsOptions } from "./merge-streams.ts";
 import type { PlannedBucket } from "./plan-bucket.ts";
 
@@ -89,7 +90,7 @@ export function writtenBucket(
   return {
     ...{ stream: plan.stream, action: "keys", returned: changedBack + broughtBack, after: restoredState(info) },
     ...{ backups: whole.map(({ takenAt }) => takenAt), backupsOf: whole[0]?.account },
-    source: backups[0]?.source.location,
+    source: backups[0] && sourceText(backups[0].source, plan.stream),
   };
 }
 
