@@ -1,5 +1,11 @@
 import { asRelightError } from "../../errors.ts";
-import type { AlarmChanges, AlarmNews, RaisedAlarm, UnsentAlarms } from "../../maintenance/overview/alarm.ts";
+import {
+  type AlarmChanges,
+  type AlarmNews,
+  overText,
+  type RaisedAlarm,
+  type UnsentAlarms,
+} from "../../maintenance/overview/alarm.ts";
 import type { Report } from "../job-context.ts";
 import { alarmsInMessage, type Channel } from "./channels.ts";
 
@@ -62,7 +68,7 @@ export class AlarmService {
   announce(changes: AlarmChanges): void {
     const { began, ended } = changes;
     for (const { text, cure } of began) this.#report("alarm", text, cure);
-    for (const { text } of ended) this.#report("alarm-ended", `over: ${text}`);
+    for (const alarm of ended) this.#report("alarm-ended", overText(alarm));
     if (began.length + ended.length > 0) this.#tell(changes);
     else this.repeat(changes);
   }

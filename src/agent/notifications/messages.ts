@@ -1,6 +1,6 @@
 import { hostname } from "node:os";
 import { hourMs } from "../../duration.ts";
-import type { AlarmKind, AlarmOrigin, RaisedAlarm } from "../../maintenance/overview/alarm.ts";
+import { type AlarmKind, type AlarmOrigin, overText, type RaisedAlarm } from "../../maintenance/overview/alarm.ts";
 import { timeText } from "../../text.ts";
 import { visibleText } from "../../visible-text.ts";
 import type { AgentSettings } from "../configuration/settings.ts";
@@ -44,7 +44,7 @@ export function slackMessage({ began, ended }: SentNews, { installation, host, p
       const isCureNext = index + 1 < alarmsShown && urgentFirst[index + 1]?.cure === alarm.cure;
       return `${mark} ${escaped(alarm.text)}${isCureNext ? "" : `\n      ${escaped(alarm.cure)}`}`;
     }),
-    ...ended.map(({ text, since }) => `:white_check_mark: over: ${escaped(text)} (raised ${timeText(since)})`),
+    ...ended.map((one) => `:white_check_mark: ${escaped(overText(one))} (raised ${timeText(one.since)})`),
   ];
   const more = lines.length - alarmsShown;
   const from = `From Relight (${escaped(installation)}) on ${escaped(host)}: <${escaped(page)}|open the page>`;

@@ -59,6 +59,10 @@ export function causedBy(wrong: string, { text, hint }: Failure): Words {
   return { text: `${wrong}. Cause: ${cause}`, cause, cure: hint };
 }
 
+/** Tells the end of an alarm. Its cause is left out, which would read like new trouble. */
+export const overText = ({ text, cause }: Pick<Alarm, "text" | "cause">): string =>
+  `over: ${cause === undefined ? text : text.replace(`. Cause: ${cause}`, "")}`;
+
 /** The words of an alarm about work that is overdue. `isWorking`: they come from the agent that does the work. */
 export function overdue(wrong: string, failure: Failure | undefined, isWorking: boolean): Words {
   if (failure) return causedBy(wrong, failure);

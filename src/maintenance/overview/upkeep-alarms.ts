@@ -28,12 +28,13 @@ function verificationAlarms({ newest, failures }: RepositoryFacts, now: number):
   const [first] = damages;
   if (first) {
     const streams = [...new Set(damages.flatMap((one) => one.streams))];
+    const harmless = damages.every(({ object }) => object.startsWith("reports/")) ? ", but no backup is affected" : "";
     alarms.push({
       ...{ id: "damaged", kind: "damaged", ...general },
       ...causedBy(
         streams.length > 0
           ? `the repository is damaged, so backups of ${shortNameList(streams)} may not restore`
-          : `${countText(damages.length, "object")} in the repository cannot be read`,
+          : `${countText(damages.length, "object")} in the repository cannot be read${harmless}`,
         {
           text: `${first.object}: ${first.text}`,
           hint:
