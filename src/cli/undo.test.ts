@@ -46,12 +46,14 @@ describe("relight undo", () => {
     const asked = await run("undo", "ORDERS", ...flags);
     assert.match(
       asked.stdout,
-      /30 messages come back \(sequences 1 to 30\)\.\n {2}4 live ones stay[\s\S]*errors for about/,
+      /30 messages come back \(sequences 1 to 30\)\.\n {2}4 newer ones stay[\s\S]*errors for about/,
     );
     assert.deepEqual([asked.code, await scene.texts()], [2, texts.slice(30)]);
     const json = checkedJson(story.server.directory, () => "undo");
     await json(0, "undo", "ORDERS", "--yes", ...flags);
     assert.deepEqual([await scene.texts(), (await json(0, "undo", ...flags)).accidents], [texts, []]);
+    const { stderr } = await run("restore", "latest", "ORDERS", "--as", "COPY", "--dry-run", ...flags);
+    assert.match(stderr, /last backup of ORDERS lacks what a merge has brought back/);
   });
 
   /** Kills a command when it sends a request. The server may or may not have carried that out. */

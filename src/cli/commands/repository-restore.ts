@@ -7,6 +7,7 @@ import { timeIn } from "../../repository/times.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { restoreResultJson } from "../../results/restore-result-json.ts";
 import type { LostJson, StreamWarning } from "../../results/summary-json.ts";
+import type { StreamState } from "../../source/choose-state.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import { fileNameOf } from "../../system/files/file-name-of.ts";
 import { countText, nameList } from "../../text.ts";
@@ -92,6 +93,7 @@ export function registerRepositoryRestore(parent: Command): void {
       const isLatestMerge = flags.ifExists === "merge" && snapshot === "latest" && !at;
       const states = await selectStreams(repository, { ...selection, onGone: printGone, withGone: isLatestMerge });
       const merged = isLatestMerge ? await withLosses(repository, context.session, states) : states;
+      if (snapshot === "latest" && !at && !isLatestMerge) await printMergedSince(repository, states);
       const lost: LostMessages[] = [];
       const sources = repositorySources(repository, merged, flags.salvage ? (one) => lost.push(one) : undefined);
       const priorityOf = states.length > 1 ? await readPriorities(repository) : () => 0;
@@ -191,6 +193,19 @@ const exitCodeOfSalvage = (lost: readonly LostMessages[]): ExitCode =>
   lost.length > 0 ? ExitCode.incomplete : ExitCode.ok;
 
 const lostJson = ({ error, ...range }: LostMessages): LostJson[number] => ({ ...range, text: error.message });
+
+/** The last backup of such a stream is the safety snapshot, which lacks what the merge has brought back. */
+async function printMergedSince(repository: Repository, states: readonly StreamState[]): Promise<void> {
+  const { readRestores, restoresSince } = await import("../../repository/restore-records.ts");
+  const entries = states.map(({ entry }) => entry);
+  const since = restoresSince(await readRestores(repository, { after: entries }));
+  const merged = entries.filter((entry) => since(entry).some(({ action, safety }) => action === "merge" && safety));
+  if (merged.length === 0) return;
+  const names = nameList(merged.map(({ stream }) => stream));
+  printMessage(
+    `The last backup of ${names} lacks what a merge has brought back since. To get that too, pass --if-exists merge.\n`,
+  );
+}
 
 function printGone(entries: readonly StreamEntry[]): void {
   const names = nameList(entries.map(({ stream }) => stream));

@@ -26,7 +26,8 @@ const sequencesText = ({ firstSequence: first, lastSequence: last }: MessageSpan
 const verb = (count: number, plural: string): string => (count === 1 ? `${plural}s` : plural);
 
 /** What a merge would do to a stream. */
-export function mergePlanText({ stream, action, changes, warnings }: RestorePlan, merge: MergePlan): string {
+export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
+  const { stream, action, changes, warnings } = plan;
   const { returning, found, refusedSeconds } = merge;
   if (action === "skip") {
     return block(`Stream "${stream}" is left as it is: nothing comes back.`, leftOutLines(merge));
@@ -37,7 +38,7 @@ export function mergePlanText({ stream, action, changes, warnings }: RestorePlan
   return block(`Stream "${stream}"${found === "missing" ? " is created again" : ""}:`, [
     `${countText(messages, "message")} ${verb(messages, "come")} back${messages > 0 ? ` (${sequencesText(returning)})` : ""}.`,
     ...takenLines(merge),
-    ...stayingLines(merge),
+    ...stayingLines(plan, merge),
     ...leftOutLines(merge),
     ...consumerLines(merge),
     ...(found === "missing" ? [] : [`Publishers get errors for about ${formatDuration(refusedSeconds * 1000)}.`]),
@@ -55,7 +56,7 @@ export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanS
     `Merged stream "${plan.stream}" in ${formatSeconds(seconds)}: ${back}, of ${groupDigits(info.state.messages)} in all.`,
     [
       ...takenLines(merge),
-      ...stayingLines(merge),
+      ...stayingLines(plan, merge),
       ...(isPlanShown ? [] : [...leftOutLines(merge), ...consumerLines(merge)]),
       ...(refusedSeconds === undefined ? [] : [`Publishers got errors for ${formatSeconds(refusedSeconds)}.`]),
       ...(isPlanShown ? [] : plan.warnings.map((warning) => `warning: ${warning}`)),
@@ -69,10 +70,12 @@ export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanS
 const takenLines = ({ fromCopies }: MergePlan): string[] =>
   fromCopies.map(({ stream, messages }) => `The backup lacks ${groupDigits(messages)} of them, which "${stream}" has.`);
 
-function stayingLines({ staying, renumbered }: MergePlan): string[] {
+function stayingLines({ expected }: RestorePlan, { staying, renumbered, returning }: MergePlan): string[] {
   if (staying === 0) return [];
-  const stay = `${groupDigits(staying)} live ${staying === 1 ? "one" : "ones"} ${verb(staying, "stay")}`;
-  if (!renumbered) return [`${stay}, under the same ${staying === 1 ? "sequence" : "sequences"}.`];
+  // After a purge of some subjects, they lie between the old ones.
+  const areNewer = expected.lastSequence - staying >= returning.lastSequence;
+  const stay = `${groupDigits(staying)} ${areNewer ? "newer" : "other"} ${staying === 1 ? "one" : "ones"} ${verb(staying, "stay")}`;
+  if (!renumbered) return [`${stay}.`];
   const { messages, by } = renumbered;
   const who = messages === staying ? `${stay}, and` : `${stay}. ${groupDigits(messages)} of them`;
   return [
