@@ -18,6 +18,8 @@ COPY --from=nats /usr/local/bin/nats-server /usr/local/bin/
 COPY --from=build /relight /usr/local/lib/relight
 # A stream that the page replaces is backed up in the home directory before.
 ENV HOME=/var/lib/relight
+# With this file, `docker exec relight relight undo ORDERS` needs no flags. Without it, commands use their flags.
+ENV RELIGHT_CONFIG=/etc/relight/relight.yaml
 RUN install -d -o node -g node "$HOME" \
   && ln -s ../lib/relight/bin/relight.js /usr/local/bin/relight
 # All that is written, so the rest can be read-only. Drills and restores need space for a copy of the streams in /tmp.
@@ -26,4 +28,4 @@ VOLUME ["/tmp", "/var/lib/relight"]
 USER 1000:1000
 EXPOSE 8420
 ENTRYPOINT ["relight"]
-CMD ["agent", "--config", "/etc/relight/relight.yaml"]
+CMD ["agent"]

@@ -64,7 +64,8 @@ export function buildProgram(): Command {
         "  relight undo ORDERS -r /backups/nats     bring back what a purge took\n" +
         "  relight stream backup ORDERS ./backup1   back up one stream, as a directory\n" +
         "  relight cluster status                   show what a cluster has lost\n" +
-        "\nRelight connects as the nats CLI does: --server, --context, NATS_URL, NATS_CREDS, ~/.config/nats/context.\n",
+        "\nRelight connects as the nats CLI does: --server, --context, NATS_URL, NATS_CREDS, ~/.config/nats/context.\n" +
+        "If RELIGHT_CONFIG names the agent's file, commands take the repository, its key and the connection from there.\n",
     );
   addConnectionOptions(program, { hideHelp: true });
   const registerAll = (heading: string, registrations: readonly ((parent: Command) => void)[]): void => {

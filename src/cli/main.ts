@@ -4,9 +4,9 @@ import { asRelightError, ExitCode, RelightError } from "../errors.ts";
 import { unfinished, unfinishedText } from "../restore/pending/pending-restore.ts";
 import { failureJson } from "../results/summary-json.ts";
 import { buildProgram, everyCommand } from "./build-program.ts";
-import { subcommand } from "./command-path.ts";
+import { commandPath, subcommand } from "./command-path.ts";
 import { askedHelp, correctCommand } from "./correction/correct-command.ts";
-import { printJson, reportError, terminalText } from "./output/print-text.ts";
+import { printJson, printMessage, reportError, terminalText } from "./output/print-text.ts";
 import { lastCommand } from "./run-command.ts";
 
 /** Runs the command line; returns the exit code. */
@@ -27,6 +27,7 @@ export async function main(typed: readonly string[]): Promise<ExitCode> {
     parserMessage += text;
   };
   for (const command of everyCommand(program)) command.exitOverride().configureOutput({ writeErr });
+  program.hook("preAction", (_program, command) => useConfiguration(command));
   try {
     await program.parseAsync([...args], { from: "user" });
     return lastCommand.exitCode;
@@ -43,6 +44,21 @@ export async function main(typed: readonly string[]): Promise<ExitCode> {
       printJson(failureJson(namedCommand(program, args), corrected ?? usageError(error)));
     }
     return ExitCode.usage;
+  }
+}
+
+/** Completes the command's flags from the file that $RELIGHT_CONFIG names, and says so. */
+async function useConfiguration(command: Command): Promise<void> {
+  const path = process.env.RELIGHT_CONFIG;
+  if (!path) return;
+  const { json } = command.optsWithGlobals<{ json?: boolean }>();
+  const { takeFromConfiguration } = await import("./options/take-from-configuration.ts");
+  try {
+    const taken = await takeFromConfiguration(command, path);
+    if (taken.length > 0 && !json) printMessage(`relight: from ${path}: ${taken.join(", ")}\n`);
+  } catch (error) {
+    if (json) printJson(failureJson(commandPath(command), asRelightError(error)));
+    throw error;
   }
 }
 

@@ -49,7 +49,11 @@ export async function runCommand(
   lastCommand.endsWithReader = settings.endsWithReader ?? false;
   noteWhereabouts(whereaboutsOf(command));
   const controller = new AbortController();
+  let interruptedAt = Number.NEGATIVE_INFINITY;
   const interrupt = (): void => {
+    // Under an old Node, Ctrl-C comes twice: from the terminal, and from bin/relight.js, which forwards signals.
+    if (process.env.RELIGHT_LAUNCHER === String(process.ppid) && performance.now() - interruptedAt < 500) return;
+    interruptedAt = performance.now();
     const error = new RelightError("CANCELLED", "cancelled");
     if (controller.signal.aborted) {
       if (json) printJson(failureJson(name, error));

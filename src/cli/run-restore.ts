@@ -48,7 +48,7 @@ export interface RunRestore extends Omit<RestoreStreamsOptions, "tool" | "ifExis
 
 /** Restores as the flags say, and prints the progress and each stream's result. Throws USAGE. */
 export async function runRestore(
-  { session, signal, pending }: SessionContext,
+  { command, session, signal, pending }: SessionContext,
   flags: RestoreFlags,
   { details, account = "", priority = () => 0, ...options }: RunRestore,
 ): Promise<StreamRestoreResult[]> {
@@ -65,7 +65,7 @@ export async function runRestore(
   return await restoreStreams(session, {
     ...{ safetyDirectory: flags.safetyDir, ...restoreOptionsOf(flags), ...options },
     ...{ pending, tool, signal, dryRun, parallel },
-    recordIn: options.repository || dryRun ? undefined : await configuredRepository(),
+    recordIn: options.repository || dryRun ? undefined : await configuredRepository(command),
     onUnrecorded: (warning) => {
       progress.clear();
       printMessage(`warning: ${warning}\n`);

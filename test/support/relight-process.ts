@@ -48,7 +48,9 @@ export function pasteIntoShell(
 }
 
 function environment(): NodeJS.ProcessEnv {
-  const kept = Object.entries(process.env).filter(([name]) => !/^(NATS_|NODE_TEST|XDG_|HOME$)/.test(name));
+  const kept = Object.entries(process.env).filter(
+    ([name]) => !/^(NATS_|RELIGHT_CONFIG|NODE_TEST|XDG_|HOME$)/.test(name),
+  );
   return { ...Object.fromEntries(kept), RELIGHT_CACHE: cache };
 }
 

@@ -104,6 +104,12 @@ export class ConfigurationText {
     this.throwFaults();
   }
 
+  /** Forgets the faults so far, to read another part. */
+  withoutFaults(): this {
+    this.#faults.length = 0;
+    return this;
+  }
+
   /** What is allowed, but probably not meant; each with its place. */
   get warnings(): readonly string[] {
     return this.#placed(this.#doubts);

@@ -1,23 +1,27 @@
+import type { Command } from "commander";
 import { asRelightError } from "../../errors.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { printMessage } from "../output/print-text.ts";
+import { givenUnlock, type RepositoryFlags } from "./repository-options.ts";
 
 /** A restore from a directory may be the answer to a store that is down, and must not wait for it. */
 const retryTimeoutMs = 5_000;
 
 /**
- * The repository of the environment, for the record of a restore from a directory. Undefined if there is none, or if it
+ * The repository of the environment or the agent's file, for the record of a restore from a directory. Undefined if there is none, or if it
  * would ask for a password. If it cannot be opened, this warns.
  */
-export async function configuredRepository(): Promise<Repository | undefined> {
-  const { RELIGHT_REPOSITORY: address, RELIGHT_PASSWORD: password } = process.env;
+export async function configuredRepository(command: Command): Promise<Repository | undefined> {
+  const flags = command.opts<RepositoryFlags>();
+  const address = flags.repository ?? process.env.RELIGHT_REPOSITORY;
   if (!address) return undefined;
   const { Repository } = await import("../../repository/repository.ts");
   const { openStore } = await import("../../repository/store/open-store.ts");
   try {
-    const store = openStore(address, { retryTimeoutMs });
+    const store = openStore(address, { retryTimeoutMs, endpoint: flags.s3Endpoint });
     if ((await Repository.readConfig(store)).encryption === "none") return await Repository.open(store, {});
-    return password ? await Repository.open(store, { password }) : undefined;
+    const unlock = await givenUnlock(flags);
+    return unlock && (await Repository.open(store, unlock));
   } catch (error) {
     printMessage(`warning: the restore is not recorded in ${address}: ${asRelightError(error).message}\n`);
     return undefined;

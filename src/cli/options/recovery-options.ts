@@ -27,7 +27,8 @@ export function addRepositorySource(command: Command): Command {
 
 /**
  * Opens the repository that `-r` names, or that is among `--backups`. $RELIGHT_REPOSITORY does not count: a repository
- * does not say which cluster it is of, so a person has to. Throws USAGE, and what opening a repository throws.
+ * does not say which cluster it is of, so a person has to, with the flag or in the agent's file.
+ * Throws USAGE, and what opening a repository throws.
  */
 export async function openBackupSources(flags: BackupSourceFlags): Promise<BackupSources> {
   const { backups = [], repository: named } = flags;

@@ -43,7 +43,7 @@ export const examples = (...lines: readonly string[]): string =>
 export function repositoryAddress({ repository = process.env.RELIGHT_REPOSITORY }: RepositoryFlags): string {
   if (repository) return repository;
   throw new RelightError("USAGE", "no repository is named", {
-    hint: "Pass -r <place> or set RELIGHT_REPOSITORY. To make a new repository: relight init -r <place>",
+    hint: "Pass -r <place>, or set RELIGHT_REPOSITORY or RELIGHT_CONFIG. To make a new repository: relight init -r <place>",
   });
 }
 
@@ -87,13 +87,19 @@ export async function openRepository(
 }
 
 async function unlockOf(store: Store, flags: RepositoryFlags, { variable, question }: PasswordSource): Promise<Unlock> {
-  if (flags.identity?.length) return { identities: (await Promise.all(flags.identity.map(readIdentities))).flat() };
-  const password = await givenPassword(flags, variable);
-  if (password !== undefined) return { password };
+  const given = await givenUnlock(flags, variable);
+  if (given) return given;
   if (await takesPassword(store)) return { password: await askSecret(question, variable) };
   throw new RelightError("WRONG_KEY", `${store.address} opens only with an age key`, {
     hint: "Name the file that has the secret key: --identity <file>",
   });
+}
+
+/** The key that flags or the environment give. Undefined if somebody would have to type it. */
+export async function givenUnlock(flags: RepositoryFlags, variable?: string): Promise<Unlock | undefined> {
+  if (flags.identity?.length) return { identities: (await Promise.all(flags.identity.map(readIdentities))).flat() };
+  const password = await givenPassword(flags, variable);
+  return password === undefined ? undefined : { password };
 }
 
 async function takesPassword(store: Store): Promise<boolean> {

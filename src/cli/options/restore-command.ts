@@ -4,6 +4,7 @@ import { type Environment, expandPath } from "../../jetstream/connection/file-re
 import { selectedContext } from "../../jetstream/connection/nats-context.ts";
 import { type RestoredFrom, restoreWords } from "../../restore/pending/pending-restore.ts";
 import { shellCommand } from "../../shell-command.ts";
+import { isConfigured } from "./configured-options.ts";
 import { connectionHeading, connectionVariables } from "./connection-options.ts";
 
 /** Options that must not be written down. The new command takes them from the environment again. */
@@ -90,19 +91,21 @@ function fromEnvironment(
     given.add(option.attributeName());
     found.push({ option, value });
   };
+  // What is set and was not typed comes from the agent's file, which takes the place of the selected context.
+  const configured = command.opts();
   for (const { name, variable } of connectionVariables) {
-    if (!hidden.has(name.slice(2))) add(name, environment[variable]);
+    if (!hidden.has(name.slice(2))) add(name, environment[variable] || configured[name.slice(2)] || undefined);
   }
-  if (!given.has("context")) add("--context", selectedContext(environment));
+  if (!given.has("context") && !isConfigured(command, "context")) add("--context", selectedContext(environment));
   if (!given.has("context")) add("--server", "nats://127.0.0.1:4222");
   return found;
 }
 
-/** The repository of the environment, unless one was typed. */
+/** The repository of the environment or the agent's file, unless one was typed. */
 function repositoryOf(command: Command, typed: readonly Typed[], environment: Environment): readonly Typed[] {
   const option = command.options.find(({ long }) => long === "--repository");
   if (!option || typed.some((one) => one.option === option)) return [];
-  return [{ option, value: environment.RELIGHT_REPOSITORY }];
+  return [{ option, value: environment.RELIGHT_REPOSITORY || command.getOptionValue("repository") }];
 }
 
 function wordsOf({ option, value }: Typed, hidden: ReadonlySet<string>, environment: Environment): readonly string[] {

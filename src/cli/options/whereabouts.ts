@@ -1,12 +1,16 @@
 import type { Command } from "commander";
 import { connectionWords, optionWords, repositoryWords, type Whereabouts } from "../../suggested-commands.ts";
+import { withoutConfigured } from "./configured-options.ts";
 import { connectionFlags } from "./connection-options.ts";
 import type { RepositoryFlags } from "./repository-options.ts";
 
-/** The flags that a command was typed with. What comes from the environment is there for the next command too. */
+/** The flags that a command was typed with. What comes from the environment or the agent's file is there for the next command too. */
 export function whereaboutsOf(command: Command): Whereabouts {
-  const { repository, s3Endpoint, passwordFile, passwordCommand, identity } = command.opts<RepositoryFlags>();
-  const { user, ...flags } = connectionFlags(command);
+  const { repository, s3Endpoint, passwordFile, passwordCommand, identity } = withoutConfigured(
+    command,
+    command.opts<RepositoryFlags>(),
+  );
+  const { user, ...flags } = withoutConfigured(command, connectionFlags(command));
   const hasPassword = Boolean(process.env.NATS_PASSWORD) && flags.password === undefined;
   return {
     repository: [

@@ -71,6 +71,9 @@ spec:
       args: {{- toYaml $arguments | nindent 8 }}
       {{- end }}
       env:
+        {{- if and (eq .Values.mode "agent") (not (hasKey (.Values.environment | default dict) "RELIGHT_CONFIG")) }}
+        - { name: RELIGHT_CONFIG, value: /etc/relight/relight.yaml }
+        {{- end }}
         {{- if not (hasKey (.Values.environment | default dict) "RELIGHT_DRILL_SPACE") }}
         # A drill that fills the volume would get the pod evicted.
         - { name: RELIGHT_DRILL_SPACE, value: {{ .Values.temporarySpace | toString | quote }} }

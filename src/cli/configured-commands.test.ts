@@ -1,0 +1,74 @@
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { openTestSession } from "../../test/support/open-test-session.ts";
+import { publishAll } from "../../test/support/publish.ts";
+import { pasteIntoShell, type RelightRun, summaryOf } from "../../test/support/relight-process.ts";
+import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
+import { LocalServer } from "../drill/servers/local-server.ts";
+import type { Session } from "../jetstream/session.ts";
+
+describe("commands with RELIGHT_CONFIG", () => {
+  const home = mkdtempSync(join(tmpdir(), "relight-configured-"));
+  const resources = new AsyncDisposableStack();
+  const sessions = {} as Record<"APP" | "SHOP", Session>;
+  let server: LocalServer;
+
+  const run = (file: string, line: string, variables = {}): Promise<RelightRun> =>
+    pasteIntoShell(home, `cd /; ${line}`, { RELIGHT_CONFIG: join(home, file), ...variables });
+  const count = async (account: "APP" | "SHOP"): Promise<number> =>
+    (await sessions[account].api.streamInfo("ORDERS")).state.messages;
+
+  before(async () => {
+    const names = ["APP", "SHOP"] as const;
+    const accounts = names.map((name) => ({ name, users: [{ user: name, password: "secret" }] }));
+    server = resources.use(await LocalServer.start({ version: "2.15", accounts }));
+    for (const name of names) {
+      writeFileSync(join(home, `${name}.json`), JSON.stringify({ url: server.url, user: name, password: "secret" }));
+      sessions[name] = resources.use(await openTestSession(server.url.replace("//", `//${name}:secret@`)));
+      const { connection } = sessions[name].api;
+      for (const stream of ["ORDERS", `ONLY_${name}`, "TMP"])
+        await createStream(connection, { name: stream, subjects: [stream] });
+      await publishAll(
+        connection,
+        [name, name].map((payload) => ({ subject: "ORDERS", payload })),
+      );
+    }
+    writeFileSync(join(home, "password"), "of the repository\n");
+    const common = "repository: backups\npassword_file: password\nexclude: TMP\nheartbeat: $ONLY_THE_AGENT_HAS_IT\n";
+    writeFileSync(join(home, "both.yaml"), `context: [APP.json, SHOP.json]\n${common}`);
+    writeFileSync(join(home, "one.yaml"), `server: ${server.url}\nuser: APP\npassword: $SECRET\n${common}`);
+  });
+  after(async () => {
+    await resources.disposeAsync();
+    rmSync(home, { recursive: true });
+  });
+
+  it("back up all accounts, and undo in the one that has the stream", async () => {
+    const backup = await run("both.yaml", "relight init && relight backup");
+    assert.match(backup.stdout, /Snapshot .*: 4 streams/, backup.stderr);
+    await purgeStream(sessions.SHOP.api.connection, "ORDERS");
+    const unclear = await run("both.yaml", "relight undo ORDERS --yes");
+    assert.equal(unclear.code, 2);
+    assert.match(unclear.stderr, /Name one of them: APP\/ORDERS or SHOP\/ORDERS/);
+    const foreign = await run("one.yaml", "relight undo SHOP/ORDERS --yes --json", { SECRET: "secret" });
+    assert.match(JSON.stringify(summaryOf(foreign)), /connects to account APP, and not to SHOP/);
+
+    await sessions.SHOP.api.deleteStream("ONLY_SHOP");
+    const undone = await run("both.yaml", "relight undo SHOP/ORDERS --yes && relight undo ONLY_SHOP --yes");
+    assert.equal(undone.code, 0, undone.stderr);
+    assert.deepEqual([await count("APP"), await count("SHOP")], [2, 2]);
+    assert.deepEqual((await sessions.SHOP.api.streamNames()).toSorted(), ["ONLY_SHOP", "ORDERS", "TMP"]);
+  });
+
+  it("prefer a flag to a variable, and a variable to the file", async () => {
+    const variables = { SECRET: "wrong", NATS_USER: "SHOP", NATS_PASSWORD: "secret" };
+    const listed = await run("one.yaml", "relight stream ls; relight stream ls --user APP", variables);
+    assert.deepEqual(listed.stdout.match(/ONLY_\w+/g), ["ONLY_SHOP", "ONLY_APP"], listed.stderr);
+    // Another repository does not get the file's password.
+    const other = await run("one.yaml", "relight init </dev/null", { RELIGHT_REPOSITORY: join(home, "other") });
+    assert.match(other.stderr, /RELIGHT_PASSWORD/);
+  });
+});

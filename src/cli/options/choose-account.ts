@@ -1,0 +1,107 @@
+import type { Command } from "commander";
+import type { AccountSettings } from "../../agent/configuration/accounts.ts";
+import { asRelightError, RelightError } from "../../errors.ts";
+import { shellCommand } from "../../shell-command.ts";
+import { optionWords } from "../../suggested-commands.ts";
+import { nameList } from "../../text.ts";
+import { hasOption } from "./configured-options.ts";
+import { connectionFlags } from "./connection-options.ts";
+import { openRepository } from "./repository-options.ts";
+
+/** What a server says of an account in the file. */
+interface Asked {
+  readonly account: AccountSettings;
+  /** Undefined if it cannot be reached; empty if the server does not tell. */
+  readonly name?: string;
+  readonly hasStream?: boolean;
+  readonly error?: RelightError;
+}
+
+/**
+ * For a command that works in one account, finds the one that its streams belong to. It never guesses: it throws USAGE
+ * if there are several or none. Also throws what connecting and opening the repository throw.
+ */
+export async function chooseAccount(command: Command, accounts: readonly AccountSettings[]): Promise<AccountSettings> {
+  const streams = [argumentOf(command, /^streams?$/) ?? []].flat();
+  const [only, second] = accounts;
+  if (only && !second && !streams.some((name) => accountIn(name) !== undefined)) return only;
+  if (streams.length === 0) throw undecided("the configuration has several accounts", accounts);
+  if (!hasOption(command, "repository")) return await whoHas(command, accounts, streams[0] as string);
+
+  const [owner, ...others] = await ownersOf(command, streams);
+  if (others.length > 0) {
+    const names = [owner, ...others].map((one) => shellCommand`${`${one}/${streams[0]?.split("/").at(-1)}`}`);
+    throw new RelightError("USAGE", `several accounts have such streams: ${nameList([owner as string, ...others])}`, {
+      hint:
+        streams.length === 1 ? `Name one of them: ${names.join(" or ")}` : "Name the streams of one account at a time.",
+    });
+  }
+  const asked = await Promise.all(accounts.map((account) => ask(command, account)));
+  const found = asked.find(({ name }) => name === owner || (name === "" && !second));
+  if (found) return found.account;
+  const failure = asked.find(({ error }) => error)?.error;
+  if (failure) throw failure;
+  const reached = nameList(asked.map(({ name }) => name ?? ""));
+  throw new RelightError("USAGE", `the configuration connects to account ${reached}, and not to ${owner}`, {
+    hint: "Name the connection that the streams are to be restored through, with --context or with --server and its credentials.",
+  });
+}
+
+function argumentOf(command: Command, name: RegExp): string | readonly string[] | undefined {
+  return command.processedArgs[command.registeredArguments.findIndex((argument) => name.test(argument.name()))];
+}
+
+/** "APP" of "APP/ORDERS"; undefined without an account, or for a pattern of accounts. */
+const accountIn = (name: string): string | undefined => /^([^*]*)\//.exec(name)?.[1];
+
+/** The repository decides, because a stream that was deleted may still have a namesake in another account. */
+async function ownersOf(command: Command, streams: readonly string[]): Promise<readonly string[]> {
+  const named = streams.flatMap((name) => accountIn(name) ?? []);
+  if (named.length === streams.length) return [...new Set(named)];
+  const { findStreams } = await import("../../source/select-streams.ts");
+  const flags = command.optsWithGlobals();
+  const moment = { snapshot: String(argumentOf(command, /^snapshot$/) ?? "latest"), at: flags.at ?? flags.to };
+  const states = await findStreams(await openRepository(flags), { ...moment, streams, withGone: true });
+  return [...new Set(states.map(({ entry }) => entry.account))];
+}
+
+async function whoHas(
+  command: Command,
+  accounts: readonly AccountSettings[],
+  stream: string,
+): Promise<AccountSettings> {
+  const asked = await Promise.all(accounts.map((account) => ask(command, account, stream)));
+  const unknown = asked.find(({ error }) => error);
+  if (unknown?.error) {
+    throw undecided(
+      `${unknown.account.label} may have a stream ${stream}, but cannot be asked: ${unknown.error.message}`,
+      accounts,
+    );
+  }
+  const owners = asked.filter(({ hasStream }) => hasStream).map(({ account }) => account);
+  if (owners.length > 1) throw undecided(`several accounts have a stream ${stream}`, owners);
+  // If none has it, the command says so in its own words.
+  return (owners[0] ?? accounts[0]) as AccountSettings;
+}
+
+async function ask(command: Command, account: AccountSettings, stream?: string): Promise<Asked> {
+  const { openSession } = await import("../open-session.ts");
+  const { accountName } = await import("../../backup/repository/account-name.ts");
+  try {
+    await using session = await openSession(
+      { ...connectionFlags(command), ...account.connection },
+      new AbortController().signal,
+    );
+    const hasStream = stream !== undefined && (await session.api.streamNames()).includes(stream);
+    return { account, name: await accountName(session.api), hasStream };
+  } catch (error) {
+    return { account, error: asRelightError(error) };
+  }
+}
+
+function undecided(reason: string, accounts: readonly AccountSettings[]): RelightError {
+  const choices = accounts.map(({ connection: { context, creds } }) => {
+    return shellCommand`${{ typed: optionWords(context ? { context } : { creds }) }}`;
+  });
+  return new RelightError("USAGE", reason, { hint: `Choose one by adding ${choices.join(" or ")}` });
+}

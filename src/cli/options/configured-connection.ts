@@ -1,0 +1,103 @@
+import { resolve } from "node:path";
+import type { Command } from "commander";
+import { type AccountSettings, withoutUsers } from "../../agent/configuration/accounts.ts";
+import type { ConfigurationText } from "../../agent/configuration/configuration-text.ts";
+import { readAccounts, readSystemContext } from "../../agent/configuration/for-commands.ts";
+import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
+import { chooseAccount } from "./choose-account.ts";
+import { hasOption, setConfigured } from "./configured-options.ts";
+import { accountFlags, connectionFlags, connectionVariables, systemFlags } from "./connection-options.ts";
+
+export interface ConfiguredConnection {
+  /** Of the file's accounts that the command uses. */
+  readonly labels: readonly string[];
+  /** No flag or variable leads to another server than the file does. */
+  readonly isOwnServer: boolean;
+  /** The command uses all accounts of the file. */
+  readonly isWhole: boolean;
+}
+
+const credentials = ["user", "token", "creds", "nkey", "jwt"] as const;
+
+/**
+ * The file stands in for the selected context of the nats CLI: flags and variables replace its settings one by one,
+ * and another context replaces them all. Returns undefined if it takes nothing.
+ */
+export async function takeConnection(
+  command: Command,
+  file: () => Promise<ConfigurationText>,
+): Promise<ConfiguredConnection | undefined> {
+  const given = givenFlags(command);
+  if (given.context === false) return undefined;
+  let all: readonly AccountSettings[];
+  try {
+    all = readAccounts(await file());
+  } catch (error) {
+    // A file that is lost or broken must not keep anybody from a server that they name.
+    if (given.server || given.context) return undefined;
+    throw error;
+  }
+  const picked = all.find(({ connection }) =>
+    (["context", "creds"] as const).some((name) => isSame(name, given, connection)),
+  );
+  const [first = picked] = picked ? [picked] : all;
+  if (first === undefined || (given.context && !isSame("context", given, first.connection))) return undefined;
+  const differs = (name: keyof ConnectionFlags): boolean => !!given[name] && !isSame(name, given, first.connection);
+  const isOwnServer = !differs("server");
+  const isOwnUser = !credentials.some(differs) && (isOwnServer || !given.server?.includes("@"));
+  const open = (picked || !isOwnUser ? [first] : all).map(({ label, connection }) => {
+    const settings = Object.entries(isOwnUser ? connection : withoutCredentials(connection));
+    return { label, connection: Object.fromEntries(settings.filter(([name]) => !(name in given))) as ConnectionFlags };
+  });
+
+  const takesAll = hasOption(command, "accountContext");
+  // Further contexts would lead to the file's servers, whatever --server says.
+  const several = open.filter(({ connection }, index) => index === 0 || isOwnServer || !connection.context);
+  const isNamed = picked !== undefined || !isOwnUser || (!isOwnServer && open.length === 1);
+  const used = takesAll || isNamed ? several : [await chooseAccount(command, open)];
+  const [ordinary, ...further] = used.map(({ connection }) => connection);
+  setConfigured(command, ordinary ?? {});
+  // Suggested commands repeat what counts as typed, and need it to tell the accounts apart.
+  for (const name of all.length > 1 ? (["context", "creds"] as const) : []) {
+    if (ordinary?.[name]) command.setOptionValueWithSource(name, ordinary[name], "implied");
+  }
+  const { accountContext = [], accountCreds = [] } = accountFlags(command);
+  for (const [option, typed, name] of [
+    ["accountContext", accountContext, "context"],
+    ["accountCreds", accountCreds, "creds"],
+  ] as const) {
+    const named = further.flatMap((connection) => connection[name] || []);
+    if (named.length > 0) command.setOptionValue(option, [...new Set([...named, ...typed])]);
+  }
+  if (isOwnServer && hasOption(command, "systemContext") && !Object.values(systemFlags(command)).some(Boolean)) {
+    setConfigured(command, { systemContext: readSystemContext(await file()) });
+  }
+  const labels = isOwnServer ? used.map(({ label }) => label) : isOwnUser ? ["credentials"] : [];
+  return { labels: given.context ? [] : labels, isOwnServer, isWhole: isOwnUser && used.length === all.length };
+}
+
+/** What flags and variables set. */
+function givenFlags(command: Command): ConnectionFlags {
+  const variables = connectionVariables.map(({ name, variable }) => [name.slice(2), process.env[variable]] as const);
+  const entries = [...variables, ...Object.entries(connectionFlags(command))];
+  return Object.fromEntries(entries.filter(([, value]) => value !== undefined && value !== ""));
+}
+
+/** A variable that the file itself refers to replaces nothing. */
+function isSame(name: keyof ConnectionFlags, given: ConnectionFlags, configured: ConnectionFlags): boolean {
+  const [one, other] = [given[name], configured[name]];
+  return typeof one === "string" && (one === other || resolve(one) === other);
+}
+
+const withoutCredentials = ({
+  server,
+  user,
+  password,
+  token,
+  creds,
+  nkey,
+  ...rest
+}: ConnectionFlags): ConnectionFlags => ({
+  ...rest,
+  server: server && withoutUsers(server),
+});

@@ -1,0 +1,108 @@
+import { statSync } from "node:fs";
+import { resolve } from "node:path";
+import type { Command } from "commander";
+import { withoutUsers } from "../../agent/configuration/accounts.ts";
+import { ConfigurationText } from "../../agent/configuration/configuration-text.ts";
+import { readChoice, readCopies, readRepository } from "../../agent/configuration/for-commands.ts";
+import type { RepositorySettings } from "../../agent/configuration/settings.ts";
+import { expandHome } from "../../jetstream/connection/file-reference.ts";
+import { commandPath } from "../command-path.ts";
+import { takeConnection } from "./configured-connection.ts";
+import { hasOption, setConfigured } from "./configured-options.ts";
+import type { BackupSourceFlags } from "./recovery-options.ts";
+
+/** The image and the systemd units name this file, also where no agent runs and it is not there. */
+const usualPath = "/etc/relight/relight.yaml";
+
+/**
+ * Gives a command the repository, the key and the connection of the agent's file, as far as flags and variables leave
+ * them open. Returns what it took, in words. Throws what reading the file and choosing an account throw.
+ */
+export async function takeFromConfiguration(command: Command, path: string): Promise<readonly string[]> {
+  if (path === usualPath && isMissing(path)) return [];
+  const name = commandPath(command);
+  const flags = command.optsWithGlobals<BackupSourceFlags & { readonly againstLive?: boolean }>();
+  let loading: Promise<ConfigurationText> | undefined;
+  // Each part has its own faults, so that those of one do not fail another.
+  const file = async (): Promise<ConfigurationText> => {
+    loading ??= ConfigurationText.load(path);
+    return (await loading).withoutFaults();
+  };
+
+  const isForCluster = /^(?:cluster|server) /.test(name);
+  const opens = hasOption(command, "repository");
+  const named = flags.repository || (isForCluster ? undefined : process.env.RELIGHT_REPOSITORY) || undefined;
+  const isOwnRepository =
+    opens && (named !== undefined || !isForCluster) && (await takeRepository(command, file, named));
+  const connects = hasOption(command, "server") && (name !== "verify" || flags.againstLive === true);
+  const connection = connects ? await takeConnection(command, file) : undefined;
+  if (connection?.isOwnServer) {
+    // Only the file says which cluster a repository belongs to, so a recovery of another cluster does not get it.
+    if (opens && isForCluster && !named && !flags.backups) await takeRepository(command, file, undefined);
+    if (isOwnRepository && hasOption(command, "exclude")) takeChoice(command, await file(), connection.isWhole);
+    if (/^(?:stream|account) restore$/.test(name) && !process.env.RELIGHT_REPOSITORY) {
+      // A restore from a directory only records itself there, and must not fail for that.
+      await takeRepository(command, file, undefined).catch(() => {});
+    }
+  }
+  const place = opens && !named ? command.getOptionValue("repository") : undefined;
+  return [...(place ? [`repository ${place}`] : []), ...(connection?.labels ?? []).map(withoutUsers)];
+}
+
+function isMissing(path: string): boolean {
+  try {
+    return statSync(path, { throwIfNoEntry: false }) === undefined;
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * A key goes only to the repository that the file names it for: the agent's own, or a copy. Returns whether it is the
+ * agent's own.
+ */
+async function takeRepository(
+  command: Command,
+  file: () => Promise<ConfigurationText>,
+  named: string | undefined,
+): Promise<boolean> {
+  const isNamed = ({ repository }: RepositorySettings): boolean =>
+    named === undefined || placeOf(repository) === placeOf(named);
+  let found: RepositorySettings | undefined;
+  let isOwn = false;
+  try {
+    const own = readRepository(await file());
+    isOwn = isNamed(own);
+    found = isOwn ? own : readCopies(await file()).find(isNamed);
+  } catch (error) {
+    // A file that is lost or broken must not keep anybody from a repository that they name.
+    if (named === undefined) throw error;
+  }
+  if (found === undefined) return false;
+  const { repository, s3Endpoint, s3Profile, ...key } = found;
+  const { passwordFile, passwordCommand, identity } = command.optsWithGlobals<BackupSourceFlags>();
+  // The variables are meant for the agent's own repository, and would open no copy that has its own key and server.
+  const { RELIGHT_PASSWORD, AWS_ENDPOINT_URL, AWS_ENDPOINT_URL_S3 } = isOwn ? process.env : ({} as NodeJS.ProcessEnv);
+  setConfigured(command, {
+    ...{ repository: named ?? repository, s3Profile },
+    ...(AWS_ENDPOINT_URL || AWS_ENDPOINT_URL_S3 ? {} : { s3Endpoint }),
+    ...(passwordFile || passwordCommand || identity || RELIGHT_PASSWORD ? {} : key),
+  });
+  return isOwn;
+}
+
+const placeOf = (address: string): string =>
+  address.includes("://") ? address.replace(/\/+$/, "") : resolve(expandHome(address));
+
+/** A backup by hand must not store what the agent leaves out, nor report the purges that it expects. */
+function takeChoice(command: Command, file: ConfigurationText, hasAllAccounts: boolean): void {
+  const { streams, exclude, "expect purges": expectPurges } = readChoice(file);
+  const add = (option: string, names: readonly string[] | undefined): void => {
+    if (names && hasOption(command, option))
+      command.setOptionValue(option, [...(command.getOptionValue(option) ?? []), ...names]);
+  };
+  add("expectPurges", expectPurges);
+  if (command.args.length > 0) return;
+  add("exclude", exclude);
+  if (streams && hasAllAccounts && command.registeredArguments.length > 0) command.processedArgs[0] = streams;
+}
