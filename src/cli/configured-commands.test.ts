@@ -9,6 +9,7 @@ import { pasteIntoShell, type RelightRun, summaryOf } from "../../test/support/r
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import type { Session } from "../jetstream/session.ts";
+import { newKeyPair } from "../repository/keys.ts";
 
 describe("commands with RELIGHT_CONFIG", () => {
   const home = mkdtempSync(join(tmpdir(), "relight-configured-"));
@@ -36,8 +37,8 @@ describe("commands with RELIGHT_CONFIG", () => {
         [name, name].map((payload) => ({ subject: "ORDERS", payload })),
       );
     }
-    writeFileSync(join(home, "password"), "of the repository\n");
-    const common = "repository: backups\npassword_file: password\nexclude: TMP\nheartbeat: $ONLY_THE_AGENT_HAS_IT\n";
+    writeFileSync(join(home, "key.txt"), `${(await newKeyPair()).identity}\n`);
+    const common = "repository: backups\nidentity: key.txt\nexclude: TMP\nheartbeat: $ONLY_THE_AGENT_HAS_IT\n";
     writeFileSync(join(home, "both.yaml"), `context: [APP.json, SHOP.json]\n${common}`);
     writeFileSync(join(home, "one.yaml"), `server: ${server.url}\nuser: APP\npassword: $SECRET\n${common}`);
   });
@@ -67,7 +68,7 @@ describe("commands with RELIGHT_CONFIG", () => {
     const variables = { SECRET: "wrong", NATS_USER: "SHOP", NATS_PASSWORD: "secret" };
     const listed = await run("one.yaml", "relight stream ls; relight stream ls --user APP", variables);
     assert.deepEqual(listed.stdout.match(/ONLY_\w+/g), ["ONLY_SHOP", "ONLY_APP"], listed.stderr);
-    // Another repository does not get the file's password.
+    // Another repository does not get the file's key.
     const other = await run("one.yaml", "relight init </dev/null", { RELIGHT_REPOSITORY: join(home, "other") });
     assert.match(other.stderr, /RELIGHT_PASSWORD/);
   });

@@ -1,12 +1,14 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
 import type { KeyHolder } from "../../repository/keys.ts";
+import { isConfigured } from "../options/configured-options.ts";
 import {
   addRepositoryOptions,
   examples,
   newPassword,
   openRepository,
   type RepositoryFlags,
+  sameHolder,
   storeOf,
 } from "../options/repository-options.ts";
 import { collect } from "../options/values.ts";
@@ -45,7 +47,7 @@ export function registerInit(parent: Command): void {
         else printText(`Would make repository ${store.address}\n`);
         return ExitCode.ok;
       }
-      const { config } = await Repository.init(store, flags.encryption ? await holderOf(flags) : undefined);
+      const { config } = await Repository.init(store, flags.encryption ? await holderOf(command, flags) : undefined);
       if (flags.json) printSummary("init", ExitCode.ok, { dry_run: false, repository: store.address, id: config.id });
       else printText(suggest(`Made repository ${store.address}\nBack up with: relight backup\n`));
       return ExitCode.ok;
@@ -53,8 +55,11 @@ export function registerInit(parent: Command): void {
   });
 }
 
-const holderOf = async (flags: KeyFlags): Promise<KeyHolder> =>
-  flags.recipient?.length ? { recipients: flags.recipient } : await newPassword(flags);
+async function holderOf(command: Command, flags: KeyFlags): Promise<KeyHolder> {
+  if (flags.recipient?.length) return { recipients: flags.recipient };
+  // The agent has to open it with the key that its file names.
+  return await (isConfigured(command, "identity") ? sameHolder(flags) : newPassword(flags));
+}
 
 interface KeyFlags extends RepositoryFlags, DryRunFlags {
   readonly newPasswordFile?: string;
