@@ -82,8 +82,7 @@ export class ConfigurationText {
       this.doubt(undefined, "the lines end with CR alone, which other programs misread; save the file with LF");
     }
     for (const mark of editorMarks(text)) this.#add(mark.offset, mark.text);
-    const tooDeep = tooDeepAt(text);
-    if (tooDeep !== undefined) this.#add(tooDeep, `this is nested more than ${deepestNesting} levels deep`);
+    this.#checkStructure(text);
     this.throwFaults();
 
     // The parser's search for equal keys, and for the anchor of each alias, would take minutes in a large file.
@@ -150,6 +149,19 @@ export class ConfigurationText {
     throw new RelightError("CONFIGURATION_INVALID", this.#placed(this.#faults).join("\n"), { context });
   }
 
+  /** The parser's first stage uses no call stack, so it can measure the depth, and give up on what is not YAML. */
+  #checkStructure(text: string): undefined {
+    const parser = new Parser();
+    let errors = 0;
+    for (const lexeme of new Lexer().lex(text)) {
+      for (const { type } of parser.next(lexeme)) if (type === "error") errors++;
+      if (errors > 10_000) return this.#add(0, "this file is not YAML");
+      // The document and the innermost value are on the stack too.
+      if (parser.stack.length > deepestNesting + 2)
+        return this.#add(parser.offset, `this is nested more than ${deepestNesting} levels deep`);
+    }
+  }
+
   #placed(faults: Fault[]): readonly string[] {
     faults.sort((a, b) => a.line - b.line || a.column - b.column);
     return faults.map(({ line, column, text }) => `${this.path}:${line}:${column}: ${text}`);
@@ -165,18 +177,7 @@ export class ConfigurationText {
     return { line, column: col, text: text.length > 1_000 ? `${text.slice(0, 200)} ... ${text.slice(-200)}` : text };
   }
 
-  #add(offset: number, text: string): void {
+  #add(offset: number, text: string): undefined {
     if (this.#faults.push(this.#faultAt(offset, text)) >= mostFaults) this.throwFaults();
   }
-}
-
-/** Only the parser's second stage uses the call stack, so its first stage can measure the depth safely. */
-function tooDeepAt(text: string): number | undefined {
-  const parser = new Parser();
-  for (const lexeme of new Lexer().lex(text)) {
-    Array.from(parser.next(lexeme));
-    // The document and the innermost value are on the stack too.
-    if (parser.stack.length > deepestNesting + 2) return parser.offset;
-  }
-  return undefined;
 }

@@ -46,6 +46,8 @@ interface ScalarOptions {
   readonly secret?: boolean;
 }
 
+const longestValue = 16_384;
+
 const withVariable = { type: "string", pattern: "\\$" };
 
 /** One value. `parse` returns undefined for what it is not, or throws an error that says more. */
@@ -61,6 +63,7 @@ export function scalar<Value>(
       const one = text.follow(node);
       const written = writtenIn(one);
       if (written === undefined) return text.wrong(one, `this has to be ${wanted}`);
+      if (written.length > longestValue) return text.wrong(one, `this value has more than ${longestValue} characters`);
       const shown = secret ? (/^\$\{?[A-Z_\d]+\}?$/.exec(written)?.[0] ?? "this") : `"${written}"`;
       let [typed, fault] = [written, `${shown} is not ${wanted}`];
       try {
