@@ -6,7 +6,7 @@ import type { Repository } from "../repository/repository.ts";
 import type { StreamEntry } from "../repository/snapshot.ts";
 import { entryWord, type KeysPlan } from "../restore/plan/keys-plan.ts";
 import type { Accident, FoundAccident } from "../restore/undo/find-accidents.ts";
-import { Accidents } from "../restore/undo/find-accidents.ts";
+import { Accidents, isBetweenBackups } from "../restore/undo/find-accidents.ts";
 import { accidentText } from "../restore/undo/merge-report.ts";
 import { exitCodeOf } from "../results/exit-code-of.ts";
 import { restoreResultJson } from "../results/restore-result-json.ts";
@@ -77,7 +77,7 @@ export async function undoStream(
       repository,
       bucket: { to, keys },
       details: false,
-      evenIfConsumed: to !== undefined,
+      evenIfConsumed: to !== undefined || isBetweenBackups(last, state.entry),
       endsLoss: last !== undefined,
     },
   );

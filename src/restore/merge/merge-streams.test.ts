@@ -138,6 +138,7 @@ for (const [version, isCluster] of [
       await purgeStream(scene.nc, "WORK");
       const newer = await scene.publish(4);
       await scene.backUp();
+      assert.equal((await scene.mergeLatest({ dryRun: true })).plan?.merge?.returning.messages, 15);
       mergeOf(await scene.undo());
       assert.deepEqual(await scene.consumeAll("worker", 19), [...old.slice(5), ...newer]);
     });

@@ -39,6 +39,8 @@ export interface FoundAccident extends Accident {
 
 /** How many snapshots are searched for a loss that no backup has reported. */
 const searched = 300;
+/** The same for each of many streams. */
+const searchedForMany = 50;
 
 /** Finds the accidents of one account's streams. It reads no messages. Methods throw the errors of repository and API. */
 export class Accidents {
@@ -98,8 +100,20 @@ export class Accidents {
   async latestStates(state: StreamState): Promise<readonly StreamState[]> {
     const last = state.entry;
     const earlier = (await this.#reported(last)).toReversed().flatMap(({ states }) => states);
-    const states = [...earlier, ...(await this.#lastStates(last)).slice(0, -1), state];
+    const states = [
+      ...earlier,
+      ...(await this.#beforeQueuePurge(last)),
+      ...(await this.#lastStates(last)).slice(0, -1),
+      state,
+    ];
     return states.sort((a, b) => Date.parse(a.entry.takenAt) - Date.parse(b.entry.takenAt));
+  }
+
+  /** No backup reports the purge of a work queue or an interest stream. */
+  async #beforeQueuePurge(last: StreamEntry): Promise<readonly StreamState[]> {
+    const { retention = "limits" } = (await this.#repository.readRecord(last.record)).config;
+    const found = retention === "limits" ? undefined : await this.#search(last, searchedForMany);
+    return found?.kind === "purged" ? found.states : [];
   }
 
   async #of(last: StreamEntry, info: StreamInfo | undefined): Promise<FoundAccident[]> {
@@ -157,10 +171,10 @@ export class Accidents {
   }
 
   /** A backup does not report the purge of a work queue, a small loss, or one that it was told to expect. */
-  async #search(last: StreamEntry): Promise<FoundAccident | undefined> {
+  async #search(last: StreamEntry, snapshots = searched): Promise<FoundAccident | undefined> {
     const restored = this.#restores.findLast((one) => keyOf(one) === keyOf(last))?.at ?? "";
     let later = { entry: last, record: await this.#repository.readRecord(last.record) };
-    for (const name of (await this.#repository.snapshots()).slice(-searched).reverse()) {
+    for (const name of (await this.#repository.snapshots()).slice(-snapshots).reverse()) {
       const entry = (await readUndamaged(this.#repository, name))?.streams.find((one) => keyOf(one) === keyOf(last));
       if (!entry || entry.takenAt >= later.entry.takenAt || isDeepStrictEqual(entry.record, later.entry.record))
         continue;
@@ -178,6 +192,10 @@ export class Accidents {
     return undefined;
   }
 }
+
+/** Whether two backups show the loss. What consumers have got since then cannot explain it. */
+export const isBetweenBackups = (found: Accident | undefined, last: StreamEntry): boolean =>
+  found?.kind === "purged" && found.backup < last.takenAt;
 
 function accident(kind: Accident["kind"], entry: StreamEntry, states: readonly StreamState[]): FoundAccident {
   const { account, stream, takenAt: backup, messages } = (kind === "unfinished" && states.at(-1)?.entry) || entry;

@@ -11,7 +11,7 @@ import {
   restoreStreams,
   type StreamRestoreResult,
 } from "../../../restore/restore-streams.ts";
-import { Accidents, withLosses } from "../../../restore/undo/find-accidents.ts";
+import { Accidents, isBetweenBackups, withLosses } from "../../../restore/undo/find-accidents.ts";
 import { accidentText } from "../../../restore/undo/merge-report.ts";
 import { shellCommand } from "../../../shell-command.ts";
 import type { StreamState } from "../../../source/choose-state.ts";
@@ -32,6 +32,7 @@ interface Request extends RestoreRequest {
 interface Chosen {
   readonly states: readonly StreamState[];
   readonly endsLoss: boolean;
+  readonly evenIfConsumed?: boolean;
   /** What an undo has found. */
   readonly found: readonly string[];
 }
@@ -188,14 +189,21 @@ export class RestoreService implements AsyncDisposable {
     return {
       states: last?.states ?? (await withLosses(this.#repository, session, states)),
       endsLoss: last !== undefined,
+      evenIfConsumed: isBetweenBackups(last, state.entry),
       found: last ? [`${accidentText(last)}.`, ...more] : [],
     };
   }
 
-  #optionsOf(request: Request, { states, endsLoss }: Chosen): Omit<RestoreStreamsOptions, "signal"> {
+  #optionsOf(request: Request, { states, endsLoss, evenIfConsumed }: Chosen): Omit<RestoreStreamsOptions, "signal"> {
     const repository = this.#repository;
     return {
-      ...{ repository, endsLoss, tool: this.#servers.tool, sources: repositorySources(repository, states) },
+      ...{
+        repository,
+        endsLoss,
+        evenIfConsumed,
+        tool: this.#servers.tool,
+        sources: repositorySources(repository, states),
+      },
       ...{ ifExists: ifExistsOf(request) ?? "fail", as: request.as ?? undefined },
     };
   }
