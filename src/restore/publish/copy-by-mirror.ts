@@ -70,12 +70,18 @@ export async function copyByMirror(session: Session, options: CopyOptions): Prom
   }
 }
 
-function restoreFiles(
+async function restoreFiles(
   session: Session,
   config: StreamConfig,
   { source, cut, watch, signal }: CopyOptions,
 ): Promise<void> {
-  const encoding = { format: "v1", config, created: new Date().toISOString(), cut, watch, signal } as const;
+  // A push consumer would deliver from the temporary stream too.
+  const leaveOutConsumers = (await source.consumers(signal)).map(({ name }) => ({
+    name,
+    reason: "it is created afterwards",
+  }));
+  const created = new Date().toISOString();
+  const encoding = { format: "v1", config, created, cut, watch, signal, consumerEdit: { leaveOutConsumers } } as const;
   const archive = ({ isNear, inUse }: Link) => encodeArchive(source, { ...encoding, inUse, compress: !isNear });
-  return sendArchive(session, { config, archive, isInChunks: true }, { signal });
+  await sendArchive(session, { config, archive, isInChunks: true }, { signal });
 }
