@@ -18,7 +18,8 @@ export function isMergedInPlace({ health, cutOff, another }: Loss, backup: Usabl
   if (!cutOff && remembered?.deletedAt != null && isCreatedAgain(health)) return true;
   // A copy would fill up from an origin that is back before it.
   if (settings?.mirror || settings?.sources.length) return false;
-  if (cutOff) return state.lastSeq > backup.lastSeq || (isBucketName(name) && hasLaterMessages(health, backup));
+  const sent = (remembered?.owed?.meanwhile ?? []).reduce((sum, one) => sum + one.lastSeq, backup.lastSeq);
+  if (cutOff) return state.lastSeq > sent || (isBucketName(name) && hasLaterMessages(health, backup));
   return state.lastSeq > 0 || (another === true && isBucketName(name)) || newConsumers(health, backup).length > 0;
 }
 

@@ -60,7 +60,7 @@ async function update({ api }: Session, config: StreamConfig): Promise<StreamInf
  * The last sequence that the stream has accepted, which it may not have stored yet. A message that expects an impossible
  * sequence waits behind all others, and its refusal names the real one. Undefined if that cannot be asked.
  */
-async function lastAccepted({ api }: Session, { subjects, no_ack }: StreamConfig): Promise<number | undefined> {
+export async function lastAccepted({ api }: Session, { subjects, no_ack }: StreamConfig): Promise<number | undefined> {
   const [subject] = subjects ?? [];
   if (subject === undefined || no_ack === true) return undefined;
   const expecting = headers();

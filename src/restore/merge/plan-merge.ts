@@ -18,6 +18,7 @@ import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { prepareRestore } from "../plan/prepare-restore.ts";
 import type { MergePlan, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
+import { lastAccepted } from "./block-publishers.ts";
 import type { LiveHistory } from "./live-history.ts";
 import { findLed, liveHistory, noHistory, reportedConsumers } from "./live-history.ts";
 import type { BegunMerge, MergeSafety, UnfinishedMerge } from "./merge-safety.ts";
@@ -128,7 +129,13 @@ export async function planMerge(
   const prepared = prepareRestore(merged.source, description, target, { ...options, cut: undefined });
   // Its messages name sequences of its origin that change. A stream with sources that has lived on is only a copy.
   const follows = newer !== live && (Boolean(own.mirror) || found.alignment.relation !== "continued");
-  const hasWork = !live || follows || merge.returning.count + merge.comingBack.size > 0;
+  // A 2.15 cluster may never listen for a stream whose restore lost its client, whatever its subjects are set to.
+  const isDeaf =
+    target.clustered &&
+    live &&
+    asideStage(live.info.config) &&
+    (await lastAccepted(session, live.info.config)) === undefined;
+  const hasWork = !live || follows || isDeaf || merge.returning.count + merge.comingBack.size > 0;
   const work = hasWork ? "swap" : asideStage(live.info.config) ? "open" : "none";
   const fromCopies = countTaken(steps.taken, merge.returning);
   const summary = summaryOf(

@@ -5,8 +5,10 @@ import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RawBucket } from "../../../../test/support/bucket-clients.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
+import type { KillPoint } from "../../../../test/support/killed-recovery.ts";
 import { RecoveryCluster } from "../../../../test/support/recovery-cluster.ts";
 import { runRelight } from "../../../../test/support/relight-process.ts";
+import { runKilled, Watcher } from "../../../../test/support/run-killed.ts";
 import { createConsumer, createStream } from "../../../../test/support/stream-setup.ts";
 import { UndoScene } from "../../../../test/support/undo-scene.ts";
 import { watchedStore } from "../../../../test/support/watched-store.ts";
@@ -165,6 +167,36 @@ for (const version of ["2.15", "2.10"]) {
       await eventually(async () => assert.deepEqual(await copy().texts(), [...(texts.get(orders) ?? []), ...later]));
       assert.deepEqual(await copy().stored(), await restored.stored());
     });
+
+    for (const from of ["a directory", "a repository"]) {
+      it(`CA-01: takes messages again after a kill in the middle of a merge from ${from}`, async () => {
+        await using on = await RecoveryCluster.start({ version, size: 4 });
+        const { repository, texts } = await goodDay(on, ["ORDERS"]);
+        const [home = ""] = await on.homes("ORDERS");
+        await on.cluster.wipe(home);
+        await on.reconnect();
+        await on.elected();
+        await using watcher = new Watcher(on);
+        const url = on.cluster.servers.flatMap(({ running, url }) => (running ? [url] : [])).join(",");
+        const isLocal = from === "a directory";
+        const given = isLocal ? { backups: [on.at("all")] } : { repository };
+        const named = isLocal ? { backups: on.at("all") } : { repository: on.at("repository") };
+        const places = { url, gone: [home], ledger: on.at("ledger.json"), ...named };
+        const kill = async (killAt: KillPoint): Promise<void> => {
+          const { signal, stdout, stderr } = await runKilled({ ...places, earlier: await watcher.old(), killAt });
+          assert.equal(signal, "SIGKILL", JSON.stringify(killAt) + stdout + stderr);
+        };
+        await kill({ event: "step-ended", step: "peer-remove:" });
+        await on.elected("ORDERS");
+        const orders = new UndoScene("ORDERS", on.session, repository);
+        const newer = await orders.publish(20);
+        await kill({ event: "progress", step: "restore:", text: "the server creates" });
+        const outcome = await on.recover({ gone: [home] }, given);
+        assert.equal(outcome.status, "recovered", told(outcome));
+        newer.push(...(await orders.publish(1)));
+        assert.deepEqual(await orders.texts(), [...[...texts.values()].flat(), ...newer]);
+      });
+    }
 
     it("CA-22: finishes what an earlier release left: a blocked stub, and one that it had saved and deleted", async () => {
       await using on = await RecoveryCluster.start({ version, size: 3 });
