@@ -7,6 +7,7 @@ import { buildProgram, everyCommand } from "./build-program.ts";
 import { commandPath, subcommand } from "./command-path.ts";
 import { askedHelp, correctCommand } from "./correction/correct-command.ts";
 import { printJson, printMessage, reportError, terminalText } from "./output/print-text.ts";
+import { forgetMoments } from "./options/moments.ts";
 import { lastCommand } from "./run-command.ts";
 
 /** Runs the command line; returns the exit code. */
@@ -28,6 +29,7 @@ export async function main(typed: readonly string[]): Promise<ExitCode> {
   };
   for (const command of everyCommand(program)) command.exitOverride().configureOutput({ writeErr });
   program.hook("preAction", (_program, command) => useConfiguration(command));
+  forgetMoments();
   try {
     await program.parseAsync([...args], { from: "user" });
     return lastCommand.exitCode;

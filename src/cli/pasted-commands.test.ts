@@ -128,7 +128,6 @@ describe("a suggested command works when it is pasted", () => {
       [2, "undo", "--to", await story.moment()],
       [2, "undo", "*"],
       [2, "restore", "HINTS", "--as", "COPY"],
-      [2, "restore", "0s ago", "PURGED", "--as", "AGO"],
       [2, "cat", "HINTS", "1"],
     ];
     for (const [code, ...args] of mistakes) {
@@ -136,6 +135,7 @@ describe("a suggested command works when it is pasted", () => {
       assert.equal(commands.length, 1, args.join(" "));
       await paste(commands[0]);
     }
+    await typed(0, "restore", "0s ago", "PURGED", "--as", "AGO");
     assert.deepEqual([await count("COPY"), await count("AGO")], [20, 25]);
   });
 });

@@ -7,6 +7,7 @@ import type { PendingRestores, PendingRestoresOptions } from "../restore/pending
 import { failureJson } from "../results/summary-json.ts";
 import { commandPath } from "./command-path.ts";
 import { connectionFlags } from "./options/connection-options.ts";
+import { printMoments } from "./options/moments.ts";
 import { whereaboutsOf } from "./options/whereabouts.ts";
 import { printJson, reportError, terminalText } from "./output/print-text.ts";
 import { ProgressLine } from "./output/progress-line.ts";
@@ -21,6 +22,8 @@ export interface CommandSettings {
   readonly endsWithReader?: boolean;
   /** What SIGHUP does in a command that has no terminal to lose; default: it ends the command like Ctrl-C. */
   readonly onHangUp?: () => void;
+  /** The command says itself how its times were understood. */
+  readonly printsMoments?: boolean;
   /** The message at the first Ctrl-C. */
   readonly stopping?: string;
 }
@@ -72,6 +75,7 @@ export async function runCommand(
   for (const [signal, action] of actions) process.on(signal, action);
   try {
     settings.validate?.();
+    if (!settings.printsMoments) printMoments();
     lastCommand.exitCode = await work({ signal: controller.signal });
   } catch (thrown) {
     const known = asRelightError(thrown);
@@ -138,7 +142,8 @@ export async function runWithSession(
   settings: SessionSettings,
   work: (context: SessionContext) => Promise<ExitCode>,
 ): Promise<void> {
-  await runCommand(command, settings, async ({ signal }) => {
+  // The journal of a restore may give "2h" the meaning that it had in an earlier run.
+  await runCommand(command, { ...settings, printsMoments: settings.pending !== undefined }, async ({ signal }) => {
     // Loaded here, as the NATS client is half of the program, and commands without a server do not need it.
     const { openSession } = await import("./open-session.ts");
     const { reportPending } = await import("./report-pending.ts");

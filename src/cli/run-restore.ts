@@ -1,5 +1,6 @@
 import { dirname, join } from "node:path";
 import { RelightError } from "../errors.ts";
+import { parseRfc3339 } from "../formats/rfc3339.ts";
 import { streamMatcher } from "../repository/targets.ts";
 import { defaultNotesDirectory } from "../restore/pending/note-files.ts";
 import { RestoreJournal } from "../restore/pending/restore-journal.ts";
@@ -10,6 +11,7 @@ import { restoreResultJson } from "../results/restore-result-json.ts";
 import { countText, formatBytes } from "../text.ts";
 import { confirmMerge } from "./confirm.ts";
 import { configuredRepository } from "./options/configured-repository.ts";
+import { fixedTime, keepMoment, printMoments } from "./options/moments.ts";
 import { typedOptions } from "./options/restore-command.ts";
 import { type RestoreFlags, restoreOptionsOf } from "./options/restore-options.ts";
 import { printJson, printMessage, printText } from "./output/print-text.ts";
@@ -17,20 +19,35 @@ import { printRestoreResult, restoreReporter } from "./output/restore-report.ts"
 import { type SessionContext, showProgress } from "./run-command.ts";
 import { tool } from "./version.ts";
 
-/** Finds what a killed run of the same restore has done. `what`: its source and its streams. */
+/**
+ * Finds what a killed run of the same restore has done, and prints the times that this run uses. `what`: its source and
+ * its streams. `snapshot`: as it was typed.
+ */
 export async function openJournal(
   { session, command }: SessionContext,
   what: readonly string[],
   flags: RestoreFlags & { readonly as?: string | undefined },
+  snapshot?: string,
 ): Promise<RestoreJournal> {
   const { ifExists, replicas, cluster, tag, storage, subject, subjectMap, fromSeq, untilSeq, as, liftMaxAge } = flags;
   // As typed, because "2h" is another time in each run.
-  const times = typedOptions(command).flatMap(({ option: { long }, value }) =>
-    long === "--at" || long === "--until-time" ? [long, value] : [],
-  );
+  const times = typedOptions(command).filter(({ option }) => option.long === "--at" || option.long === "--until-time");
   const restored = [ifExists, replicas, cluster, tag, storage, subject, subjectMap, fromSeq, untilSeq, as, liftMaxAge];
-  const key = JSON.stringify([what, times, restored]);
-  const journal = await RestoreJournal.open(session.api, join(dirname(defaultNotesDirectory()), "restores"), key);
+  const keyWith = (write: (word: string) => string): string =>
+    JSON.stringify([what.map(write), times.flatMap(({ option, value = "" }) => [option.long, write(value)]), restored]);
+  const directory = join(dirname(defaultNotesDirectory()), "restores");
+  const journal = await RestoreJournal.open(session.api, directory, keyWith(String));
+  const words = {
+    at: snapshot,
+    ...Object.fromEntries(times.map(({ option, value }) => [option.attributeName(), value])),
+  };
+  for (const [name, word = ""] of Object.entries(words)) {
+    const time = keepMoment(word, journal.times[name]);
+    journal.times[name] ??= time;
+  }
+  // Suggested commands have the time itself in place of "2h".
+  journal.alsoFor(keyWith(fixedTime));
+  printMoments();
   if (journal.continues) {
     printMessage(
       `Continuing the restore of ${journal.continues}, which finished ${countText(journal.finished.size, "stream")}.\n`,
@@ -60,10 +77,11 @@ export async function runRestore(
       hint: "Give the name of a stream, or a pattern such as 'KV_*'.",
     });
   });
+  const untilTime = parseRfc3339(options.journal?.times.untilTime ?? "") ?? flags.untilTime;
   using progress = showProgress(flags);
   const isJob = new Set(options.sources.map(({ stream }) => stream)).size > 1 && !dryRun;
   return await restoreStreams(session, {
-    ...{ safetyDirectory: flags.safetyDir, ...restoreOptionsOf(flags), ...options },
+    ...{ safetyDirectory: flags.safetyDir, ...restoreOptionsOf({ ...flags, untilTime }), ...options },
     ...{ pending, tool, signal, dryRun, parallel },
     recordIn: options.repository || dryRun ? undefined : await configuredRepository(command),
     onUnrecorded: (warning) => {

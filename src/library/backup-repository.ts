@@ -27,7 +27,7 @@ export interface OpenOptions extends Unlock {
   readonly s3Endpoint?: string | undefined;
 }
 
-/** "latest", the id of a snapshot or a unique part of it, or any time. */
+/** "latest", the id of a snapshot or a unique part of it, or a time as the commands take it: "10m ago". */
 export type Moment = Date | string;
 
 export interface BackupOptions {

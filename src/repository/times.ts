@@ -1,3 +1,5 @@
+import { beginsWithDate, readMoment } from "../moment.ts";
+
 /** Clocks of different hosts may differ by this much before one of them counts as wrong. */
 const clockToleranceMs = 60_000;
 
@@ -9,8 +11,14 @@ export const isInFuture = (time: Date | string, now: Date | number): boolean =>
 export const ageOf = (time: Date | string, now: Date | number): number =>
   isInFuture(time, now) ? Number.POSITIVE_INFINITY : Number(now) - new Date(time).getTime();
 
-/** Parses a time such as "2026-12-18T03:10:00Z". Returns undefined for other text, including snapshot ids. */
+/** Whether the text may be a snapshot's id, or a part of one. */
+export const isIdPart = (text: string): boolean => /^[0-9a-f.TZ-]+$/.test(text);
+
+/**
+ * The time that is given in place of a snapshot. Undefined for other text. "2d" is a part of an id here, and a word in
+ * capitals such as "TODAY" is more likely a stream.
+ */
 export function timeIn(text: string): Date | undefined {
-  const time = new Date(text);
-  return /^\d{4}-\d\d-\d\d/.test(text) && !Number.isNaN(time.getTime()) ? time : undefined;
+  const isName = !beginsWithDate(text) && (isIdPart(text) || /^\w*[A-Z]\w*$/.test(text));
+  return isName ? undefined : readMoment(text)?.time;
 }

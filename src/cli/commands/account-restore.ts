@@ -8,6 +8,7 @@ import { configurationResultJson, restoreResultJson, unreadableBackupJson } from
 import { countText } from "../../text.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
+import { printMoments } from "../options/moments.ts";
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags, restoreOptionsOf } from "../options/restore-options.ts";
 import { printJson, printMessage, printSummary, printText, reportError } from "../output/print-text.ts";
@@ -98,6 +99,7 @@ async function restoreDirectories(context: SessionContext, path: string, flags: 
 }
 
 async function restoreConfigurations(context: SessionContext, path: string, flags: Flags): Promise<ExitCode> {
+  printMoments();
   const { readConfiguration } = await import("../../archive/read-configuration.ts");
   const { configurationSources } = await import("../../restore/update/update-streams.ts");
   const { restoreConfiguration } = await import("../../restore/update/restore-configuration.ts");

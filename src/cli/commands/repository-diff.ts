@@ -7,8 +7,9 @@ import { type BucketEntryJson, bucketEntryJson } from "../../results/message-jso
 import type { StreamWarning, Summary } from "../../results/summary-json.ts";
 import { countText } from "../../text.ts";
 import { visibleJson } from "../../visible-text.ts";
+import { snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { snapshotName, streamInRepository } from "../options/values.ts";
+import { streamInRepository } from "../options/values.ts";
 import { entryLine, messageLine } from "../output/message-lines.ts";
 import { printSummary, printText, printWarnings, writeEach } from "../output/print-text.ts";
 import { printMessages } from "../print-messages.ts";

@@ -1,14 +1,17 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { ExitCode } from "../../errors.ts";
+import { isStreamName } from "../../formats/directory/backup-json.ts";
 import type { FoundMessage } from "../../maintenance/inspect/find-everywhere.ts";
+import { beginsWithDate } from "../../moment.ts";
 import { timeIn } from "../../repository/times.ts";
 import { type MessageJson, messageJson } from "../../results/message-json.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { countText } from "../../text.ts";
 import { visibleJson } from "../../visible-text.ts";
 import { addSelectOptions, refuseEmptyRange, selectionOf } from "../options/edit-options.ts";
+import { parseMoment, snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples, openRepository } from "../options/repository-options.ts";
-import { parseMoment, parsePositive, snapshotName, streamInRepository } from "../options/values.ts";
+import { parsePositive, streamInRepository } from "../options/values.ts";
 import { messageDetails } from "../output/message-lines.ts";
 import { printMessage, terminalWidth, writeStdout } from "../output/print-text.ts";
 import { runCommand, showProgress } from "../run-command.ts";
@@ -88,7 +91,9 @@ function details({ message, snapshots: { count, first, last } }: FoundMessage): 
 
 /** In restic the snapshot is a flag too, but other commands here take it as their first argument. */
 function streamToSearch(name: string, previous: readonly string[] | undefined): readonly string[] {
-  if (name === "latest" || /^\d{8}T\d{6}/.test(name) || timeIn(name)) {
+  // A stream may be named "today" or "2h".
+  const isTime = timeIn(name) && (beginsWithDate(name) || !isStreamName(name));
+  if (name === "latest" || /^\d{8}T\d{6}/.test(name) || isTime) {
     throw new InvalidArgumentError(`"${name}" is a snapshot: pass it as ${shellCommand`--snapshot ${name}`}.`);
   }
   return streamInRepository(name, previous);

@@ -1,12 +1,14 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
+import { exactEntries, keyOf } from "../../repository/latest-entries.ts";
+import type { Repository } from "../../repository/repository.ts";
 import { timeIn } from "../../repository/times.ts";
 import { releaseJson } from "../../results/repository-json.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { countText } from "../../text.ts";
 import { shownName } from "../../visible-text.ts";
+import { printMoments, snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { snapshotName } from "../options/values.ts";
 import { printSummary, printText } from "../output/print-text.ts";
 import { suggest } from "../output/suggest.ts";
 import { type DryRunFlags, runCommand } from "../run-command.ts";
@@ -54,9 +56,11 @@ export function registerRelease(parent: Command): void {
   command.action(async (wanted: string, { dryRun = false, json, ...flags }: Flags) => {
     await runCommand(command, {}, async () => {
       const repository = await openRepository(flags);
-      if (isSnapshot(wanted)) {
+      if (await isSnapshot(repository, wanted)) {
+        const snapshot = snapshotName(wanted);
+        printMoments();
         const { releaseSnapshot } = await import("../../repository/holds.ts");
-        const id = await releaseSnapshot(repository, wanted, { dryRun });
+        const id = await releaseSnapshot(repository, snapshot, { dryRun });
         if (json) printSummary("release", ExitCode.ok, { dry_run: dryRun, snapshot: id });
         else printText(`${dryRun ? "Would release" : "Released"} ${id}: \`relight forget\` may delete it.\n`);
         return ExitCode.ok;
@@ -85,6 +89,10 @@ export function registerRelease(parent: Command): void {
   });
 }
 
-/** A snapshot id has digits and a few letters. A stream name can look the same, unless it includes its account. */
-const isSnapshot = (name: string): boolean =>
-  /^(?:latest|\d[0-9a-fTZ.-]*)$/.test(name) || (!name.includes("/") && timeIn(name) !== undefined);
+/** A stream's name can look like a snapshot's id, unless it includes its account. A stream named "today" wins. */
+async function isSnapshot(repository: Repository, name: string): Promise<boolean> {
+  if (/^(?:latest|\d[0-9a-fTZ.-]*)$/.test(name)) return true;
+  if (!timeIn(name)) return false;
+  const entries = await exactEntries(repository);
+  return ![...entries.values()].some((entry) => entry.stream === name || keyOf(entry) === name);
+}

@@ -14,11 +14,12 @@ import { countText, nameList } from "../../text.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { salvageHelp } from "../options/edit-options.ts";
+import { parseMoment, snapshotName } from "../options/moments.ts";
 import { addOneStreamOptions, type OneStreamFlags, oneStreamOptions } from "../options/one-stream-options.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags } from "../options/restore-options.ts";
-import { parseMoment, snapshotName, streamInRepository } from "../options/values.ts";
+import { streamInRepository } from "../options/values.ts";
 import { printMessage, printSummary, printText, printWarnings, warningsOf } from "../output/print-text.ts";
 import { runCommand, runWithSession, showProgress } from "../run-command.ts";
 
@@ -43,7 +44,7 @@ export function registerRepositoryRestore(parent: Command): void {
               "last backup of each stream. With --at, new messages are exact to that time. Deletions and\n" +
               "consumers are those of the backup before it, and a warning names what may differ.",
           )
-          .option("--at <time>", "use this time instead of the snapshot's, e.g. 2026-12-18T03:10:00Z", parseMoment),
+          .option("--at <time>", "use this time instead of the snapshot's, e.g. '10m ago' or 14:02", parseMoment),
       ),
       { one: "a stream", all: "the streams", safety: "the current one" },
     ),
@@ -60,6 +61,7 @@ export function registerRepositoryRestore(parent: Command): void {
       "\nExamples:\n" +
         "  relight restore latest -r /backups/nats\n" +
         "  relight restore latest --if-exists merge --yes\n" +
+        "  relight restore '10m ago' ORDERS --as ORDERS_BEFORE\n" +
         "  relight restore latest ORDERS --at 2026-12-18T03:10:00Z --as ORDERS_CHECK\n" +
         "  relight restore latest ORDERS --until-seq 4711 --subject 'eu.>' --as EU\n" +
         "\nExit codes: as relight stream restore, and 10 no repository, 12 wrong password.\n",
@@ -70,7 +72,8 @@ export function registerRepositoryRestore(parent: Command): void {
     const opening = flags.passwordFile || process.env.RELIGHT_PASSWORD ? openRepository(flags) : undefined;
     opening?.catch(() => {});
     const safetyDirectory = flags.safetyDir ?? besideRepository(flags);
-    const repeated = restoreCommand(command, undefined, undefined, [snapshot, ...streams]);
+    const [typed = snapshot] = command.args;
+    const repeated = restoreCommand(command, undefined, undefined, [typed, ...streams]);
     await runWithSession(command, { pending: { near: [safetyDirectory], command: repeated } }, async (context) => {
       const { selectStreams } = await import("../../source/select-streams.ts");
       const { repositorySources } = await import("../../source/repository-source.ts");
@@ -83,7 +86,7 @@ export function registerRepositoryRestore(parent: Command): void {
         opening ?? openRepository(flags),
         accountName(context.session.api),
       ]);
-      const journal = await openJournal(context, [repository.config.id, snapshot, ...streams], flags);
+      const journal = await openJournal(context, [repository.config.id, typed, ...streams], flags, typed);
       // Backups go on meanwhile, and take the streams that are not back yet for deleted.
       const { times } = journal;
       times.at ??= (flags.at ?? timeIn(snapshot))?.toISOString();

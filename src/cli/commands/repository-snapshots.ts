@@ -1,17 +1,20 @@
 import type { Command } from "commander";
-import { ambiguousUnit, durationWords } from "../../duration.ts";
+import { ambiguousUnit, durationWords, spanText } from "../../duration.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
+import { localTimeText } from "../../moment.ts";
 import { readDifferences } from "../../repository/differences.ts";
 import { findSnapshot } from "../../repository/find-snapshot.ts";
 import { keyOf, readableSnapshots } from "../../repository/latest-entries.ts";
 import { readRestores, restoresSince } from "../../repository/restore-records.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
+import { timeIn } from "../../repository/times.ts";
 import { unreleasedLosses } from "../../repository/unreleased-losses.ts";
 import { restoreRecordJson, unreleasedLossJson } from "../../results/repository-json.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { countText, formatBytes, groupDigits } from "../../text.ts";
+import { parseMoment, snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { durationOption, parseMoment, parsePositive, snapshotName } from "../options/values.ts";
+import { durationOption, parsePositive } from "../options/values.ts";
 import { printRestores, printUnreleasedLosses } from "../output/losses.ts";
 import { printMessage, printSummary, printText } from "../output/print-text.ts";
 import { printEntries } from "../output/stream-entries.ts";
@@ -52,14 +55,23 @@ export function registerSnapshots(parent: Command): void {
           restores: restores.map(restoreRecordJson),
         });
       else {
-        const rows = snapshots.map(({ id, streams, added_bytes, unexpected, differing }) => {
+        const rows = snapshots.map(({ id, finished, streams, added_bytes, unexpected, differing }) => {
           const notes = [
             ...new Set(unexpected.map(({ stream }) => stream)),
             ...differing.map((key) => `${key} differs`),
           ];
-          return [id, groupDigits(streams), formatBytes(added_bytes), notes.join(", ")];
+          const time = new Date(finished);
+          const age = `${spanText(Date.now() - time.getTime())} ago`;
+          return [id, localTimeText(time), age, groupDigits(streams), formatBytes(added_bytes), notes.join(", ")];
         });
-        printText(renderTable(["Snapshot", "Streams", "Added", "Unexpected"], rows));
+        const columns = [
+          "Snapshot",
+          "Local time",
+          { title: "Age", dropOrder: 1 },
+          "Streams",
+          { title: "Added", dropOrder: 2 },
+        ];
+        printText(renderTable([...columns, "Unexpected"], rows));
         printRestores(restores);
         printUnreleasedLosses(losses);
         for (const id of damaged)
@@ -113,7 +125,10 @@ export function registerForget(parent: Command): void {
   const command = addRepositoryOptions(
     parent
       .command("forget")
-      .argument("[snapshots...]")
+      .argument("[snapshots...]", "", (name, previous: readonly string[] = []) => [
+        ...previous,
+        timeIn(name) ? snapshotName(name) : name,
+      ])
       .summary("delete snapshots by a policy, or by their ids")
       .description(
         "Deletes the named snapshots, or those that no --keep option keeps. The last backup of every stream stays, even if the stream no\n" +

@@ -3,9 +3,10 @@ import { RelightError } from "../../errors.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
+import { parseMoment } from "../options/moments.ts";
 import type { RepositoryFlags } from "../options/repository-options.ts";
 import { addRepositoryOptions, examples, openRepository } from "../options/repository-options.ts";
-import { parseMoment, streamInRepository } from "../options/values.ts";
+import { streamInRepository } from "../options/values.ts";
 import { runWithSession } from "../run-command.ts";
 
 interface Flags extends RepositoryFlags {

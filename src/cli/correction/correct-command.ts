@@ -3,7 +3,7 @@ import { RelightError } from "../../errors.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { buildProgram, everyCommand } from "../build-program.ts";
 import { commandPath, subcommand } from "../command-path.ts";
-import { isSnapshotName, timeAgo } from "../options/values.ts";
+import { isSnapshotName } from "../options/moments.ts";
 import { commandHabits, flagHabits, natsCommands } from "./habits.ts";
 
 /** The parts of a command line. */
@@ -21,11 +21,6 @@ interface ParsedLine {
  * meant. Returns undefined when no habit fits.
  */
 export function correctCommand(args: readonly string[], error: CommanderError): RelightError | undefined {
-  const dated = args.map((word) => timeAgo(word) ?? word);
-  if (dated.some((word, index) => word !== args[index]) && refusal(dated) === undefined) {
-    const hint = `Type: relight ${shellCommand`${{ typed: dated }}`}`;
-    return new RelightError("USAGE", "a time must be a date with a time of day", { cause: error, hint });
-  }
   // The value of a flag is wrong whatever the command is.
   if (error.message.startsWith("error: option ") && error.code === "commander.invalidArgument") return undefined;
   const program = buildProgram();

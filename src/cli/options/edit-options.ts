@@ -1,18 +1,17 @@
 import { type Command, InvalidArgumentError } from "commander";
-import { parseWrittenDuration } from "../../duration.ts";
 import { RelightError } from "../../errors.ts";
 import type { MessageSelection } from "../../formats/edit/message-filter.ts";
 import type { EditSpec } from "../../formats/edit/run-edit.ts";
-import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import type { SubjectRule } from "../../formats/subjects/subject-map.ts";
 import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
+import { parseMessageTime } from "./moments.ts";
 import { parsePositive } from "./values.ts";
 
 /** The flags of conversions and restores that cut a stream. */
 export interface CutFlags {
   readonly subject?: readonly string[];
   readonly untilSeq?: number;
-  readonly untilTime?: bigint;
+  readonly untilTime?: bigint | undefined;
   readonly fromSeq?: number;
   readonly subjectMap?: readonly SubjectRule[];
 }
@@ -39,8 +38,8 @@ export function addSelectOptions(command: Command): Command {
   return command
     .option("--subject <pattern>", "only messages whose subject matches; may be repeated", pattern)
     .option("--exclude-subject <pattern>", "no messages whose subject matches; may be repeated", pattern)
-    .option("--after <time>", "only messages stored since this time: RFC 3339, or 2h for two hours ago", parseMoment)
-    .option("--before <time>", "only messages stored before this time: RFC 3339, or 2h for two hours ago", parseMoment)
+    .option("--after <time>", "only messages stored since this time, e.g. 2h or 14:02", parseMessageTime)
+    .option("--before <time>", "only messages stored before this time, e.g. 2h or 14:02", parseMessageTime)
     .option("--first-seq <n>", "only messages from this sequence on", parsePositive)
     .option("--last-seq <n>", "only messages up to this sequence, inclusive", parsePositive)
     .option("--header <name[:value]>", "only messages with this header; may be repeated", header)
@@ -56,8 +55,8 @@ export function addCutOptions(command: Command): Command {
     .option("--until-seq <n>", "only messages up to this sequence, inclusive", parsePositive)
     .option(
       "--until-time <time>",
-      "only messages stored up to this time, inclusive: RFC 3339, or 2h for two hours ago",
-      parseMoment,
+      "only messages stored up to this time, inclusive, e.g. 2h or 14:02",
+      parseMessageTime,
     );
 }
 
@@ -134,15 +133,4 @@ function regex(text: string, previous: readonly RegExp[] | undefined): RegExp[] 
   } catch (error) {
     throw new InvalidArgumentError((error as Error).message);
   }
-}
-
-/** Parses a time (RFC 3339) or a duration before now. Returns nanoseconds since 1970. */
-function parseMoment(text: string): bigint {
-  const time = parseRfc3339(text);
-  if (time !== undefined) return time;
-  const ms = parseWrittenDuration(text) ?? -1;
-  if (ms >= 0) return BigInt(Date.now() - Math.round(ms)) * 1_000_000n;
-  throw new InvalidArgumentError(
-    'It must be a time such as 2026-11-24T10:00:00Z, or a duration before now such as "2h".',
-  );
 }

@@ -6,6 +6,7 @@ import { type RestoredFrom, restoreWords } from "../../restore/pending/pending-r
 import { shellCommand } from "../../shell-command.ts";
 import { isConfigured } from "./configured-options.ts";
 import { connectionHeading, connectionVariables } from "./connection-options.ts";
+import { fixedTime } from "./moments.ts";
 
 /** Options that must not be written down. The new command takes them from the environment again. */
 const secret = new Set(["password", "token", "seed", "jwt"]);
@@ -27,7 +28,7 @@ interface Typed {
 /**
  * Builds a command that restores a directory into the same account later, from any directory and shell. It includes the
  * connection from the flags, the environment or the selected context. `allFlags` adds the other flags.
- * `source` holds the arguments of a restore from a repository. They are repeated as typed.
+ * `source` holds the arguments of a restore from a repository. They are repeated as typed, but "2h" becomes a time.
  */
 export function restoreCommand(
   command: Command,
@@ -52,7 +53,7 @@ export function restoreCommand(
     const repeated = allFlags ? source : undefined;
     const repository = repeated || isSnapshot ? repositoryOf(command, typed, environment) : [];
     const flags = [...others, ...repository, ...connection].flatMap((one) => wordsOf(one, hidden, environment));
-    const words = repeated ? ["restore", ...repeated] : restoreWords(from);
+    const words = repeated ? ["restore", ...repeated.map(fixedTime)] : restoreWords(from);
     return shellCommand`relight ${words} --if-exists ${ifExists} ${{ typed: flags }}`;
   };
 }
@@ -113,6 +114,7 @@ function wordsOf({ option, value }: Typed, hidden: ReadonlySet<string>, environm
   const long = option.long ?? `${option.short}`;
   if (value === undefined) return [long];
   if (hidden.has(name)) return [long, "..."];
+  if (name === "at" || name === "untilTime") return [long, fixedTime(value)];
   if (name === "server") return [long, value.replace(/(^|,)([a-z][\w+.-]*:\/\/)?[^,]*@/gi, "$1$2...@")];
   const isFile = files.has(name) || (name === "context" && value.endsWith(".json"));
   return [long, isFile && !/^[a-z][a-z0-9+.-]+:/i.test(value) ? resolve(expandPath(value, environment)) : value];

@@ -1,7 +1,6 @@
 import { InvalidArgumentError, Option } from "commander";
-import { ambiguousUnit, dayMs, durationWords, parseDuration, parseWrittenDuration } from "../../duration.ts";
+import { ambiguousUnit, dayMs, durationWords, parseWrittenDuration } from "../../duration.ts";
 import { isStreamName } from "../../formats/directory/backup-json.ts";
-import { timeIn } from "../../repository/times.ts";
 import { sizeIn } from "../../size.ts";
 import { shownName } from "../../visible-text.ts";
 
@@ -91,32 +90,6 @@ export function streamToBackUp(name: string, previous: readonly string[] | undef
   if (otherTools.includes(name)) throw new InvalidArgumentError(`"${name}" is not the name of a stream.`);
   return streamInRepository(name, previous);
 }
-
-/** "latest", a part of a snapshot's id, or a time. */
-export function snapshotName(name: string): string {
-  if (isSnapshotName(name)) return name;
-  throw new InvalidArgumentError(
-    `"${name}" is not a snapshot. Use "latest", an id of relight snapshots, or a time such as ${exampleTime(name)}.`,
-  );
-}
-
-export const isSnapshotName = (name: string): boolean => /^(?:latest|[0-9a-f.TZ-]+)$/.test(name) || !!timeIn(name);
-
-/** Parses the value of `--at`. */
-export function parseMoment(text: string): Date {
-  const time = timeIn(text);
-  if (time) return time;
-  throw new InvalidArgumentError(`"${text}" is not a time such as ${exampleTime(text)}.`);
-}
-
-/** The time that "10m ago" means now. Undefined for other text. */
-export function timeAgo(text: string): string | undefined {
-  const [, span = ""] = /^(.+?)\s*ago$/.exec(text) ?? [];
-  const ms = parseDuration(span.replace(/\s*([smhd])[a-z]*/g, "$1"));
-  return ms === undefined ? undefined : `${new Date(Date.now() - ms).toISOString().slice(0, 19)}Z`;
-}
-
-const exampleTime = (typed: string): string => timeAgo(typed) ?? "2026-12-18T03:10:00Z";
 
 /** Parses a stream's name. For an invalid one the server sends no answer, as if JetStream were off. */
 export function streamName(typed: string): string {

@@ -10,6 +10,7 @@ import { connectedAs, isSameServer, type ServerMark } from "../../jetstream/conn
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { ageOf } from "../../repository/times.ts";
 import { hostMark } from "../../system/files/dead-leftovers.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { settleConfig } from "../send/read-back.ts";
@@ -37,6 +38,8 @@ interface Line extends LastMessage {
 
 /** After this time the same command means a new restore. */
 const validMs = 24 * 3_600_000;
+/** Within this time, the same command is another try of a restore that has finished nothing. */
+const retryMs = 3_600_000;
 /** A server gives up a restore after 5 s without data. Only then is it clear what is left. */
 const settleMs = 6_000;
 /** After these, the user runs the command again. */
@@ -55,7 +58,7 @@ export class RestoreJournal {
   times: Record<string, string | undefined> = {};
   readonly #api: JetStreamApi;
   readonly #directory: string;
-  readonly #name: string;
+  #name: string;
   readonly #earlier: { readonly path: string; readonly since: string; readonly lines: Line[] }[] = [];
   #path: string | undefined;
 
@@ -67,15 +70,20 @@ export class RestoreJournal {
 
   /** `command`: what tells this restore from others. Changes nothing on the server. */
   static async open(api: JetStreamApi, directory: string, command: string): Promise<RestoreJournal> {
-    const name = createHash("sha256").update(command).digest("hex").slice(0, 16);
+    const name = hashOf(command);
     const journal = new RestoreJournal(api, directory, name);
     for (const file of await readdir(directory).catch(() => [])) {
       const path = join(directory, file);
       const until = (await stat(path).catch(() => undefined))?.mtimeMs ?? 0;
       if (Date.now() - until > validMs) await rm(path, { force: true }).catch(() => {});
-      else if (file.startsWith(name)) await journal.#read(path);
+      else if (file.includes(name)) await journal.#read(path);
     }
     return journal;
+  }
+
+  /** Lets another command continue this run too. Call it before {@link begin}. */
+  alsoFor(command: string): void {
+    if (hashOf(command) !== this.#name) this.#name += `-${hashOf(command)}`;
   }
 
   async #read(path: string): Promise<void> {
@@ -95,6 +103,13 @@ export class RestoreJournal {
     // If nothing of it is left, the streams were lost again, and "latest" means today's.
     if (lines.some(({ stream }) => this.finished.has(stream)))
       [this.continues, this.times] = [head.since, { ...head.times }];
+    // It was interrupted in its first streams. "10m ago" must not move past the accident meanwhile.
+    else if (
+      !this.continues &&
+      !lines.some(({ state }) => state === "finished") &&
+      ageOf(head.since, Date.now()) < retryMs
+    )
+      this.times = { ...head.times, latestAt: undefined };
   }
 
   async #isFinished(info: StreamInfo, line: Line, since: string): Promise<boolean> {
@@ -170,6 +185,8 @@ export class RestoreJournal {
     }
   }
 }
+
+const hashOf = (command: string): string => createHash("sha256").update(command).digest("hex").slice(0, 16);
 
 function lineOf({ source, plan, facts }: PreparedRestore, state: Line["state"]): Line {
   const { lastSequence, streamLastSequence } = facts;

@@ -1,6 +1,6 @@
 import { RelightError } from "../../errors.ts";
 import { isStreamName } from "../../formats/directory/backup-json.ts";
-import { timeIn } from "../../repository/times.ts";
+import { requireMoment } from "../../moment.ts";
 import type { Change } from "./access/access-settings.ts";
 import type { ClusterDocument, JobDocument, RestorePlanDocument, RestoreRequest } from "./api.ts";
 import type { Route } from "./http/routes.ts";
@@ -50,12 +50,11 @@ function permittedUser({ user, allow }: Ask["session"], change: Change): string 
 }
 
 function restoreRequest(body: Ask["body"]): RestoreRequest {
-  const at = body.at === null ? null : text(body, "at");
+  const at = body.at === null ? null : requireMoment(text(body, "at")).time.toISOString();
   const { as = null, replace = false, merge = false } = body;
   if (merge === true && (replace === true || as !== null)) {
     throw new RelightError("USAGE", '"merge" goes with neither "replace" nor "as"');
   }
-  if (at !== null && !timeIn(at)) throw new RelightError("USAGE", `"${at}" is not a time such as 2026-12-18T03:10:00Z`);
   if (as !== null && !(typeof as === "string" && isStreamName(as))) {
     throw new RelightError("USAGE", `"${as}" cannot be the name of a stream`, {
       hint: "Names have no blanks, dots, stars, slashes or >.",

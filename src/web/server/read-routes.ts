@@ -1,8 +1,8 @@
 import { signatureOf } from "../../drill/restore/sign-report.ts";
 import { RelightError } from "../../errors.ts";
+import { requireMoment } from "../../moment.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import { readRestores } from "../../repository/restore-records.ts";
-import { timeIn } from "../../repository/times.ts";
 import type {
   DrillDocument,
   DrillsDocument,
@@ -67,8 +67,7 @@ async function messages({ words, query, view, signal }: Ask): Promise<MessagesDo
     throw new RelightError("USAGE", `"${query.get(name)}" is no number for "${name}"`);
   };
   const typed = query.get("at");
-  const at = typed === null ? undefined : timeIn(typed);
-  if (typed !== null && !at) throw new RelightError("USAGE", `"${typed}" is not a time such as 2026-12-18T03:10:00Z`);
+  const at = typed === null ? undefined : requireMoment(typed).time;
   return await messagesDocument(view.repository, {
     ...{ stream: words.join("/"), at, signal, subject: query.get("subject") ?? undefined },
     before: number("before", Number.MAX_SAFE_INTEGER),

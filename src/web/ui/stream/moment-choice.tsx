@@ -1,5 +1,7 @@
+import { useState } from "preact/hooks";
+import { clockText, momentExamples, momentText, readMoment } from "../../../moment.ts";
 import type { BackupPoint } from "../../server/api.ts";
-import { backupAfter, backupBefore, localTime } from "./moments.ts";
+import { backupAfter, backupBefore } from "./moments.ts";
 
 interface Props {
   readonly backups: readonly BackupPoint[];
@@ -12,15 +14,24 @@ interface Props {
 export function MomentChoice({ backups, at, isNewest, onPick }: Props) {
   const earlier = backupBefore(backups, at);
   const later = isNewest ? undefined : backupAfter(backups, at);
+  const [draft, setDraft] = useState<string | null>(null);
+  const typed = draft === null ? undefined : readMoment(draft);
+  const pickTyped = (text: string): void => {
+    const moment = readMoment(text);
+    if (moment) onPick(moment.time.toISOString());
+    if (moment || text === "") setDraft(null);
+  };
   return (
     <div class="moment">
       <label>
         <span>Moment</span>
         <input
-          type="datetime-local"
-          step="1"
-          value={localTime(at)}
-          onChange={({ currentTarget: { value } }) => value && onPick(new Date(value).toISOString())}
+          type="text"
+          value={draft ?? clockText(new Date(at))}
+          aria-invalid={draft !== null && !typed}
+          aria-describedby="moment-understood"
+          onInput={({ currentTarget }) => setDraft(currentTarget.value)}
+          onChange={({ currentTarget }) => pickTyped(currentTarget.value)}
         />
       </label>
       <button type="button" disabled={earlier === undefined} onClick={() => onPick(earlier ?? null)}>
@@ -32,6 +43,11 @@ export function MomentChoice({ backups, at, isNewest, onPick }: Props) {
       <button type="button" disabled={isNewest} onClick={() => onPick(null)}>
         Newest
       </button>
+      <p id="moment-understood">
+        {draft !== null && !typed
+          ? `Type a time such as ${momentExamples}.`
+          : `${momentText(typed?.time ?? new Date(at))}. ${typed?.doubt ?? ""}`}
+      </p>
     </div>
   );
 }

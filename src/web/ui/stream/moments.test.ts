@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { backupAfter, backupBefore, localTime } from "./moments.ts";
+import { backupAfter, backupBefore } from "./moments.ts";
 
 const backups = ["2026-12-18T03:00:00.000Z", "2026-12-18T03:05:00.500Z", "2026-12-18T03:10:00.000Z"].map((at) => ({
   ...{ at, snapshot: at, messages: 1, lastSequence: 1 },
@@ -13,11 +13,5 @@ describe("moments of a stream", () => {
     assert.equal(backupBefore(backups, "2026-12-18T03:00:00.000Z"), undefined);
     assert.equal(backupAfter(backups, "2026-12-18T03:05:00.500Z"), "2026-12-18T03:10:00.000Z");
     assert.equal(backupAfter(backups, "2026-12-18T03:10:00.000Z"), undefined);
-  });
-
-  it("writes times as the browser's input wants them, and reads them back", () => {
-    const local = localTime("2026-07-18T03:05:00.500Z");
-    assert.match(local, /^2026-07-1\dT\d\d:\d\d:00$/);
-    assert.equal(new Date(local).toISOString(), "2026-07-18T03:05:00.000Z");
   });
 });

@@ -7,12 +7,6 @@ export const backupBefore = (backups: readonly BackupPoint[], time: string): str
 export const backupAfter = (backups: readonly BackupPoint[], time: string): string | undefined =>
   backups.find(({ at }) => at > time)?.at;
 
-/** For an input of type datetime-local, which knows no time zones: "2026-12-18T14:32:10" in the browser's. */
-export function localTime(time: string): string {
-  const at = new Date(time);
-  return new Date(at.getTime() - at.getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
-}
-
 /** What each kind of event is called, and how bad it is. */
 export const eventKinds = {
   purge: { name: "Purged", state: "late" },
