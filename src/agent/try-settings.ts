@@ -6,6 +6,7 @@ import { isKnown } from "../cluster/state/known.ts";
 import { RelightError } from "../errors.ts";
 import { connect } from "../jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../jetstream/connection/resolve-connection-settings.ts";
+import { didYouMean } from "../nearest-name.ts";
 import type { Repository } from "../repository/repository.ts";
 import { coverage, streamMatcher } from "../repository/targets.ts";
 import { countText } from "../text.ts";
@@ -73,7 +74,11 @@ function tryNames(patterns: readonly string[], found: readonly Found[]): string 
   const message = `no stream matches ${unused.join(", ")}`;
   // A pattern is often meant for streams that will be created later.
   if (unused.every((pattern) => pattern.includes("*"))) return `${message} yet`;
-  throw new RelightError("STREAM_NOT_FOUND", message, { hint: "Correct the names in `streams` and `targets`." });
+  throw new RelightError(
+    "STREAM_NOT_FOUND",
+    message + didYouMean(unused.find((one) => !one.includes("*")) ?? "", found),
+    { hint: "Correct the names in `streams` and `targets`." },
+  );
 }
 
 /** Adds the streams of the account to `found`. */

@@ -1,6 +1,7 @@
 import { readdir, readFile, stat } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { RelightError } from "../errors.ts";
+import { shellCommand } from "../shell-command.ts";
 import { isDirectory } from "../system/files/make-directory.ts";
 import type { KeptFile } from "./pack-snapshot.ts";
 import type { StoredStream } from "./stored-stream.ts";
@@ -29,10 +30,23 @@ export async function readStore(path: string): Promise<readonly StoredStream[]> 
   if (streams.length > 0) return await Promise.all(streams.map((one) => readStreamStore(one.path, one.names)));
   const accounts = inside.filter((one) => one.names.includes("streams") && basename(one.path) !== "$SYS");
   if (accounts.length <= 1) return accounts[0] === undefined ? [] : await readStore(accounts[0].path);
-  throw new RelightError("BACKUP_INVALID", `${path} holds the streams of ${accounts.length} accounts`, {
-    context: { path },
-    hint: `Pass one of them: ${accounts.map((one) => one.path).join(", ")}`,
-  });
+  throw new RelightError(
+    "BACKUP_INVALID",
+    `${path} is a copy of a server's store, and holds the streams of ${accounts.length} accounts`,
+    {
+      context: { path },
+      hint: `Pass one of them: ${accounts.map((one) => shellCommand`${one.path}`).join(", ")}`,
+    },
+  );
+}
+
+/** What to tell somebody who restores from `path`, if it is a store. Pure. */
+export function storeNotes(path: string, streams: readonly StoredStream[]): readonly string[] {
+  if (!streams.some(({ container }) => container === "store")) return [];
+  return [
+    `${path} is a copy of a server's store, not a backup. It is read like one, but may lack messages if the server ran while it was copied.`,
+    `To make a backup of it: ${shellCommand`relight archive convert ${path} OUT`}`,
+  ];
 }
 
 async function readStreamStore(path: string, names: readonly string[]): Promise<StoredStream> {

@@ -35,6 +35,7 @@ import { registerForget, registerPrune, registerShow, registerSnapshots } from "
 import { registerRepositoryStats } from "./commands/repository-stats.ts";
 import { registerRepositoryVerify } from "./commands/repository-verify.ts";
 import { registerServerRaft } from "./commands/server-raft.ts";
+import { registerStatus } from "./commands/status.ts";
 import { registerStreamBackup } from "./commands/stream-backup.ts";
 import { registerStreamCluster } from "./commands/stream-cluster.ts";
 import { registerStreamInfo, registerStreamList } from "./commands/stream-list.ts";
@@ -90,7 +91,7 @@ export function buildProgram(): Command {
   registerAll("Manage a repository:", [
     ...[registerKey, registerCopy, registerImport, registerExportDirectory, registerHold, registerRelease],
   ]);
-  registerAll("Always on:", [registerAgent, registerWeb]);
+  registerAll("Always on:", [registerAgent, registerStatus, registerWeb]);
 
   program.commandsGroup("Single backups, as directories:");
   const stream = program

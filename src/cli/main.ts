@@ -6,8 +6,8 @@ import { failureJson } from "../results/summary-json.ts";
 import { buildProgram, everyCommand } from "./build-program.ts";
 import { commandPath, subcommand } from "./command-path.ts";
 import { askedHelp, correctCommand } from "./correction/correct-command.ts";
-import { printJson, printMessage, reportError, terminalText } from "./output/print-text.ts";
 import { forgetMoments } from "./options/moments.ts";
+import { printJson, printMessage, reportError, terminalText } from "./output/print-text.ts";
 import { lastCommand } from "./run-command.ts";
 
 /** Runs the command line; returns the exit code. */

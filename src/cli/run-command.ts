@@ -1,7 +1,8 @@
 import type { Command } from "commander";
 import type { ClusterSession } from "../cluster/apply/cluster-session.ts";
-import { asRelightError, ExitCode, RelightError } from "../errors.ts";
+import { asRelightError, ExitCode, isRelightError, RelightError } from "../errors.ts";
 import type { Session } from "../jetstream/session.ts";
+import { didYouMean } from "../nearest-name.ts";
 import { unfinished } from "../restore/pending/pending-restore.ts";
 import type { PendingRestores, PendingRestoresOptions } from "../restore/pending/pending-restores.ts";
 import { failureJson } from "../results/summary-json.ts";
@@ -150,6 +151,20 @@ export async function runWithSession(
     await using session = await openSession(connectionFlags(command), signal);
     const pending = await reportPending(session.api, settings.pending);
     // Awaited here: the session is closed when this returns.
-    return await work({ command, session, signal, pending });
+    return await work({ command, session, signal, pending }).catch(async (error: unknown) => {
+      throw await withNearestStream(session, command, error);
+    });
   });
+}
+
+/** Adds "did you mean" if the server does not know the stream that was typed. */
+async function withNearestStream({ api }: Session, command: Command, error: unknown): Promise<unknown> {
+  const [typed = ""] = command.args;
+  if (!isRelightError(error, "STREAM_NOT_FOUND") || !String(error.context.subject).endsWith(`.${typed}`)) return error;
+  const { streams = [] } = (await api.streams().catch(() => undefined)) ?? {};
+  const meant = didYouMean(
+    typed,
+    streams.map(({ config }) => ({ stream: config.name })),
+  );
+  return new RelightError(error.code, error.message + meant, { context: error.context, cause: error });
 }

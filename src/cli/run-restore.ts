@@ -15,7 +15,7 @@ import { fixedTime, keepMoment, printMoments } from "./options/moments.ts";
 import { typedOptions } from "./options/restore-command.ts";
 import { type RestoreFlags, restoreOptionsOf } from "./options/restore-options.ts";
 import { printJson, printMessage, printText } from "./output/print-text.ts";
-import { printRestoreResult, restoreReporter } from "./output/restore-report.ts";
+import { printRestoreResult, printRestoreWarnings, restoreReporter } from "./output/restore-report.ts";
 import { type SessionContext, showProgress } from "./run-command.ts";
 import { tool } from "./version.ts";
 
@@ -44,6 +44,7 @@ export async function openJournal(
   for (const [name, word = ""] of Object.entries(words)) {
     const time = keepMoment(word, journal.times[name]);
     journal.times[name] ??= time;
+    journal.hasRelativeTime ||= time !== undefined;
   }
   // Suggested commands have the time itself in place of "2h".
   journal.alsoFor(keyWith(fixedTime));
@@ -57,8 +58,6 @@ export async function openJournal(
 }
 
 export interface RunRestore extends Omit<RestoreStreamsOptions, "tool" | "ifExists"> {
-  /** Print the configuration and state of each restored stream. */
-  readonly details: boolean;
   /** What `--first` calls the account of the streams. */
   readonly account?: string | undefined;
 }
@@ -67,7 +66,7 @@ export interface RunRestore extends Omit<RestoreStreamsOptions, "tool" | "ifExis
 export async function runRestore(
   { command, session, signal, pending }: SessionContext,
   flags: RestoreFlags,
-  { details, account = "", priority = () => 0, ...options }: RunRestore,
+  { account = "", priority = () => 0, ...options }: RunRestore,
 ): Promise<StreamRestoreResult[]> {
   const { json = false, dryRun, parallel, first = [] } = flags;
   const matchers = first.map((pattern) => {
@@ -80,6 +79,7 @@ export async function runRestore(
   const untilTime = parseRfc3339(options.journal?.times.untilTime ?? "") ?? flags.untilTime;
   using progress = showProgress(flags);
   const isJob = new Set(options.sources.map(({ stream }) => stream)).size > 1 && !dryRun;
+  const printed: StreamRestoreResult[] = [];
   return await restoreStreams(session, {
     ...{ safetyDirectory: flags.safetyDir, ...restoreOptionsOf({ ...flags, untilTime }), ...options },
     ...{ pending, tool, signal, dryRun, parallel },
@@ -109,7 +109,11 @@ export async function runRestore(
     onResult: (result) => {
       progress.clear();
       if (json) printJson({ type: "result", ...restoreResultJson(result) });
-      else printRestoreResult(result, { details, isPlanShown: true });
+      else printRestoreResult(result, { isPlanShown: true });
+      if (!json) printed.push(result);
     },
+  }).finally(() => {
+    progress.clear();
+    printRestoreWarnings(printed);
   });
 }

@@ -76,7 +76,6 @@ export async function undoStream(
       sources,
       repository,
       bucket: { to, keys },
-      details: false,
       evenIfConsumed: to !== undefined || isBetweenBackups(last, state.entry),
       endsLoss: last !== undefined,
     },

@@ -139,7 +139,7 @@ export class RestoreRun {
       ({ plan: { action } }) => action === "replace" || (action === "create" && !this.#options.sharedLog),
     );
     await this.#options.log.announce(changed.map(({ plan }) => plan.stream));
-    if (this.#ordered.length > 1) await journal?.begin();
+    if (this.#ordered.length > 1 || journal?.hasRelativeTime) await journal?.begin();
     this.#replaced = await replaceCopies(this.#session, this.#ordered, target, {
       ...this.#options,
       verify: (prepared) => this.#verify(prepared),

@@ -72,6 +72,8 @@ export interface Documents {
     | Summary<"init" | "backup" | "snapshots" | "show" | "ls" | "verify" | "forget" | "prune" | "export-dir" | "copy">
     | Summary<"key add" | "key remove" | "key list" | "key rotate" | "hold" | "release" | "diff" | "stats" | "import">
     | Ended<"check">;
+  /** @title relight status --json */
+  status: Ended<"status">;
   /** Events, and a summary last. @title relight stream backup --json */
   "stream-backup": EventJson<StreamBackupEvent> | Ended<"stream backup">;
   /** @title relight stream info --json */

@@ -29,6 +29,7 @@ import type {
 } from "./repository-json.ts";
 import type { AccountRestoreJson, RestoreResultJson } from "./restore-result-json.ts";
 import type { SalvageJson } from "./salvage-json.ts";
+import type { StatusJson } from "./status-json.ts";
 
 /** What the summary of each command says, beside the fields that all summaries have. */
 interface Summaries {
@@ -126,6 +127,7 @@ interface Summaries {
     readonly warnings: WarningsJson;
   };
   stats: StatsJson;
+  status: StatusJson;
   import: DryRun & { readonly directories: readonly ImportedSetJson[] };
   check: {
     /** In the order in which they were made. What depends on a failed check is left out. */

@@ -1,4 +1,5 @@
 import { RelightError } from "../errors.ts";
+import { didYouMean } from "../nearest-name.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { StreamEntry } from "../repository/snapshot.ts";
@@ -27,7 +28,11 @@ export async function findStreams(
   const states = [...(await statesOf(repository, moment)).values()];
   for (const name of streams) {
     if (states.some(({ entry }) => isNamed(entry, name))) continue;
-    throw new RelightError("STREAM_NOT_FOUND", `the repository has no stream ${name} at that time`, {
+    const meant = didYouMean(
+      name,
+      states.map(({ entry }) => entry),
+    );
+    throw new RelightError("STREAM_NOT_FOUND", `the repository has no stream ${name} at that time${meant}`, {
       hint: "List its streams with: relight show latest",
     });
   }

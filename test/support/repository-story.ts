@@ -34,8 +34,11 @@ export class RepositoryStory implements AsyncDisposable {
     this.#identity = identity;
   }
 
-  static async start(version: string, { encrypted = true } = {}): Promise<RepositoryStory> {
-    const server = await StoryServer.start(version);
+  static async start(
+    version: string,
+    { encrypted = true, ...options }: { readonly encrypted?: boolean; readonly name?: string } = {},
+  ): Promise<RepositoryStory> {
+    const server = await StoryServer.start(version, options);
     // Keys, because deriving them from a password takes long at every opening.
     const { identity, recipient } = await newKeyPair();
     const store = new DiskStore(server.path("repository"));

@@ -1,10 +1,10 @@
 import { Cron } from "croner";
+import { nearestName } from "../../nearest-name.ts";
 import { hasUserInfo } from "../../redact-url.ts";
 import { sizeIn } from "../../size.ts";
 import { parseListenAddress } from "../listen.ts";
 import type { ConfigurationText } from "./configuration-text.ts";
 import { type Kind, scalar, switchOf } from "./kinds.ts";
-import { nearestName } from "./unknown-key.ts";
 
 export const text = scalar("a text", { type: "string" }, (typed) => typed);
 

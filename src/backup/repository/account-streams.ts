@@ -33,8 +33,8 @@ export interface AccountStreams {
   readonly streams: readonly StreamInfo[];
   /** Streams that do not answer. */
   readonly silent: readonly FailedStream[];
-  /** Which of the wanted names the account has. */
-  readonly found: ReadonlySet<string>;
+  /** All streams of the account, selected or not. */
+  readonly present: readonly Pick<StreamEntry, "account" | "stream">[];
   /** Last backups of streams that the account no longer has. */
   readonly vanished: readonly StreamEntry[];
   /** Streams of the account whose subjects a merge has set aside, selected or not. */
@@ -62,15 +62,12 @@ export async function accountStreams(
   known: ReadonlyMap<string, StreamEntry>,
   { streams: wanted, exclude = [], allowEmpty = false, listed }: BackupSelection,
 ): Promise<AccountStreams> {
-  if (listed)
-    return { streams: listed.toSorted(largestFirst), silent: [], found: new Set(), vanished: [], blocked: [] };
+  if (listed) return { streams: listed.toSorted(largestFirst), silent: [], present: [], vanished: [], blocked: [] };
   const { streams, missing, offline } = await session.api.streams();
   const before = [...known.values()].filter((entry) => entry.account === account);
   // If the last backup had streams, the run reports them as lost.
   const areLost = before.some(({ vanishedAt }) => vanishedAt === null);
   if (streams.length + missing.length === 0 && !areLost && !allowEmpty) throw await noStreams(session.api);
-  const isOneOf = (names: readonly string[], stream: string): boolean =>
-    names.some((name) => isNamed({ account, stream }, name));
   const isMeant = (stream: string): boolean => isSelected({ account, stream }, { streams: wanted, exclude });
   const present = new Set([...streams.map(({ config }) => config.name), ...missing]);
   return {
@@ -78,7 +75,7 @@ export async function accountStreams(
     silent: missing.filter(isMeant).map((stream) => {
       return { account, stream, status: "failed", error: silentStream(stream, offline[stream]) };
     }),
-    found: new Set((wanted ?? []).filter((name) => [...present].some((stream) => isOneOf([name], stream)))),
+    present: [...present].map((stream) => ({ account, stream })),
     vanished: before.filter(({ stream }) => !present.has(stream)),
     blocked: streams.flatMap(({ config }) => (asideStage(config) ? [{ account, stream: config.name }] : [])),
   };

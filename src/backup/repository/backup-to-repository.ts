@@ -36,6 +36,8 @@ export interface RepositoryBackupOptions extends BackupSelection, ProgressOption
   /** Accounts that could not be connected to. The snapshot says so, and keeps the entries of their streams. */
   readonly unreachable?: readonly FailedAccount[] | undefined;
   readonly tool: string;
+  /** Throw STREAM_NOT_FOUND and make no snapshot, if neither an account nor the repository has any of `streams`. */
+  readonly refuseUnknown?: boolean | undefined;
   /** Every stored message is compared with the server once in this time. Default: a week. 0: in this run. */
   readonly compareWithinMs?: number | undefined;
   /** Directory for snapshots of large streams. Default: the system's temporary directory. */
@@ -102,8 +104,12 @@ export async function backupToRepository(
   const nowhere = missingStreams(
     (options.streams ?? []).filter((name) => !postponed.some((one) => isNamed(one, name))),
     accounts,
-    done.map(({ found }) => found),
+    done.flatMap(({ present }) => present),
   );
+  // A stream that the repository knows is no slip: the snapshot has to say that it is gone.
+  const isSlip = ({ stream }: FailedStream): boolean => ![...run.known.values()].some((one) => isNamed(one, stream));
+  const isAllSlips = nowhere.length === options.streams?.length && nowhere.every(isSlip) && failedAccounts.length === 0;
+  if (options.refuseUnknown && isAllSlips && nowhere[0]) throw nowhere[0].error;
   for (const result of nowhere) onResult?.(result);
   const results = [...done.flatMap((one) => one.results), ...nowhere];
   const content = contentOf({
@@ -161,7 +167,7 @@ export type StreamInRun =
   | FailedStream;
 
 /** What a run did for one account. */
-interface AccountInRun extends Pick<AccountStreams, "found" | "vanished" | "blocked"> {
+interface AccountInRun extends Pick<AccountStreams, "present" | "vanished" | "blocked"> {
   readonly results: readonly StreamInRun[];
 }
 
@@ -182,7 +188,7 @@ async function storeAccount(
   options: AccountOptions,
 ): Promise<AccountInRun> {
   const { account, signal } = context;
-  const { streams, silent, found, vanished, blocked } = await accountStreams(context, known, options);
+  const { streams, silent, present, vanished, blocked } = await accountStreams(context, known, options);
   const results: StreamInRun[] = [];
   const settle = (result: StreamInRun): void => {
     results.push(result);
@@ -211,7 +217,7 @@ async function storeAccount(
   };
   const large = streams.filter(({ state }) => state.bytes > smallBytes);
   await Promise.all([inParallel(large, atOnce, store), inParallel(streams.slice(large.length), smallAtOnce, store)]);
-  return { results, found, vanished, blocked };
+  return { results, present, vanished, blocked };
 }
 
 /** Estimates a stream's bytes after a sequence. A stream that ends before it has diverged, and counts in full. */

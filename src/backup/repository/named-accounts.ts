@@ -1,8 +1,10 @@
 import { asRelightError, RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { didYouMean } from "../../nearest-name.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshot.ts";
+import { isNamed } from "../../source/select-streams.ts";
 import { accountName } from "./account-name.ts";
-import type { FailedStream } from "./account-streams.ts";
+import type { AccountStreams, FailedStream } from "./account-streams.ts";
 
 export interface NamedSession {
   readonly session: Session;
@@ -62,17 +64,18 @@ export async function inEachAccount<Result>(
   return { done, failedAccounts };
 }
 
-/** Reports the names that match no stream in any account. `found` holds the matches of each account. */
+/** Reports the names that match no stream in any account. `present`: the streams of all accounts. */
 export function missingStreams(
   wanted: readonly string[],
   accounts: readonly NamedSession[],
-  found: readonly ReadonlySet<string>[],
+  present: AccountStreams["present"],
 ): readonly FailedStream[] {
   const where = accounts.length > 1 ? "none of the accounts has a" : "the account has no";
   return wanted
-    .filter((name) => !found.some((names) => names.has(name)))
+    .filter((name) => !present.some((one) => isNamed(one, name)))
     .map((stream) => {
-      const error = new RelightError("STREAM_NOT_FOUND", `${where} stream "${stream}"`, { context: { stream } });
+      const message = `${where} stream "${stream}"${didYouMean(stream, present)}`;
+      const error = new RelightError("STREAM_NOT_FOUND", message, { context: { stream } });
       return { account: accounts[0]?.account ?? "", stream, status: "failed", error };
     });
 }

@@ -70,7 +70,7 @@ export async function planBackup(
   const context = { repository, damaged, restores, now, expectPurges: options.expectPurges ?? [] };
   const unexpected: Unexpected[] = [];
   const { done, failedAccounts } = await inEachAccount(accounts, options, async (one) => {
-    const { streams, silent, found, vanished } = await accountStreams(one, known, options);
+    const { streams, silent, present, vanished } = await accountStreams(one, known, options);
     unexpected.push(...vanishedSince(await restores.reallyGone(vanished)));
     const planned: (PlannedStream | FailedStream)[] = [...silent];
     await inParallel(streams, atOnce, async (info) => {
@@ -84,12 +84,12 @@ export async function planBackup(
         planned.push({ ...stream, status: "failed", error: asRelightError(error) });
       }
     });
-    return { planned, found };
+    return { planned, present };
   });
   const nowhere = missingStreams(
     options.streams ?? [],
     accounts,
-    done.map(({ found }) => found),
+    done.flatMap(({ present }) => present),
   );
   const losses = selectedLosses([...known.values()], accounts, { ...options, restores: restores.records });
   return { results: [...done.flatMap(({ planned }) => planned), ...nowhere], unexpected, failedAccounts, losses };

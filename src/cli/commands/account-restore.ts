@@ -62,12 +62,16 @@ export function registerAccountRestore(parent: Command): void {
 
 async function restoreDirectories(context: SessionContext, path: string, flags: Flags): Promise<ExitCode> {
   const { passedOverNotes, readAccountBackup } = await import("../../archive/read-backup.ts");
+  const { storeNotes } = await import("../../archive/store-directory.ts");
   const { directorySources } = await import("../../source/directory-source.ts");
   const { openJournal, runRestore } = await import("../run-restore.ts");
   const { updateSources } = await import("../../restore/update/update-streams.ts");
   const { json = false } = flags;
   const { streams, failures, passedOver } = await readAccountBackup(path);
-  for (const note of passedOverNotes(passedOver)) printMessage(`${note}\n`);
+  const ofStore = storeNotes(path, streams);
+  for (const note of [...passedOverNotes(passedOver), ...ofStore]) printMessage(`${note}\n`);
+  if (flags.updateStreams && ofStore.length > 0)
+    printMessage("--update-streams edits streams only from such a backup.\n");
   for (const failure of failures) {
     const { code, message } = failure.error;
     if (json) printJson({ type: "result", ...unreadableBackupJson(failure) });
@@ -76,7 +80,7 @@ async function restoreDirectories(context: SessionContext, path: string, flags: 
   const updated = await updateExisting(context, () => updateSources(streams), flags);
   const sources = directorySources(streams.filter(({ stream }) => !updated.some((result) => result.stream === stream)));
   const journal = await openJournal(context, [resolve(path)], flags);
-  const results = await runRestore(context, flags, { sources, journal, from: path, details: false });
+  const results = await runRestore(context, flags, { sources, journal, from: path });
   const errors = [
     ...failures.map((failure) => failure.error),
     ...updated.flatMap((result) => (result.error ? [result.error] : [])),

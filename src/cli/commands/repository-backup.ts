@@ -88,7 +88,7 @@ export function registerRepositoryBackup(parent: Command): void {
         repository,
         sessions,
         {
-          ...{ ...selection, tool, compareWithinMs: flags.compareWithin },
+          ...{ ...selection, tool, refuseUnknown: true, compareWithinMs: flags.compareWithin },
           onRead: (done, total) => progress.update({ label: "streams", phase: "reading", done, total }),
           onResult: (result) => {
             progress.clear();

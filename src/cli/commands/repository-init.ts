@@ -1,4 +1,4 @@
-import type { Command } from "commander";
+import { type Command, InvalidArgumentError } from "commander";
 import { ExitCode } from "../../errors.ts";
 import type { KeyHolder } from "../../repository/keys.ts";
 import { isConfigured } from "../options/configured-options.ts";
@@ -12,7 +12,7 @@ import {
   storeOf,
 } from "../options/repository-options.ts";
 import { collect } from "../options/values.ts";
-import { printSummary, printText } from "../output/print-text.ts";
+import { printMessage, printSummary, printText } from "../output/print-text.ts";
 import { suggest } from "../output/suggest.ts";
 import { renderTable } from "../output/table.ts";
 import { type DryRunFlags, runCommand } from "../run-command.ts";
@@ -34,18 +34,30 @@ export function registerInit(parent: Command): void {
     .option("--json", "one JSON document on stdout")
     .addHelpText(
       "after",
-      "\nExamples:\n  relight init -r /backups/nats\n  relight init -r /backups/nats --recipient age1...\n",
+      "\nExamples:\n  relight init /backups/nats\n  relight init -r /backups/nats --recipient age1...\n",
     );
-  command.action(async (flags: KeyFlags & { readonly encryption: boolean }) => {
+  // The option is set while the line is parsed, so that no repository from the agent's file takes its place.
+  command.argument("[place]", "", (place) => {
+    if ((command.getOptionValue("repository") ?? place) !== place)
+      throw new InvalidArgumentError("-r names another place.");
+    command.setOptionValueWithSource("repository", place, "cli");
+  });
+  command.action(async (_place: unknown, flags: KeyFlags & { readonly encryption: boolean }) => {
     await runCommand(command, {}, async () => {
       const { Repository } = await import("../../repository/repository.ts");
       const store = await storeOf(flags);
       const { dryRun = false } = flags;
+      await Repository.refuseUsed(store);
       if (dryRun) {
-        await Repository.refuseUsed(store);
         if (flags.json) printSummary("init", ExitCode.ok, { dry_run: true, repository: store.address, id: null });
         else printText(`Would make repository ${store.address}\n`);
         return ExitCode.ok;
+      }
+      if (flags.encryption) {
+        const secret = flags.recipient?.length || isConfigured(command, "identity") ? "secret key" : "password";
+        printMessage(
+          `warning: if the ${secret} is lost, every backup is lost. Keep a copy that survives a disaster.\n`,
+        );
       }
       const { config } = await Repository.init(store, flags.encryption ? await holderOf(command, flags) : undefined);
       if (flags.json) printSummary("init", ExitCode.ok, { dry_run: false, repository: store.address, id: config.id });

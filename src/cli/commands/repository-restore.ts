@@ -109,7 +109,6 @@ export function registerRepositoryRestore(parent: Command): void {
           journal,
           safetyDirectory,
           safetySnapshot: flags.safetySnapshot,
-          details: streams.length > 0,
           account: states[0]?.entry.account,
         },
         priority: ({ stream }) => priorityOf(entries.get(stream) ?? { account, stream }),

@@ -6,7 +6,7 @@ import { addConnectionOptions } from "../options/connection-options.ts";
 import { addOneStreamOptions, type OneStreamFlags, oneStreamOptions } from "../options/one-stream-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags } from "../options/restore-options.ts";
-import { printSummary } from "../output/print-text.ts";
+import { printMessage, printSummary } from "../output/print-text.ts";
 import { runWithSession } from "../run-command.ts";
 
 type Flags = RestoreFlags & OneStreamFlags;
@@ -43,10 +43,13 @@ export function registerStreamRestore(parent: Command): void {
       const { readBackup } = await import("../../archive/read-backup.ts");
       const { directorySources } = await import("../../source/directory-source.ts");
       const { openJournal, runRestore } = await import("../run-restore.ts");
-      const sources = directorySources(await readBackup(path, { otherConfig: flags.config !== undefined }));
+      const { storeNotes } = await import("../../archive/store-directory.ts");
+      const stored = await readBackup(path, { otherConfig: flags.config !== undefined });
+      for (const note of storeNotes(path, stored)) printMessage(`${note}\n`);
+      const sources = directorySources(stored);
       const own = await oneStreamOptions(flags, sources.length);
       const journal = await openJournal(context, [resolve(path)], flags);
-      const results = await runRestore(context, flags, { ...own, sources, journal, from: path, details: true });
+      const results = await runRestore(context, flags, { ...own, sources, journal, from: path });
       const errors = results.flatMap((result) => ("error" in result ? [result.error] : []));
       const code = exitCodeOf(errors, results.length);
       if (json) printSummary("stream restore", code, { streams: results.map(restoreResultJson) });

@@ -35,7 +35,7 @@ export const commandHabits: readonly (readonly [typed: string, meant: string, wh
   ["info", "archive info"],
   ["verify|validate|check|snapshots", "archive verify"],
   ["convert|edit|lookup|extract", "archive convert|edit|lookup|extract"],
-  ["status|doctor|plan|apply|watch", "cluster status|doctor|plan|apply|watch"],
+  ["doctor|plan|apply|watch", "cluster doctor|plan|apply|watch"],
 ];
 
 /** Commands that only the `nats` CLI has. */

@@ -1,13 +1,14 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import type { Command } from "commander";
-import { RelightError } from "../../errors.ts";
+import { isRelightError, RelightError } from "../../errors.ts";
 import { expandHome } from "../../jetstream/connection/file-reference.ts";
 import type { KeyHolder, Unlock } from "../../repository/keys.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Store } from "../../repository/store/store.ts";
 import { readLimited } from "../../system/files/read-limited.ts";
 import { askSecret } from "../ask-secret.ts";
+import { printMessage } from "../output/print-text.ts";
 import { collect, parseRate } from "./values.ts";
 
 export interface RepositoryFlags {
@@ -80,16 +81,38 @@ export async function openRepository(
   const { Repository } = await import("../../repository/repository.ts");
   const store = wrap(await storeOf(flags));
   const { encryption } = await Repository.readConfig(store);
-  return await Repository.open(
-    store,
-    encryption === "none" ? {} : { ...(await unlockOf(store, flags, source)), meanwhile },
-  );
+  if (encryption === "none") return await Repository.open(store, {});
+  for (let attempt = 1; ; attempt++) {
+    const { isTyped, ...unlock } = await unlockOf(store, flags, source, attempt);
+    try {
+      return await Repository.open(store, { ...unlock, meanwhile });
+    } catch (error) {
+      if (!isTyped || attempt === passwordTries || !isRelightError(error, "WRONG_KEY")) throw error;
+      printMessage(`${error.message}. Try again.\n`);
+    }
+  }
 }
 
-async function unlockOf(store: Store, flags: RepositoryFlags, { variable, question }: PasswordSource): Promise<Unlock> {
+const passwordTries = 3;
+
+/** Call it before a question for a repository's password. */
+function explainPasswordFlag(): void {
+  if (!process.argv.some((word) => /^--password(?:=|$)/.test(word))) return;
+  printMessage("--password is the password of the NATS user. The repository has its own: see --password-file.\n");
+}
+
+async function unlockOf(
+  store: Store,
+  flags: RepositoryFlags,
+  { variable, question }: PasswordSource,
+  attempt: number,
+): Promise<Unlock & { readonly isTyped?: true }> {
   const given = await givenUnlock(flags, variable);
   if (given) return given;
-  if (await takesPassword(store)) return { password: await askSecret(question, variable) };
+  if (await takesPassword(store)) {
+    if (attempt === 1) explainPasswordFlag();
+    return { password: await askSecret(question, variable), isTyped: true };
+  }
   throw new RelightError("WRONG_KEY", `${store.address} opens only with an age key`, {
     hint: "Name the file that has the secret key: --identity <file>",
   });
@@ -111,6 +134,7 @@ async function takesPassword(store: Store): Promise<boolean> {
 export async function newPassword(flags: RepositoryFlags): Promise<KeyHolder> {
   const given = await givenPassword(flags);
   if (given !== undefined) return { password: given };
+  explainPasswordFlag();
   const password = await askSecret("New password: ");
   if (password !== (await askSecret("Repeat the password: ")))
     throw new RelightError("USAGE", "the two passwords differ");

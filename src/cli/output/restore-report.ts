@@ -12,7 +12,6 @@ import { countText, groupDigits } from "../../text.ts";
 import { jsonEvents } from "./json-events.ts";
 import { printJson, printMessage, printText, reportError } from "./print-text.ts";
 import type { ProgressLine } from "./progress-line.ts";
-import { renderStreamInfo } from "./stream-details.ts";
 import { suggest } from "./suggest.ts";
 
 /** Reports the events of a restore, as text or as JSON lines. With `isJob`, the caller shows the progress itself. */
@@ -53,12 +52,10 @@ function eventText(event: Exclude<StreamRestoreEvent, { kind: "checking" | "send
   }
 }
 
-/**
- * Prints one stream's result: data to stdout, errors to stderr. `details` adds the stream's configuration and state.
- */
+/** Prints one stream's result: data to stdout, errors to stderr. Its warnings follow in {@link printRestoreWarnings}. */
 export function printRestoreResult(
   result: StreamRestoreResult,
-  { details, isPlanShown = false }: { readonly details: boolean; readonly isPlanShown?: boolean },
+  { isPlanShown = false }: { readonly isPlanShown?: boolean },
 ): void {
   const { merge, keys } = result.plan ?? {};
   if (keys && result.plan && result.status !== "refused") {
@@ -83,7 +80,6 @@ export function printRestoreResult(
         `Restored stream "${result.stream}" in ${formatSeconds(done.seconds)}: ${countText(messages, "message")}\n`,
       );
       printList("Changed from the backup:", plan.changes);
-      printList("Warnings:", plan.warnings);
       printList("Notes:", done.outcome.notes);
       const exact = done.outcome.consumers.filter((consumer) => consumer.outcome === "exact").length;
       if (plan.expected.consumers.length > 0) {
@@ -93,7 +89,6 @@ export function printRestoreResult(
       if (done.safetySnapshot)
         printText(`The stream that was replaced is in the held snapshot ${done.safetySnapshot}\n`);
       printRelease(done.safetySnapshot);
-      if (details) printText(`\n${renderStreamInfo(done.info)}`);
       return;
     }
     case "skipped":
@@ -118,6 +113,17 @@ export function printRestoreResult(
       for (const warning of warnings) printMessage(`   note: ${warning}\n`);
     }
   }
+}
+
+/** Ends a restore with the warnings of all its streams, so that none has scrolled away. */
+export function printRestoreWarnings(results: readonly StreamRestoreResult[]): void {
+  const warnings = results.flatMap(({ status, stream, plan }) =>
+    // A merge shows its warnings before it asks.
+    status === "restored" && !plan.merge && !plan.keys
+      ? plan.warnings.map((text) => (results.length > 1 ? `${stream}: ${text}` : text))
+      : [],
+  );
+  printList("Warnings:", warnings);
 }
 
 function printRelease(snapshot: string | undefined): void {

@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { didYouMean } from "../../nearest-name.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { nameList } from "../../text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
@@ -184,7 +185,11 @@ function findStream(view: View, name: string): StreamHealth {
   const found =
     named.find(({ account }) => account === own) ?? named.find(({ seen }) => seen?.answer.kind !== "not-asked");
   if (found) return found;
-  throw new RelightError("STREAM_NOT_FOUND", `the account has no stream "${name}"`);
+  const meant = didYouMean(
+    name,
+    view.streams.map((one) => ({ stream: one.name })),
+  );
+  throw new RelightError("STREAM_NOT_FOUND", `the account has no stream "${name}"${meant}`);
 }
 
 /** Reasons against any change of this group. */

@@ -1,5 +1,6 @@
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { didYouMean } from "../../nearest-name.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { allStreams, byAccount, type ClusterState, type ObservedStream, type Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
@@ -69,7 +70,11 @@ export function chosenStreams(probe: Probe, wanted: readonly string[]): readonly
     word === name || word === `${account}/${name}`;
   for (const word of wanted) {
     if (all.some((stream) => fits(stream, word))) continue;
-    throw new RelightError("STREAM_NOT_FOUND", `no stream "${word}" was seen`, {
+    const meant = didYouMean(
+      word,
+      all.map(({ account, name }) => ({ account, stream: name })),
+    );
+    throw new RelightError("STREAM_NOT_FOUND", `no stream "${word}" was seen${meant}`, {
       hint: `Streams that were seen: ${all.map(({ account, name }) => `${account}/${name}`).join(", ") || "none"}.`,
     });
   }

@@ -1,6 +1,7 @@
 import { RelightError } from "../../errors.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { compareSettings, type SettingsChanges } from "../../jetstream/compare-settings.ts";
+import { didYouMean } from "../../nearest-name.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { isOtherBranch } from "../../repository/stream-record.ts";
 import { type StreamState, statesOf } from "../../source/choose-state.ts";
@@ -38,7 +39,11 @@ export async function* diffStreams(
   const states = new Map([...before, ...after]);
   for (const name of names) {
     if ([...states.values()].some(({ entry }) => isNamed(entry, name))) continue;
-    throw new RelightError("STREAM_NOT_FOUND", `there was no stream ${name} at either time`);
+    const meant = didYouMean(
+      name,
+      [...states.values()].map(({ entry }) => entry),
+    );
+    throw new RelightError("STREAM_NOT_FOUND", `there was no stream ${name} at either time${meant}`);
   }
   for (const [stream, { entry }] of [...states].sort(([a], [b]) => (a < b ? -1 : 1))) {
     if (names.length > 0 && !names.some((name) => isNamed(entry, name))) continue;

@@ -1,11 +1,13 @@
 import { type ArchivedMessage, archivedMessages } from "../../archive/read/message-source.ts";
 import { RelightError } from "../../errors.ts";
 import { MessageFilter, type MessageSelection } from "../../formats/edit/message-filter.ts";
+import { didYouMean } from "../../nearest-name.ts";
 import type { SnapshotName } from "../../repository/catalogue.ts";
 import { keyOf, readableSnapshots } from "../../repository/latest-entries.ts";
 import type { PiecePlace } from "../../repository/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { SegmentReader } from "../../repository/segment-reader.ts";
+import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { Segment, StreamRecord } from "../../repository/stream-record.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { damagedSegment } from "../../source/stream-reader.ts";
@@ -51,11 +53,13 @@ async function versionsOf(
 ): Promise<ReadonlyMap<string, readonly Version[]>> {
   const streams = new Map<string, Map<string, Version>>();
   const missing = new Set(names);
+  let newest: readonly StreamEntry[] = [];
   const skip = ({ id }: SnapshotName, error: RelightError): void => {
     if (!onDamaged) throw error;
     onDamaged(id);
   };
   for await (const snapshot of readableSnapshots(repository, await repository.snapshots(), skip)) {
+    newest = snapshot.streams;
     for (const entry of snapshot.streams) {
       const found = names.filter((one) => isNamed(entry, one));
       if (names.length > 0 && found.length === 0) continue;
@@ -68,7 +72,8 @@ async function versionsOf(
     }
   }
   const [first] = missing;
-  if (first !== undefined) throw new RelightError("STREAM_NOT_FOUND", `no snapshot has a stream ${first}`);
+  if (first !== undefined)
+    throw new RelightError("STREAM_NOT_FOUND", `no snapshot has a stream ${first}${didYouMean(first, newest)}`);
   return new Map([...streams].map(([stream, versions]) => [stream, [...versions.values()]]));
 }
 

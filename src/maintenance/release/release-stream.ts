@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { didYouMean } from "../../nearest-name.ts";
 import { lastBackups } from "../../repository/forget.ts";
 import { keyOf, latestEntries } from "../../repository/latest-entries.ts";
 import { isReleased, readReleases, writeRelease } from "../../repository/releases.ts";
@@ -29,7 +30,11 @@ export async function planRelease(repository: Repository, wanted: string): Promi
   const found = last.filter(({ entry }) => entry.stream === wanted || keyOf(entry) === wanted);
   const [one] = found;
   if (one === undefined) {
-    throw new RelightError("STREAM_NOT_FOUND", `the repository keeps no stream ${wanted}`, {
+    const meant = didYouMean(
+      wanted,
+      last.map(({ entry }) => entry),
+    );
+    throw new RelightError("STREAM_NOT_FOUND", `the repository keeps no stream ${wanted}${meant}`, {
       hint: "List its streams with: relight show latest",
     });
   }

@@ -56,6 +56,8 @@ export class RestoreJournal {
   continues: string | undefined;
   /** See {@link Head.times}. The caller adds those that are missing. */
   times: Record<string, string | undefined> = {};
+  /** The command has a time such as "2h". Then the restore of a single stream needs a journal too. */
+  hasRelativeTime = false;
   readonly #api: JetStreamApi;
   readonly #directory: string;
   #name: string;
@@ -100,16 +102,14 @@ export class RestoreJournal {
       if (info && (await this.#isFinished(info, line, head.since))) this.finished.set(line.stream, line.as);
     });
     this.#earlier.push({ path, since: head.since, lines });
+    const isRetry = !lines.some(({ state }) => state === "finished") && ageOf(head.since, Date.now()) < retryMs;
     // If nothing of it is left, the streams were lost again, and "latest" means today's.
-    if (lines.some(({ stream }) => this.finished.has(stream)))
+    if (lines.some(({ stream }) => this.finished.has(stream))) {
       [this.continues, this.times] = [head.since, { ...head.times }];
-    // It was interrupted in its first streams. "10m ago" must not move past the accident meanwhile.
-    else if (
-      !this.continues &&
-      !lines.some(({ state }) => state === "finished") &&
-      ageOf(head.since, Date.now()) < retryMs
-    )
+    } else if (isRetry && !this.continues) {
+      // "10m ago" must not move past the accident between two tries.
       this.times = { ...head.times, latestAt: undefined };
+    }
   }
 
   async #isFinished(info: StreamInfo, line: Line, since: string): Promise<boolean> {

@@ -1,0 +1,67 @@
+import type { Command } from "commander";
+import { ExitCode } from "../../errors.ts";
+import { momentText } from "../../moment.ts";
+import { readOnlyStore } from "../../repository/store/guarded-store.ts";
+import { type Status, statusJson } from "../../results/status-json.ts";
+import type { AlarmRow, PageState } from "../../web/server/api.ts";
+import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { whereaboutsOf } from "../options/whereabouts.ts";
+import { printSummary, printText } from "../output/print-text.ts";
+import { suggest } from "../output/suggest.ts";
+import { runCommand } from "../run-command.ts";
+
+const exitCodes: Readonly<Record<PageState, ExitCode>> = {
+  safe: ExitCode.ok,
+  late: ExitCode.incomplete,
+  wrong: ExitCode.failed,
+};
+
+export function registerStatus(parent: Command): void {
+  const command = addRepositoryOptions(
+    parent
+      .command("status")
+      .summary("say whether the backups are safe, and what is wrong")
+      .description(
+        "Prints the first sentence of the page, and every alarm with what to do. It reads only the repository, so it also\n" +
+          "works while the agent or the servers are down. For the servers, see `relight cluster status`.",
+      ),
+  )
+    .option("--json", "one JSON document on stdout")
+    .addHelpText(
+      "after",
+      examples("status -r /backups/nats", "status --json") +
+        "\nExit codes: 0 all is safe, 3 something is due and nothing is lost, 1 something is wrong, 10 no repository,\n" +
+        "12 wrong password.\n",
+    );
+  command.action(async (flags: RepositoryFlags & { readonly json?: boolean }) => {
+    // The exit code matters also to somebody who reads only the first line, so this does not end with its reader.
+    await runCommand(command, {}, async () => {
+      const { RepositoryView } = await import("../../agent/repository-view.ts");
+      const { overviewDocument } = await import("../../web/server/documents/overview-document.ts");
+      const repository = await openRepository(flags, { wrap: readOnlyStore });
+      const view = new RepositoryView(repository, () => whereaboutsOf(command));
+      await view.refresh();
+      const { facts, now, whereabouts } = view;
+      const status = overviewDocument({
+        ...{ facts, now, whereabouts, address: repository.store.address, trouble: undefined },
+        // Only the page's graphs need the older snapshots.
+        histories: { since: "", pointsOf: () => [], bytesOf: () => null },
+      });
+      if (flags.json) printSummary("status", exitCodes[status.state], statusJson(status));
+      else printStatus(status);
+      return exitCodes[status.state];
+    });
+  });
+}
+
+function printStatus({ at, headline, alarms: [worst, ...others] }: Status): void {
+  const details = ({ since, cure }: AlarmRow): string =>
+    `${since < at ? `  Since ${momentText(new Date(since), new Date(at))}.\n` : ""}  ${suggest(cure)}\n`;
+  const [first, ...rest] = headline;
+  printText(`${first}\n`);
+  // The headline's second sentence is the advice of the worst alarm, but without its commands.
+  if (worst) printText(details(worst));
+  for (const sentence of rest.slice(worst ? 1 : 0)) printText(`${suggest(sentence)}\n`);
+  for (const alarm of others)
+    printText(`\n${alarm.state === "wrong" ? "Wrong" : "Due"}: ${alarm.text}\n${details(alarm)}`);
+}

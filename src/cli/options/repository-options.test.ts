@@ -1,0 +1,25 @@
+import assert from "node:assert/strict";
+import { PassThrough } from "node:stream";
+import { it } from "node:test";
+import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
+import { Repository } from "../../repository/repository.ts";
+import { DiskStore } from "../../repository/store/disk-store.ts";
+import { openRepository } from "./repository-options.ts";
+
+it("a wrong password gets another try, and --password is explained once", (context) =>
+  inTemporaryDirectory(async (directory) => {
+    await Repository.init(new DiskStore(directory), { password: "right" });
+    const terminal = Object.assign(new PassThrough(), { isTTY: true });
+    const answers = ["wrong\n", "right\n"];
+    let said = "";
+    context.mock.getter(process, "stdin", () => terminal);
+    context.mock.method(process.stderr, "write", (text: string) => {
+      said += text;
+      if (text.startsWith("Password")) setImmediate(() => terminal.write(answers.shift() ?? "\n"));
+      return true;
+    });
+    process.argv.push("--password", "right");
+    delete process.env.RELIGHT_PASSWORD;
+    await openRepository({ repository: directory });
+    assert.match(said, /^--password is .* NATS user.*\nPassword.*\n.*does not open.*Try again\.\nPassword.*\n$/);
+  }));

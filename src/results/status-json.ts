@@ -1,0 +1,40 @@
+import type { AlarmRow, OverviewDocument, PageState, SessionDocument, StreamRow } from "../web/server/api.ts";
+
+/** What the page's first view shows. */
+export type Status = Omit<OverviewDocument, keyof SessionDocument>;
+
+export interface StatusJson {
+  /** "late": something is due, and nothing is lost. "wrong": something is lost, or more may be than was promised. */
+  readonly state: PageState;
+  /** By the clock of the repository's store; RFC 3339. */
+  readonly at: string;
+  readonly repository: string;
+  /** The first words of the page, a sentence each. */
+  readonly headline: readonly string[];
+  /** Worst first. */
+  readonly alarms: readonly Pick<
+    AlarmRow,
+    "id" | "kind" | "state" | "account" | "stream" | "text" | "cure" | "since"
+  >[];
+  readonly streams: readonly (Pick<StreamRow, "account" | "stream" | "state" | "note" | "messages"> & {
+    /** The time of its last backup; RFC 3339. */
+    readonly backed_up_at: string;
+    /** The messages of so many seconds would be lost now. */
+    readonly loss_seconds: number;
+    /** When a drill last restored it; null: never. */
+    readonly proven_at: string | null;
+  })[];
+}
+
+export function statusJson({ state, at, repository, headline, alarms, streams }: Status): StatusJson {
+  return {
+    ...{ state, at, repository, headline },
+    alarms: alarms.map(({ id, kind, state, account, stream, text, cure, since }) => {
+      return { id, kind, state, account, stream, text, cure, since };
+    }),
+    streams: streams.map(({ account, stream, state, note, messages, safeUntil, lossMs, provenAt }) => ({
+      ...{ account, stream, state, note, messages },
+      ...{ backed_up_at: safeUntil, loss_seconds: lossMs / 1_000, proven_at: provenAt },
+    })),
+  };
+}
