@@ -6,7 +6,8 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { type ConfiguredServer, startConfiguredServer } from "../../../test/support/configured-server.ts";
 import { ConnectionHome } from "../../../test/support/connection-home.ts";
-import type { ConnectionFlags } from "./resolve-connection-settings.ts";
+import { connect } from "./connect.ts";
+import { type ConnectionFlags, resolveConnectionSettings } from "./resolve-connection-settings.ts";
 
 const certificate = (name: string): string =>
   fileURLToPath(new URL(`../../../testdata/tls/${name}.pem`, import.meta.url));
@@ -78,6 +79,19 @@ describe("connecting with TLS", () => {
       for (const host of ["localhost", "127.0.0.1"]) {
         assert.equal(await encrypted({ server: `${scheme}://${host}:${at("required")}`, tlsca: ca }), true);
       }
+    }
+  });
+
+  it("can be cancelled at any moment of the handshake, without an uncaught error", async () => {
+    const settings = resolveConnectionSettings(
+      { server: `127.0.0.1:${at("required")}`, tlsca: ca, context: false },
+      {},
+    );
+    for (let ms = 0; ms < 30; ms++) {
+      await connect(settings, { signal: AbortSignal.timeout(ms) }).then(
+        (connection) => connection.close(),
+        (error) => assert.equal(error.code, "CANCELLED"),
+      );
     }
   });
 
