@@ -3,7 +3,7 @@ import { writeFile } from "node:fs/promises";
 import { describe, it } from "node:test";
 import { assertSameStream } from "../../test/support/compare-streams.ts";
 import { RecoveryCluster } from "../../test/support/recovery-cluster.ts";
-import { runRelight } from "../../test/support/relight-process.ts";
+import { pasteIntoShell, runRelight } from "../../test/support/relight-process.ts";
 import { createConsumer } from "../../test/support/stream-setup.ts";
 
 describe("a cluster whose backups are in a repository", () => {
@@ -57,6 +57,20 @@ describe("a cluster whose backups are in a repository", () => {
         assert.equal((await on.session.api.streamInfo("LOG")).state.messages, 400);
         return;
       }
+      // The agent's file names the repository of this cluster. Another address may be another cluster.
+      const { url } = on.cluster.node("n1");
+      await writeFile(on.at("sys.json"), JSON.stringify({ url, user: "sys", password: "sys" }));
+      const file = `server: ${url}\nsystem context: sys.json\nrepository: repository\npassword file: password\n`;
+      await writeFile(on.at("relight.yaml"), file);
+      const plan = async (flags: string): Promise<string> => {
+        const variables = { RELIGHT_CONFIG: on.at("relight.yaml"), RELIGHT_REPOSITORY: on.at("other") };
+        return (await pasteIntoShell(on.directory, `relight cluster plan --gone n4 --json ${flags}`, variables)).stdout;
+      };
+      assert.match(await plan(""), /"kind": ?"restore/);
+      const elsewhere = await plan(`-s ${on.cluster.node("n2").url} --system-context sys.json`);
+      assert.match(elsewhere, /"steps"/);
+      assert.doesNotMatch(elsewhere, /"kind": ?"restore/);
+
       const result = await relight(0, "cluster", "apply", "--gone", "n4", "-r", repository, ...system);
       assert.match(result, /Note: APP\/LOG: .*consumer "idle".*--lift-inactive-threshold/);
       assertSameStream(before, (await on.contents("LOG"))[0] ?? assert.fail(), { rolledBackToAckFloor: true });

@@ -48,7 +48,8 @@ describe("commands with RELIGHT_CONFIG", () => {
   });
 
   it("back up all accounts, and undo in the one that has the stream", async () => {
-    const backup = await run("both.yaml", "relight init && relight backup");
+    const backup = await run("both.yaml", "relight init && relight backup && relight forget --keep-within 6m");
+    assert.match(backup.stderr, /warning: --keep-within 6m means 6 minutes/);
     assert.match(backup.stdout, /Snapshot .*: 4 streams/, backup.stderr);
     await purgeStream(sessions.SHOP.api.connection, "ORDERS");
     const unclear = await run("both.yaml", "relight undo ORDERS --yes");

@@ -65,7 +65,7 @@ export class ConfigurationText {
     const onError = (error: NodeJS.ErrnoException): never => {
       if (error.code !== "ENOENT") throw fileSystemError(`cannot read ${path}`, error);
       const make = shellCommand`relight agent example > ${path}`;
-      const hint = `Name another one with --config or RELIGHT_CONFIG, or make it with: ${make}`;
+      const hint = `Name another one with RELIGHT_CONFIG or the agent's --config, or make it with: ${make}`;
       throw new RelightError("FILE_SYSTEM", `there is no configuration ${path}`, { hint });
     };
     const bytes = await readLimited(path, { kind: "a configuration", code, onError });

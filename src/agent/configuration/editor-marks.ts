@@ -29,6 +29,8 @@ const codeOf = (character: string): string =>
 /** The first mark of each line. Comments and quoted text may hold anything. Pure. */
 export function editorMarks(text: string): readonly EditorMark[] {
   if (text.startsWith("{\\rtf")) return [{ offset: 0, text: "this file is rich text (RTF); save it as plain text" }];
+  const fence = text.search(/^```/m);
+  if (fence >= 0) return [{ offset: fence, text: "lines with ``` belong to Markdown; delete them" }];
   return [...text.matchAll(/[^\n]+/g)].flatMap(({ 0: line, index: start }) => {
     if (!/[^\t -~]/.test(line)) return [];
     const bare = line.replace(quotedOrComment, (part) => "_".repeat(part.length));

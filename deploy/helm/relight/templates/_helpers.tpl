@@ -10,7 +10,9 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 
 {{- /* How the agent answers: with TLS, if its configuration names a certificate. */}}
 {{- define "relight.scheme" -}}
-{{- $page := (fromYaml .Values.configuration).page | default dict -}}
+{{- /* The agent takes keys in any case, and variables where YAML takes none. */ -}}
+{{- $text := regexReplaceAll "\\$\\{[^{}]*\\}" (lower .Values.configuration) "x" -}}
+{{- $page := (fromYaml $text).page | default dict -}}
 {{- ternary "https" "http" (hasKey $page "certificate") -}}
 {{- end }}
 
