@@ -1,6 +1,7 @@
 import { dirname, join } from "node:path";
 import { RelightError } from "../errors.ts";
 import { parseRfc3339 } from "../formats/rfc3339.ts";
+import { didYouMean } from "../nearest-name.ts";
 import { streamMatcher } from "../repository/targets.ts";
 import { defaultNotesDirectory } from "../restore/pending/note-files.ts";
 import { RestoreJournal } from "../restore/pending/restore-journal.ts";
@@ -72,9 +73,13 @@ export async function runRestore(
   const matchers = first.map((pattern) => {
     const fits = streamMatcher([pattern]);
     if (options.sources.some(({ stream }) => fits({ account, stream }))) return fits;
-    throw new RelightError("USAGE", `--first ${pattern} fits none of the streams to restore`, {
-      hint: "Give the name of a stream, or a pattern such as 'KV_*'.",
-    });
+    throw new RelightError(
+      "USAGE",
+      `--first ${pattern} fits none of the streams to restore${didYouMean(pattern, options.sources)}`,
+      {
+        hint: "Give the name of a stream, or a pattern such as 'KV_*'.",
+      },
+    );
   });
   const untilTime = parseRfc3339(options.journal?.times.untilTime ?? "") ?? flags.untilTime;
   using progress = showProgress(flags);

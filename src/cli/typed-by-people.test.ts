@@ -71,6 +71,8 @@ describe("what people type", () => {
     await story.backUp();
     assert.equal((await json(1, "status", ...place)).state, "wrong");
     assert.match((await relight("status")).stdout, /^.*ORDERS.*\n(?:.*\n)?.*relight undo \S*ORDERS\S* -r /);
+    await run("init", story.server.path("empty"), "--no-encryption");
+    assert.equal((await json(3, "status", "-r", story.server.path("empty"))).state, "late");
     await json(10, "status", "-r", story.server.path("none"));
     assert.match((await relight("restore", at, "ORDERS", "--as", "COPY")).stdout, /\nWarnings:\n(?: {2}.*\n)+$/);
   });

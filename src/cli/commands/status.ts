@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { ExitCode } from "../../errors.ts";
+import { ExitCode, RelightError } from "../../errors.ts";
 import { momentText } from "../../moment.ts";
 import { readOnlyStore } from "../../repository/store/guarded-store.ts";
 import { type Status, statusJson } from "../../results/status-json.ts";
@@ -36,6 +36,11 @@ export function registerStatus(parent: Command): void {
   command.action(async (flags: RepositoryFlags & { readonly json?: boolean }) => {
     // The exit code matters also to somebody who reads only the first line, so this does not end with its reader.
     await runCommand(command, {}, async () => {
+      if (!flags.repository && !process.env.RELIGHT_REPOSITORY) {
+        throw new RelightError("USAGE", "no repository is named", {
+          hint: "Pass -r <place>, or set RELIGHT_REPOSITORY or RELIGHT_CONFIG. For the servers: relight cluster status",
+        });
+      }
       const { RepositoryView } = await import("../../agent/repository-view.ts");
       const { overviewDocument } = await import("../../web/server/documents/overview-document.ts");
       const repository = await openRepository(flags, { wrap: readOnlyStore });

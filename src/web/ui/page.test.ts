@@ -125,6 +125,17 @@ describe("the page in a browser", () => {
     await page.getByText("48,211 messages are back").waitFor();
   });
 
+  it("takes a moment in words, and says how it understood them", async () => {
+    await open("#/streams/APP/ORDERS");
+    const field = role("textbox", "Moment");
+    await field.fill("soon");
+    await page.getByText(/^Type a time such as/).waitFor();
+    await field.fill("10m ago");
+    await field.press("Enter");
+    await page.getByText(/local time, .* UTC \(1\d minutes ago\)/).waitFor();
+    assert.ok(Date.now() - Date.parse(await moment()) >= 600_000);
+  });
+
   it("undoes a loss from the overview, and offers a merge", async () => {
     await open();
     await role("button", "Undo the loss of ORDERS").click();
