@@ -5,9 +5,26 @@ import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import { wereConsumed } from "./were-consumed.ts";
 
 it("MG-07: a backup may miss the last deliveries of a busy queue, but not a purge", () => {
-  const after = [{ name: "worker", config: {}, delivered: { consumer_seq: 1_000, stream_seq: 1_000 } } as ConsumerInfo];
+  const after = [
+    {
+      name: "worker",
+      config: {},
+      num_ack_pending: 0,
+      delivered: { consumer_seq: 1_000, stream_seq: 1_000 },
+    } as ConsumerInfo,
+  ];
   const queue = { config: { name: "WORK", retention: "workqueue" }, unseen: 0, before: [], after } as const;
   const explains = (gone: number, isEarly: boolean): boolean =>
     wereConsumed({ ...queue, gone: SequenceRanges.from([[1, gone]]), isEarly });
   assert.deepEqual([explains(1_005, false), explains(1_005, true), explains(1_100, true)], [false, true, false]);
+});
+
+it("MG-07: deliveries from before the backup, and those that are still unacknowledged, explain no loss", () => {
+  const before = [{ name: "worker", state: { delivered: { consumer_seq: 900, stream_seq: 900 }, pending: 10 } }];
+  const delivered = { consumer_seq: 1_000, stream_seq: 1_000 };
+  const after = [{ name: "worker", config: {}, num_ack_pending: 30, delivered } as ConsumerInfo];
+  const queue = { config: { name: "WORK", retention: "workqueue" }, unseen: 0, before, after } as const;
+  const explains = (gone: number): boolean =>
+    wereConsumed({ ...queue, gone: SequenceRanges.from([[901, 900 + gone]]) });
+  assert.deepEqual([explains(80), explains(81)], [true, false]);
 });

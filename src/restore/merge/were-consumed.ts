@@ -10,7 +10,10 @@ export interface Consumption {
   readonly gone: SequenceRanges;
   /** How many messages came and went in between. */
   readonly unseen: number;
-  readonly before: readonly Pick<ConsumerFacts, "name" | "state">[];
+  readonly before: readonly {
+    readonly name: string;
+    readonly state?: Pick<NonNullable<ConsumerFacts["state"]>, "delivered" | "pending"> | undefined | null;
+  }[];
   readonly after: readonly ConsumerInfo[];
   /** `after` was read before the messages, as a backup does. It lacks the last deliveries. */
   readonly isEarly?: boolean | undefined;
@@ -32,17 +35,23 @@ export function wereConsumed({
   isEarly,
 }: Consumption): boolean {
   if (retention === "limits") return false;
-  const floors = new Map(before.map(({ name, state }) => [name, state?.ack_floor]));
-  const deliveriesOf = ({ name, delivered }: ConsumerInfo): number =>
-    Math.ceil((delivered.consumer_seq - (floors.get(name)?.consumer_seq ?? 0)) * (isEarly ? 1 + missedShare : 1));
-  const deliveries = after.reduce((sum, one) => sum + Math.max(0, deliveriesOf(one)), 0);
-  if (retention === "workqueue") return gone.count + unseen <= deliveries;
+  const states = new Map(before.map(({ name, state }) => [name, state]));
+  const deliveredSince = ({ name, delivered }: ConsumerInfo): number =>
+    Math.ceil(
+      (delivered.consumer_seq - (states.get(name)?.delivered.consumer_seq ?? 0)) * (isEarly ? 1 + missedShare : 1),
+    );
+  // An early reading shows messages as unacknowledged that are gone a moment later.
+  const acknowledgedSince = (one: ConsumerInfo): number =>
+    Math.max(0, deliveredSince(one) + (states.get(one.name)?.pending ?? 0) - (isEarly ? 0 : one.num_ack_pending));
+  const acknowledged = after.reduce((sum, one) => sum + acknowledgedSince(one), 0);
+  if (retention === "workqueue") return gone.count + unseen <= acknowledged;
   // An interest stream drops what nobody wants, but a consumer without a filter wants everything.
   const hasHadAll = (one: ConsumerInfo): boolean => {
-    const floor = floors.get(one.name);
-    return !floor || filtersOf(one).length > 0 || gone.above(floor.stream_seq).count + unseen <= deliveriesOf(one);
+    const state = states.get(one.name);
+    if (!state || filtersOf(one).length > 0) return true;
+    return gone.above(state.delivered.stream_seq).count + unseen <= deliveredSince(one);
   };
-  return gone.count <= deliveries && after.every(hasHadAll);
+  return gone.count <= acknowledged && after.every(hasHadAll);
 }
 
 /** How many messages came after a sequence, and are gone. Pure. */

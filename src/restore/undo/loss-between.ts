@@ -1,8 +1,7 @@
-import { archivedConsumers } from "../../archive/captured-state.ts";
 import { findLoss } from "../../backup/repository/find-loss.ts";
 import { changeOf } from "../../backup/repository/find-loss-change.ts";
 import { evicted } from "../../backup/repository/find-loss-evicted.ts";
-import { consumerFacts } from "../../formats/directory/archive-facts.ts";
+
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
@@ -45,7 +44,10 @@ export function lossBetween(known: StreamRecord, later: LaterStream, evenSmall =
   }
   const change = changeOf(known, current);
   const gone = change.gone.difference(oldest(change.gone, evicted(change, { now: () => at })));
-  const before = archivedConsumers(known.consumers, known.through).map(consumerFacts);
+  const before = known.consumers.map(({ name, delivered, num_ack_pending: pending }) => ({
+    name,
+    state: { delivered, pending },
+  }));
   // Messages may have come and gone since the consumers were read.
   const reached = consumers.reduce((last, one) => Math.max(last, one.delivered.stream_seq), known.state.last_seq);
   const unseen = Math.max(0, change.unseen - (isEarly ? unseenAfter(reached, live, state.last_seq) : 0));
