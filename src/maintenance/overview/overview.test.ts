@@ -64,6 +64,12 @@ describe("the overview of a repository", () => {
     assert.deepEqual([total?.lossMs, total?.restoreMs, total?.provenAt], [4 * minute, null, null]);
   });
 
+  it("counts the backups that are there while the agent has reached no account", () => {
+    const content = { ...targets, accounts: [{ label: "context app", name: null }] };
+    const known = facts([entry("ORDERS", "10:00")], { newest: { targets: { at: at("10:01"), content } } });
+    assert.equal(overviewOf(known, new Date(at("10:04"))).total?.streams, 1);
+  });
+
   it("of accounts that the agent does not back up says nothing", () => {
     assert.equal(overviewOf(facts([entry("X", "10:00", { account: "OTHER" })]), new Date(at("10:04"))).total, null);
   });
