@@ -1,5 +1,6 @@
 import { asRelightError, RelightError } from "../../errors.ts";
 import { inParallel } from "../../in-parallel.ts";
+import { originOf } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { verifyMerge } from "../../source/merge/merge-histories.ts";
@@ -149,8 +150,11 @@ async function byName(sources: readonly BackupSource[], fail: Fail): Promise<Map
       fail(source.location, error);
     }
   }
+  // A backup may have seen the temporary stream of a merge that was killed.
+  const names = new Set(named.map(([name]) => name));
+  const wanted = named.filter(([name]) => !names.has(originOf(name)?.stream ?? ""));
   return new Map(
-    [...Map.groupBy(named, ([name]) => name)].map(([name, all]) => [name, all.map(([, source]) => source)]),
+    [...Map.groupBy(wanted, ([name]) => name)].map(([name, all]) => [name, all.map(([, source]) => source)]),
   );
 }
 

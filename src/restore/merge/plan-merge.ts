@@ -1,4 +1,5 @@
-import { RelightError } from "../../errors.ts";
+import { setTimeout as sleep } from "node:timers/promises";
+import { isRelightError, RelightError } from "../../errors.ts";
 import { type ConsumerFacts, consumerFacts } from "../../formats/directory/archive-facts.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
@@ -68,6 +69,26 @@ export interface MergeOrder {
  * sources and the API throw.
  */
 export async function planMerge(
+  session: Session,
+  order: MergeOrder,
+  target: RestoreTarget,
+  options: PlanMergeOptions,
+): Promise<PlannedMerge> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await planOnce(session, order, target, options);
+    } catch (error) {
+      const isPassing = order.unfinished && isRelightError(error, "SOURCE_CHANGED", "STREAM_NOT_FOUND");
+      if (!isPassing || attempt === settling.attempts) throw error;
+      await sleep(settling.pauseMs);
+    }
+  }
+}
+
+/** After a kill, a cluster may still finish the restore or give it up, for about 5 s. */
+const settling = { attempts: 5, pauseMs: 1_500 };
+
+async function planOnce(
   session: Session,
   { config: known, given, unfinished, relatives }: MergeOrder,
   target: RestoreTarget,
