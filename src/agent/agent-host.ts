@@ -34,7 +34,13 @@ export interface PreparedPage {
   /** Undefined: the agent speaks plain HTTP. */
   readonly tls: { readonly cert: string; readonly key: string } | undefined;
   /** The caller disposes the page. `repository` and `view` must stay usable until then. */
-  readonly open: (repository: Repository, view: RepositoryView) => AgentPage;
+  readonly open: (repository: Repository, view: RepositoryView, agent: PageAgent) => AgentPage;
+}
+
+/** What the page can ask of the agent that serves it. */
+export interface PageAgent {
+  /** Writes a warning to the agent's log. */
+  readonly log: (text: string) => void;
 }
 
 /** Disposing it waits for a restore or a recovery that the page has started. */

@@ -124,8 +124,9 @@ export class ClusterAlarms {
     const added = [...this.#red]
       .filter(([id, { since }]) => !known.has(id) && now - since >= passingMs)
       .map(
-        ([id, { thing }]): Alarm => ({
+        ([id, { thing, since }]): Alarm => ({
           ...{ id, kind: "cluster", account: null, stream: null, until: null },
+          since: new Date(Date.now() - (now - since)).toISOString(),
           text: `${thing.subject === "meta" ? "the cluster" : `${thing.subject} ${thing.name}`}: ${thing.reason}`,
           cure: "See what can be done with: relight cluster plan",
         }),

@@ -9,8 +9,9 @@ export interface AgentEvent {
   readonly kind: /** It has the lease, or waits while another agent has it. */
     | "working"
     | "waiting"
-    /** Targets, schedules and retention as they were understood, and what is probably a slip in them. */
+    /** Targets, schedules and retention as they were understood. */
     | "settings"
+    /** What is probably a slip in the settings, or a failed sign-in. */
     | "warning"
     /** Where the page is. */
     | "page"

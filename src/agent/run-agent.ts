@@ -66,7 +66,9 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
     isPaused: () => scheduler?.isPaused === true,
   });
   // What a person does on the page needs no lease, like a command. So it also works on an agent that stands by.
-  await using page = prepared.open(repository.through(unguarded ?? repository.store), view);
+  await using page = prepared.open(repository.through(unguarded ?? repository.store), view, {
+    log: (text) => report("warning", text),
+  });
   await using server = await serveStatus(settings.listen, {
     ...{ tls: prepared.tls, others: page.handle },
     metrics: async () => ({ type: metrics.registry.contentType, text: await metrics.registry.metrics() }),

@@ -49,8 +49,9 @@ describe("relight agent", () => {
     await ask("//");
     assert.equal(await ask("/healthz"), "ok\n");
     assert.equal(await ask("/readyz"), "ok\n");
-    const { headline, state } = JSON.parse(await ask("/api/overview")) as OverviewDocument;
-    assert.deepEqual([state, /ORDERS: it ends at sequence 3/.test(headline[0] ?? "")], ["wrong", true]);
+    const { headline, state, alarms } = JSON.parse(await ask("/api/overview")) as OverviewDocument;
+    assert.deepEqual([state, headline[0]], ["wrong", "ORDERS has lost data."]);
+    assert.match(alarms[0]?.text ?? "", /ORDERS: it ends at sequence 3/);
     const metrics = await ask("/metrics");
     assert.match(metrics, /^relight_stream_loss_seconds\{account="\$G",stream="ORDERS"\} \d/m);
     assert.match(metrics, /^relight_alarms\{kind="history"\} 1$/m);

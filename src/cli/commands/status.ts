@@ -64,9 +64,8 @@ function printStatus({ at, headline, alarms: [worst, ...others] }: Status): void
     `${since < at ? `  Since ${momentText(new Date(since), new Date(at))}.\n` : ""}  ${suggest(cure)}\n`;
   const [first, ...rest] = headline;
   printText(`${first}\n`);
-  // The headline's second sentence is the advice of the worst alarm, but without its commands.
-  if (worst) printText(details(worst));
-  for (const sentence of rest.slice(worst ? 1 : 0)) printText(`${suggest(sentence)}\n`);
+  if (worst) printText(`  ${worst.text}\n${details(worst)}`);
+  for (const sentence of rest) printText(`${suggest(sentence)}\n`);
   for (const alarm of others)
     printText(`\n${alarm.state === "wrong" ? "Wrong" : "Due"}: ${alarm.text}\n${details(alarm)}`);
 }

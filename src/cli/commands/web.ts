@@ -59,7 +59,8 @@ export function registerWeb(parent: Command): void {
         },
       };
       const view = new RepositoryView(repository, () => ({ repository: servers.repositoryOptions, connection }));
-      await using page = new WebPage({ repository, view, access, servers });
+      const log = (text: string): void => void process.stderr.write(`${new Date().toISOString()} ${text}\n`);
+      await using page = new WebPage({ repository, view, access, servers, log });
       await using served = await servePage(page, listen, access);
       if (flags.json) printJson({ type: "page", address: served.address });
       else printText(`${served.address}\n`);

@@ -38,6 +38,8 @@ export interface Alarm {
   readonly cause?: string;
   /** What to do. */
   readonly cure: string;
+  /** When it began, if the facts tell that; RFC 3339. */
+  readonly since?: string | undefined;
   /** It ends then; null: when its reason is gone. */
   readonly until: string | null;
 }
@@ -73,7 +75,14 @@ export function overdue(wrong: string, failure: Failure | undefined, isWorking: 
   });
 }
 
+/** When work that was last done at `last` became overdue. */
+export function overdueSince(last: string | undefined, withinMs: number | null | undefined): string | undefined {
+  const time = new Date(Date.parse(last ?? "") + (withinMs ?? Number.NaN));
+  return Number.isNaN(time.getTime()) ? undefined : time.toISOString();
+}
+
 export interface RaisedAlarm extends Alarm {
+  /** When it began, or else when it was first seen. */
   readonly since: string;
 }
 

@@ -5,7 +5,7 @@ import { type Targets, targetFinder } from "../../repository/targets.ts";
 import { ageOf, isInFuture } from "../../repository/times.ts";
 import { nowhere, type Whereabouts, withWhereabouts } from "../../suggested-commands.ts";
 import { timeText } from "../../text.ts";
-import { type Alarm, type AlarmChanges, causedBy, overdue, type RaisedAlarm } from "./alarm.ts";
+import { type Alarm, type AlarmChanges, causedBy, overdue, overdueSince, type RaisedAlarm } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { contentAlarms, historyAlarms, mergeAlarms } from "./history-alarms.ts";
 import { streamsWithoutBackup } from "./new-streams.ts";
@@ -94,6 +94,7 @@ function accountAlarms({ label, name, streams, reason, facts, now }: AccountStat
     const failure = repositoryFailure ?? (reason && reason.at > last ? { text: reason.text, hint } : undefined);
     alarms.push({
       ...{ id: `no-backup ${label}`, kind: "no-backup", account: name, stream: null, until: null },
+      since: overdueSince(last || targets?.at, strictest),
       ...overdue(`${who} ${since}, ${pastLimit(strictest)}`, failure, failures !== undefined),
     });
   }
@@ -106,6 +107,7 @@ function accountAlarms({ label, name, streams, reason, facts, now }: AccountStat
       );
       alarms.push({
         ...{ id: `stream-not-backed-up ${account}/${stream}`, kind: "stream-not-backed-up", ...about },
+        since: overdueSince(safeUntil, target.loseAtMostMs),
         ...overdue(
           `${account}/${stream} has not been backed up since ${timeText(safeUntil)}, ${pastLimit(target.loseAtMostMs)}`,
           failed ? { text: failed.text, hint: streamHint } : repositoryFailure,
@@ -130,11 +132,12 @@ function neverBackedUp(facts: RepositoryFacts, targets: Targets, now: number): r
   const failures = new Map(facts.unexpected.filter(({ code }) => code === "failed").map((one) => [keyOf(one), one]));
   return streamsWithoutBackup(facts)
     .filter((one) => ageOf(one.since, now) > targetOf(one).loseAtMostMs)
-    .map(({ account, stream }) => {
+    .map(({ account, stream, since }) => {
       const key = keyOf({ account, stream });
       const failure = failures.get(key);
       return {
         ...{ id: `stream-not-backed-up ${key}`, kind: "stream-not-backed-up", account, stream, until: null },
+        since: overdueSince(since, targetOf({ account, stream }).loseAtMostMs),
         ...causedBy(
           `${key} has never been backed up`,
           (failure && { text: failure.text, hint: streamHint }) ?? facts.failures?.["first-backup"] ?? unfinished,
@@ -146,7 +149,8 @@ function neverBackedUp(facts: RepositoryFacts, targets: Targets, now: number): r
 /** Each alarm is raised once, and its end is told once. Pure. */
 export function alarmChanges(before: readonly RaisedAlarm[], now: readonly Alarm[], at: string): AlarmChanges {
   const known = new Map(before.map((alarm) => [alarm.id, alarm]));
-  const lasting = now.map((alarm) => known.get(alarm.id) ?? { ...alarm, since: at });
+  const began = ({ since = at }: Alarm): string => (since < at ? since : at);
+  const lasting = now.map((alarm) => known.get(alarm.id) ?? { ...alarm, since: began(alarm) });
   const ids = new Set(now.map(({ id }) => id));
   return {
     lasting,

@@ -44,7 +44,15 @@ function alarmOf(
 ): Alarm {
   const key = keyOf({ account, stream });
   return {
-    ...{ id: `${code} ${key} ${at}`, kind: "history", account, stream, text: `${key}: ${text}`, until: null },
+    ...{
+      id: `${code} ${key} ${at}`,
+      kind: "history",
+      account,
+      stream,
+      text: `${key}: ${text}`,
+      since: at,
+      until: null,
+    },
     cure: `Bring the messages back with \`${shellCommand`relight undo ${key}`}\`. If the change was intended, end this alarm with \`${shellCommand`relight release ${key}`}\`.`,
   };
 }
@@ -58,7 +66,7 @@ export function mergeAlarms({ abandoned, blocked, streams }: RepositoryFacts): r
     if (isSeenSince && !blocked.some((one) => keyOf(one) === key)) return [];
     return [
       {
-        ...{ id: `unfinished ${key} ${since}`, kind: "history", account, stream, until: null },
+        ...{ id: `unfinished ${key} ${since}`, kind: "history", account, stream, since, until: null },
         text: `${key}: a merge that began at ${timeText(since)} has not ended, so the stream may be blocked or missing`,
         cure: `Continue it with \`${shellCommand`relight undo ${key}`}\`.`,
       },
@@ -86,6 +94,7 @@ export function contentAlarms(facts: RepositoryFacts, { streams, at: now }: Repo
         ...about,
         id,
         kind: code,
+        since: at,
         cure: hint,
         until: new Date(Date.parse(at) + differedMs).toISOString(),
       });

@@ -3,10 +3,10 @@ import { keyOf } from "../../repository/latest-entries.ts";
 import { ageOf } from "../../repository/times.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { countText, shortNameList, timeText } from "../../text.ts";
-import { type Alarm, causedBy, overdue } from "./alarm.ts";
+import { type Alarm, causedBy, overdue, overdueSince } from "./alarm.ts";
 import { unfinishedDrills, unfinishedFailure } from "./drill-attempts.ts";
 import { copyReport, type RepositoryFacts } from "./facts.ts";
-import type { RepositoryOverview } from "./overview.ts";
+import type { RepositoryOverview, StreamOverview } from "./overview.ts";
 
 /** Alarms about verification, retention, copies and drills. Pure. */
 export function upkeepAlarms(facts: RepositoryFacts, overview: RepositoryOverview): readonly Alarm[] {
@@ -30,7 +30,7 @@ function verificationAlarms({ newest, failures }: RepositoryFacts, now: number):
     const streams = [...new Set(damages.flatMap((one) => one.streams))];
     const harmless = damages.every(({ object }) => object.startsWith("reports/")) ? ", but no backup is affected" : "";
     alarms.push({
-      ...{ id: "damaged", kind: "damaged", ...general },
+      ...{ id: "damaged", kind: "damaged", since: verification?.at, ...general },
       ...causedBy(
         streams.length > 0
           ? `the repository is damaged, so backups of ${shortNameList(streams)} may not restore`
@@ -49,6 +49,7 @@ function verificationAlarms({ newest, failures }: RepositoryFacts, now: number):
   if (ageOf(last, now) > (targets?.content.verifiedWithinMs ?? Number.POSITIVE_INFINITY)) {
     alarms.push({
       ...{ id: "no-verification", kind: "no-verification", ...general },
+      since: overdueSince(last, targets?.content.verifiedWithinMs),
       ...overdue(
         `the repository has not been verified since ${timeText(last)}`,
         failures?.repository ?? failures?.verification,
@@ -64,7 +65,8 @@ function retentionAlarms({ newest: { targets, retention }, failures }: Repositor
   if (ageOf(last, now) <= (targets?.content.retainedWithinMs ?? Number.POSITIVE_INFINITY)) return [];
   const text = `the repository keeps growing: old backups have not been deleted since ${timeText(last)}`;
   const words = overdue(text, failures?.repository ?? failures?.retention, failures !== undefined);
-  return [{ id: "no-retention", kind: "no-retention", ...general, ...words }];
+  const since = overdueSince(last, targets?.content.retainedWithinMs);
+  return [{ id: "no-retention", kind: "no-retention", since, ...general, ...words }];
 }
 
 function copyAlarms({ newest, failures }: RepositoryFacts, now: number): readonly Alarm[] {
@@ -77,6 +79,7 @@ function copyAlarms({ newest, failures }: RepositoryFacts, now: number): readonl
       const since = doneAt === null ? `was ever copied to ${name}` : `was copied to ${name} since ${timeText(doneAt)}`;
       alarms.push({
         ...{ id: `no-copy ${name}`, kind: "no-copy", ...general },
+        since: overdueSince(doneAt ?? targets?.at, withinMs),
         ...overdue(`nothing ${since}`, failure ?? failures?.repository, failures !== undefined),
       });
     }
@@ -99,6 +102,7 @@ function drillAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview, no
   const alarms = failed.map(
     ({ account, stream }): Alarm => ({
       ...{ id: `failed-drill ${account}/${stream}`, kind: "failed-drill", account, stream, until: null },
+      since: drills.get(keyOf({ account, stream }))?.lastAt,
       ...causedBy(`the last drill of ${account}/${stream} did not bring everything back`, {
         text: drills.get(keyOf({ account, stream }))?.difference ?? "the restored stream differs from its backup",
         hint: `See what differs with: ${shellCommand`relight drill restore latest ${account}/${stream}`}`,
@@ -108,11 +112,10 @@ function drillAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview, no
   const withinMs = targets?.content.provenWithinMs ?? Number.POSITIVE_INFINITY;
   const added = newest["new-streams"]?.content.streams;
   const firstSeen = new Map(added?.map((one) => [keyOf(one), one.since]));
-  const unproven = present.filter((one) => {
-    // A stream that is missing from the list of new streams is newer than that list.
-    const since = one.provenAt ?? firstSeen.get(keyOf(one)) ?? (added ? one.safeUntil : targets?.at);
-    return !one.hasFailedDrill && ageOf(since ?? "", now) > withinMs;
-  });
+  // A stream that is missing from the list of new streams is newer than that list.
+  const waitsSince = (one: StreamOverview): string =>
+    one.provenAt ?? firstSeen.get(keyOf(one)) ?? (added ? one.safeUntil : targets?.at) ?? "";
+  const unproven = present.filter((one) => !one.hasFailedDrill && ageOf(waitsSince(one), now) > withinMs);
   if (unproven.length > 0) {
     const names = shortNameList(unproven.map(keyOf));
     const attempts = unfinishedDrills(facts);
@@ -120,6 +123,7 @@ function drillAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview, no
     const failure = failures?.repository ?? failures?.drill ?? (attempt && unfinishedFailure(attempt));
     alarms.push({
       ...{ id: "no-drill", kind: "no-drill", ...general },
+      since: overdueSince(unproven.map(waitsSince).sort()[0], withinMs),
       ...overdue(`no drill has restored ${names} for more than ${spanText(withinMs)}`, failure, failures !== undefined),
     });
   }

@@ -39,6 +39,8 @@ export interface OverviewDocument extends SessionDocument {
    */
   readonly headline: readonly string[];
   readonly state: PageState;
+  /** Why the repository cannot be read now. The rest is then what was read last. */
+  readonly trouble?: ErrorDocument | null;
   /** Worst first. */
   readonly alarms: readonly AlarmRow[];
   readonly total: OverviewTotal | null;

@@ -1,5 +1,6 @@
 import type { RepositoryView } from "../../agent/repository-view.ts";
 import type { RelightError } from "../../errors.ts";
+import { failureOf } from "../../maintenance/overview/alarm.ts";
 import { newestTime } from "../../newest-time.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { OverviewDocument, SessionDocument } from "./api.ts";
@@ -58,7 +59,10 @@ export class PageView {
 
   /** As of the last refresh. */
   overview(): Omit<OverviewDocument, keyof SessionDocument> {
-    const { facts, now, whereabouts } = this.#view;
+    const { now, whereabouts, failures } = this.#view;
+    // Alarms that could not be stored get their cause from what this process has seen.
+    const known = this.#trouble ? { ...failures, repository: failureOf(this.#trouble) } : failures;
+    const facts = { ...this.#view.facts, failures: known };
     return overviewDocument({
       ...{ facts, now, whereabouts, address: this.repository.store.address, trouble: this.#trouble },
       histories: this.histories,

@@ -24,6 +24,8 @@ export interface PageOptions {
   /** Default: only this host, without signing in. */
   readonly access?: AccessSettings;
   readonly servers: Servers;
+  /** Gets each failed sign-in, as a sentence. */
+  readonly log?: (text: string) => void;
 }
 
 /** While somebody looks at the page, the repository is read this often. */
@@ -38,7 +40,7 @@ export class WebPage implements AsyncDisposable {
   readonly #end = new AbortController();
   readonly #looking: Promise<void>;
 
-  constructor({ repository, view, access = localAccess, servers }: PageOptions) {
+  constructor({ repository, view, access = localAccess, servers, log = () => {} }: PageOptions) {
     const { signal } = this.#end;
     const onChange = (job: JobDocument): void => {
       this.#events.send("job", job);
@@ -48,7 +50,7 @@ export class WebPage implements AsyncDisposable {
       this.#events.send("overview", {});
     };
     this.#services = new Services({ repository, servers, signal, onChange });
-    this.#door = new Door(access);
+    this.#door = new Door(access, log);
     this.#view = new PageView(repository, view, this.#end.signal);
     this.#view.onChange = () => this.#events.send("overview", {});
     this.#looking = this.#look();

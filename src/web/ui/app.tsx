@@ -1,5 +1,6 @@
 import { useEffect, useRef } from "preact/hooks";
 import { visibleText } from "../../visible-text.ts";
+import { unreadableTitle } from "../problems.ts";
 import type { OverviewDocument } from "../server/api.ts";
 import { ClusterPage } from "./cluster/cluster-page.tsx";
 import { DrillList } from "./drills/drill-list.tsx";
@@ -28,7 +29,11 @@ export function App() {
       <main id="main" tabIndex={-1} aria-labelledby="title">
         {/* An old overview would go on saying "safe" after the agent has died. */}
         {view === undefined &&
-          (overview && !trouble ? <Overview overview={overview} /> : <Pending trouble={trouble} />)}
+          (overview && !trouble ? (
+            <Overview overview={overview} />
+          ) : (
+            <Pending trouble={trouble} title={unreadableTitle} />
+          ))}
         {view === "streams" && (
           <StreamPage
             {...{ account: first, stream: second, alarms: overview?.alarms ?? [] }}

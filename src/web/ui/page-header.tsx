@@ -2,6 +2,7 @@ import type { OverviewDocument } from "../server/api.ts";
 import { isConnected } from "./live.ts";
 import { linkTo } from "./place.ts";
 import { ask } from "./server.ts";
+import { zoneName } from "./texts.ts";
 
 const views = [
   { view: undefined, name: "Streams", path: [] },
@@ -31,6 +32,7 @@ export function PageHeader({ view, overview }: Props) {
           </a>
         ))}
       </nav>
+      <p class="soft zone">Times in {zoneName()}</p>
       <p role="status">{!isConnected.value && "Not connected: this page may be out of date"}</p>
       {overview?.user && (
         <button type="button" onClick={signOut}>

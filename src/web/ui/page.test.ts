@@ -66,14 +66,14 @@ describe("the page in a browser", () => {
 
   it("begins with what is wrong and what to do, and shows the worst streams first", async () => {
     await open();
-    await role("heading", /^Wrong: APP\/ORDERS: it was deleted/).waitFor();
-    await role("heading", "3 alarms").waitFor();
+    await role("heading", "Wrong: ORDERS has lost data.").waitFor();
+    await role("heading", "2 more problems").waitFor();
     assert.match(
-      (await page.locator(".findings li").nth(1).textContent()) ?? "",
-      /PAYMENTS has not been backed up[\s\S]*relight cluster status/,
+      (await page.locator(".findings li").first().textContent()) ?? "",
+      /PAYMENTS has not been backed up[\s\S]*Open Cluster/,
     );
     assert.deepEqual((await streams()).slice(0, 4), ["APP/ORDERS", "APP/PAYMENTS", "APP/TELEMETRY", "APP/INVOICES"]);
-    assert.match((await role("row", /APP\/PAYMENTS/).textContent()) ?? "", /74 min of 15 min/);
+    assert.match((await role("row", /APP\/PAYMENTS/).textContent()) ?? "", /74 min limit 15 min/);
   });
 
   it("filters and sorts, and the address has the choice", async () => {
@@ -119,6 +119,8 @@ describe("the page in a browser", () => {
     await page.keyboard.press("Enter");
     await role("heading", "Restore of ORDERS as ORDERS_RESTORED").waitFor();
     assert.deepEqual(server.orders[1], { to: "POST restore", body: { plan: "4c1f", confirm: "ORDERS_RESTORED" } });
+
+    assert.equal(await page.locator(".confirmation").count(), 0, "the form is still armed");
 
     // The server tells how it goes on.
     server.events.send("job", { ...shop["GET jobs/7"], state: "done", text: "48,211 messages are back" });
@@ -223,7 +225,8 @@ describe("the page in a browser", () => {
     await page.getByText("Begin with: relight backup").waitFor();
     await open("", unreadable);
     await page.reload();
-    await role("heading", /cannot be read: connection refused/).waitFor();
+    await role("heading", "The repository cannot be read.").waitFor();
+    await page.getByText("cannot be read: connection refused").waitFor();
     await page.getByText("See whether the store runs").waitFor();
   });
 

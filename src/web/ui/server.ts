@@ -27,7 +27,7 @@ export async function ask<Document>(path: string, { method = "GET", body, signal
     signal?.throwIfAborted();
     throw new Trouble(
       {
-        message: "Relight does not answer, so the state of the backups is unknown",
+        message: "the state of the backups is unknown",
         hint: "Check that it is still running. This page keeps trying.",
       },
       0,

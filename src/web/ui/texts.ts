@@ -21,3 +21,22 @@ export function fullTimeText(time: string): string {
   const clock = [at.getHours(), at.getMinutes(), at.getSeconds()].map(two).join(":");
   return `${at.getDate()} ${months[at.getMonth()]} ${at.getFullYear()}, ${clock}`;
 }
+
+/** The name of the browser's time zone: "CET", "GMT+5:30". */
+export const zoneName = (): string =>
+  new Intl.DateTimeFormat(undefined, { timeZoneName: "short" })
+    .formatToParts()
+    .find(({ type }) => type === "timeZoneName")?.value ?? "";
+
+/** The server writes times in UTC, and the page has one time zone. Not for the content of messages. */
+export const inOwnZone = (text: string): string =>
+  text.replace(/(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d) UTC/g, (_, day, clock) => {
+    const time = `${day}T${clock}Z`;
+    return new Date(time).toDateString() === new Date().toDateString() ? timeText(time) : fullTimeText(time);
+  });
+
+/** A text of the server as a sentence. Names and paths at its beginning keep their case. */
+export function sentence(text: string, { isContinued = false } = {}): string {
+  const ended = inOwnZone(text).replace(/(?<![.!?])$/, ".");
+  return isContinued ? ended : ended.replace(/^[a-z](?=[a-z]* )/, (letter) => letter.toUpperCase());
+}

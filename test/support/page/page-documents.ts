@@ -134,10 +134,7 @@ export function troubledOverview(): OverviewDocument {
   const streams = streamRows(20).map((row) => (own[row.stream] ? streamRow(row.stream, own[row.stream]) : row));
   return overviewDocument([...streams, streamRow("ORDERS", { account: "TEST" })], {
     ...{ state: "wrong", alarms },
-    headline: [
-      "APP/ORDERS: it was deleted and created anew, with 48,211 messages fewer.",
-      "Undo brings the messages back, and keeps what has come since. 2 more things are wrong. 18 streams are safe.",
-    ],
+    headline: ["ORDERS has lost data.", "18 streams are safe."],
   });
 }
 

@@ -58,8 +58,9 @@ spec:
       {{- if eq .Values.mode "agent" }}
       ports:
         - { name: http, containerPort: 8420 }
+      # Not /readyz: the Service must lead to the page and the metrics also while the repository fails.
       readinessProbe:
-        httpGet: { path: /readyz, port: http, scheme: {{ include "relight.scheme" . | upper }} }
+        httpGet: { path: /healthz, port: http, scheme: {{ include "relight.scheme" . | upper }} }
       livenessProbe:
         httpGet: { path: /healthz, port: http, scheme: {{ include "relight.scheme" . | upper }} }
         # The agent begins to answer when it has opened the repository, which may take minutes.

@@ -10,9 +10,10 @@ export class Door {
   readonly settings: AccessSettings;
   readonly #sessions: Sessions;
 
-  constructor(settings: AccessSettings) {
+  /** `log` gets each failed sign-in. */
+  constructor(settings: AccessSettings, log: (text: string) => void) {
     this.settings = settings;
-    this.#sessions = new Sessions(settings);
+    this.#sessions = new Sessions(settings, log);
   }
 
   /** Before anything else. Throws NOT_ALLOWED. */

@@ -1,9 +1,10 @@
 import { createHash, randomBytes } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { setTimeout as wait } from "node:timers/promises";
-import { hourMs } from "../../../duration.ts";
+import { hourMs, spanText } from "../../../duration.ts";
 import { RelightError } from "../../../errors.ts";
 import type { AccessSettings } from "./access-settings.ts";
+import { FailedSignIns } from "./failed-sign-ins.ts";
 import { isPassword } from "./passwords.ts";
 
 /** Whoever does nothing for so long has to sign in again. */
@@ -17,10 +18,13 @@ export class Sessions {
   readonly #settings: AccessSettings;
   /** By the hash of what the browser has. */
   readonly #sessions = new Map<string, { readonly user: string; usedAt: number }>();
+  readonly #failed = new FailedSignIns();
+  readonly #log: (text: string) => void;
   #waiting = 0;
   #last: Promise<unknown> = Promise.resolve();
 
-  constructor(settings: AccessSettings) {
+  constructor(settings: AccessSettings, log: (text: string) => void) {
+    this.#log = log;
     this.#settings = settings;
   }
 
@@ -30,8 +34,9 @@ export class Sessions {
       throw new RelightError("LOCKED", "too many people sign in at once", { hint: "Try again in a minute." });
     }
     this.#waiting++;
+    const from = request.socket.remoteAddress ?? "an unknown address";
     // One after another, so that nobody can guess quickly or keep all processors busy.
-    const checked = this.#last.then(() => this.#check(String(user), String(password)));
+    const checked = this.#last.then(() => this.#check(from, String(user), String(password)));
     this.#last = checked.catch(() => {}).finally(() => this.#waiting--);
     if (!(await checked)) throw new RelightError("NOT_SIGNED_IN", "the name or the password is wrong");
     const secret = randomBytes(32).toString("base64url");
@@ -53,10 +58,25 @@ export class Sessions {
     return session?.user;
   }
 
-  async #check(user: string, password: string): Promise<boolean> {
-    const isRight = (await isPassword(password, this.#settings.users.get(user))) && this.#settings.users.has(user);
-    if (!isRight) await wait(wrongMs);
-    return isRight;
+  async #check(from: string, user: string, password: string): Promise<boolean> {
+    // With the address in it, a stranger's failures do not lock out the owner of the name.
+    const who = hashOf(`${from} ${user}`);
+    const waitMs = this.#failed.waitMs(who, performance.now());
+    if (waitMs > 0) {
+      const hint = `Try again in ${spanText(waitMs, { roundUp: true, inWords: true })}.`;
+      throw new RelightError("LOCKED", "there were too many wrong passwords", { hint });
+    }
+    const isKnown = this.#settings.users.has(user);
+    if ((await isPassword(password, this.#settings.users.get(user))) && isKnown) {
+      this.#failed.forget(who);
+      return true;
+    }
+    await wait(wrongMs);
+    const count = this.#failed.add(who, performance.now());
+    // An unknown name may be a password that was typed into the wrong field.
+    const name = isKnown ? `as ${user}` : "with an unknown name";
+    this.#log(`a sign-in from ${from} ${name} failed${count > 1 ? `, ${count} times in a row` : ""}`);
+    return false;
   }
 
   #forgetOld(): void {

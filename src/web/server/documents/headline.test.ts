@@ -6,8 +6,8 @@ const minute = 60_000;
 const now = new Date(2026, 11, 18, 9, 30);
 const yesterday = new Date(2026, 11, 17, 23, 50).toISOString();
 const total = { streams: 38, lossMs: 3.4 * minute, restoreMs: 5.2 * minute, provenAt: yesterday };
-const late = { text: "account APP has not been backed up since 09:00", cure: "Try it with: relight agent --check" };
-const slow = { text: "a restore of APP/LOGS takes longer than 10 min", cure: "Split it." };
+const late = { id: "no-backup APP", kind: "no-backup", account: "APP", stream: null } as const;
+const slow = { id: "slow-restore APP/LOGS", kind: "slow-restore", account: "APP", stream: "LOGS" } as const;
 
 const text = (facts: HeadlineFacts): string => headline(facts).join(" ");
 
@@ -20,10 +20,10 @@ describe("the headline", () => {
     );
   });
 
-  it("begins with the worst that is wrong, and what to do", () => {
+  it("begins with the worst that is wrong, in a short sentence", () => {
     assert.equal(
       text({ now, alarms: [late, slow], total: { ...total, streams: 2, lossMs: 30 * minute }, safe: 1 }),
-      "Account APP has not been backed up since 09:00. Try it with: relight agent --check. 1 more thing is wrong. " +
+      "Backups are overdue. " +
         "1 stream is safe. If everything were lost now, 30 minutes of messages would be gone, " +
         "and you would be back in about 6 minutes (proven yesterday).",
     );
@@ -41,7 +41,7 @@ describe("the headline", () => {
   it("promises no small loss while a stream has no backup, or a backup does not restore", () => {
     assert.equal(
       text({ now, alarms: [], total, safe: 38, withoutBackup: ["APP/HUGE"] }),
-      "1 stream has no backup yet and would be lost completely: APP/HUGE. 38 streams are safe.",
+      "1 stream has no backup yet. APP/HUGE would be lost completely. 38 streams are safe.",
     );
     assert.doesNotMatch(text({ now, alarms: [late], total, safe: 37, mayNotRestore: true }), /proven|would be back/);
   });

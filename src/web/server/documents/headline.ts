@@ -2,11 +2,13 @@ import { dayWords, spanText } from "../../../duration.ts";
 import type { Alarm } from "../../../maintenance/overview/alarm.ts";
 import type { OverviewTotal } from "../../../maintenance/overview/overview.ts";
 import { groupDigits, shortNameList } from "../../../text.ts";
+import { titleOf, unreadableTitle } from "../../problems.ts";
 
 export interface HeadlineFacts {
   readonly now: Date;
   /** Worst first. */
-  readonly alarms: readonly Pick<Alarm, "text" | "cure">[];
+  readonly alarms: readonly Pick<Alarm, "id" | "kind" | "account" | "stream">[];
+  readonly isUnreadable?: boolean;
   readonly total: OverviewTotal | null;
   /** Streams with which nothing is wrong. */
   readonly safe: number;
@@ -19,12 +21,13 @@ export interface HeadlineFacts {
 }
 
 /**
- * The page's first words: what is wrong and what to do, or that nothing is, and what a disaster would cost now. A
- * sentence each. Pure.
+ * The page's first words: the worst that is wrong, or that nothing is, and what a disaster would cost now. A sentence
+ * each. The alarms have the details and the advice. Pure.
  */
 export function headline(facts: HeadlineFacts): readonly string[] {
   const { now, alarms, total, safe, withoutBackup = [], deleted = 0, mayNotRestore = false } = facts;
-  const [worst, ...others] = alarms;
+  if (facts.isUnreadable) return [unreadableTitle, "What you see here may be out of date."];
+  const [worst] = alarms;
   if (!worst && !total && withoutBackup.length === 0) {
     return deleted > 0
       ? ["The servers no longer have any of these streams.", "Open a stream to restore it from its last backup."]
@@ -33,9 +36,8 @@ export function headline(facts: HeadlineFacts): readonly string[] {
   const waiting = `${counted(withoutBackup.length, "stream has", "streams have")} no backup yet`;
   const isCostKnown = withoutBackup.length === 0 && !mayNotRestore;
   return [
-    ...(worst ? [asSentence(worst.text), asSentence(worst.cure)] : []),
-    ...(others.length > 0 ? [`${counted(others.length, "more thing is", "more things are")} wrong.`] : []),
-    ...(withoutBackup.length > 0 ? [`${waiting} and would be lost completely: ${shortNameList(withoutBackup)}.`] : []),
+    ...(worst ? [titleOf(worst, alarms)] : []),
+    ...(withoutBackup.length > 0 ? [`${waiting}.`, `${shortNameList(withoutBackup)} would be lost completely.`] : []),
     ...(total && safe > 0 ? [`${counted(safe, "stream is", "streams are")} safe.`] : []),
     ...(total && isCostKnown ? costOf(total, now) : []),
     ...(mayNotRestore ? ["If everything were lost now, some messages might not come back."] : []),
@@ -51,14 +53,5 @@ function costOf({ lossMs, restoreMs, provenAt }: OverviewTotal, now: Date): read
 
 const counted = (count: number, one: string, several: string): string =>
   `${groupDigits(count)} ${count === 1 ? one : several}`;
-
-/** Names of streams stay as they are. */
-function asSentence(text: string): string {
-  const begun = text.replace(
-    /^(?:account|the|a|no|nothing|server|stream)(?= )/,
-    (word) => word[0]?.toUpperCase() + word.slice(1),
-  );
-  return /[.!?]$/.test(begun) ? begun : `${begun}.`;
-}
 
 const spanWords = (ms: number): string => spanText(ms, { roundUp: true, inWords: true });

@@ -27,8 +27,6 @@ const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly no
   "no-drill": { state: "late", note: "" },
 };
 const unreadable = { state: "wrong", note: "its backup cannot be read" } as const;
-/** The alarm itself has the commands, which are too long for the headline. */
-const undoCure = "Undo brings the messages back, and keeps what has come since.";
 const order = Object.keys(kinds);
 const rankOf = ({ kind }: Pick<RaisedAlarm, "kind">): number => order.indexOf(kind);
 
@@ -71,17 +69,18 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     return { ...stream, state, note, bytes: histories.bytesOf(key), trend: trendOf(histories.pointsOf(key), times) };
   });
   const safe = streams.filter(({ state, vanishedAt }) => state === "safe" && vanishedAt === null).length;
-  const unread = trouble ? [{ text: `the repository cannot be read: ${trouble.message}`, cure: trouble.hint }] : [];
   const [worst] = alarms;
   const mayNotRestore = alarms.some(({ kind }) => kind === "damaged" || kind === "failed-drill");
   const withoutBackup = streamsWithoutBackup(facts).map(keyOf);
   const deleted = streams.length - (total?.streams ?? 0);
   return {
     ...{ at, repository: address, alarms, total, verifiedAt, streams },
+    trouble: trouble ? { code: trouble.code, message: trouble.message, hint: trouble.hint } : null,
     headline: headline({
       now,
-      alarms: [...unread, ...alarms.map((one) => (one.kind === "history" ? { ...one, cure: undoCure } : one))],
-      total: trouble ? null : total,
+      alarms,
+      total,
+      isUnreadable: trouble !== undefined,
       safe,
       withoutBackup,
       deleted,

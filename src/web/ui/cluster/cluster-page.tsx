@@ -3,12 +3,12 @@ import type { ClusterDocument, JobDocument, RecoverOrder } from "../../server/ap
 import { jobs } from "../live.ts";
 import { Command } from "../parts/command.tsx";
 import { Confirmation } from "../parts/confirmation.tsx";
-import { Findings } from "../parts/findings.tsx";
 import { Mark, Pending, TroubleNote } from "../parts/mark.tsx";
 import { JobProgress, Steps } from "../parts/steps.tsx";
 import { choose, place } from "../place.ts";
 import { ask } from "../server.ts";
 import { useDocument } from "../use-document.ts";
+import { Findings } from "./findings.tsx";
 import { ServerTable } from "./server-table.tsx";
 
 const duration = "This takes about 15 s …";
@@ -31,7 +31,14 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
   const [last, setLast] = useState(document);
   if (document && document !== last) setLast(document);
   const shown = document ?? last;
-  if (!shown) return <Pending trouble={trouble} text={`Looking at the cluster, twice. ${duration}`} />;
+  if (!shown)
+    return (
+      <Pending
+        trouble={trouble}
+        title="The cluster cannot be examined."
+        text={`Looking at the cluster, twice. ${duration}`}
+      />
+    );
   const { summary, findings, servers } = shown;
   const healthy = servers.filter((server) => server.state === "safe").length;
   const isWhole = healthy === servers.length && healthy > 0;
@@ -61,7 +68,7 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
       {findings.length > 0 && (
         <section aria-labelledby="findings">
           <h2 id="findings">Findings</h2>
-          <Findings findings={findings.map(({ severity, ...finding }) => ({ ...finding, state: severity }))} />
+          <Findings findings={findings} />
         </section>
       )}
       <section aria-labelledby="servers">

@@ -8,7 +8,7 @@ import { useDocument } from "../use-document.ts";
 
 export function DrillList() {
   const { document, trouble } = useDocument<DrillsDocument>("drills");
-  if (!document) return <Pending trouble={trouble} />;
+  if (!document) return <Pending trouble={trouble} title="The drills cannot be listed." />;
   const { drills } = document;
   return (
     <>

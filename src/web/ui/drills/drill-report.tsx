@@ -2,6 +2,7 @@ import { formatSeconds } from "../../../duration.ts";
 import { groupDigits } from "../../../text.ts";
 import type { DrillDocument } from "../../server/api.ts";
 import { Mark, Pending, Time } from "../parts/mark.tsx";
+import { zoneName } from "../texts.ts";
 import { useDocument } from "../use-document.ts";
 
 interface Props {
@@ -12,13 +13,13 @@ interface Props {
 /** One drill, also for paper. */
 export function DrillReport({ id, repository }: Props) {
   const { document: drill, trouble } = useDocument<DrillDocument>(`drills/${encodeURIComponent(id)}`, 0);
-  if (!drill) return <Pending trouble={trouble} />;
+  if (!drill) return <Pending trouble={trouble} title="This report cannot be shown." />;
   const { at, passed, streams, messages, totalMs, serverVersion, phases, results, signature } = drill;
   return (
     <article class="report">
       <div class="headline">
         <p class="soft">
-          Restore drill of <Time at={at} isFull />, from {repository}
+          Restore drill of <Time at={at} isFull /> {zoneName()}, from {repository}
         </p>
         <h1 id="title">
           <Mark state={passed ? "safe" : "wrong"} />

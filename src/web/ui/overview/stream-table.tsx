@@ -9,13 +9,13 @@ import { StreamLine } from "./stream-line.tsx";
 
 const columns: readonly { readonly name: string; readonly order?: Order; readonly kind: string }[] = [
   { name: "Stream", order: "name", kind: "stream" },
-  { name: "Safe until", order: "until", kind: "until" },
+  { name: "Last backup", order: "until", kind: "until" },
   { name: "Would be lost", order: "loss", kind: "loss number" },
   { name: "Restore takes", order: "restore", kind: "restore number" },
   { name: "Last proven", order: "proven", kind: "proven" },
   { name: "Messages", order: "messages", kind: "messages number" },
   { name: "Size", order: "size", kind: "size number" },
-  { name: "Trend", kind: "trend" },
+  { name: "Growth", kind: "trend" },
   { name: "Unexpected", order: "state", kind: "unexpected" },
 ];
 
@@ -74,6 +74,15 @@ export function StreamTable({ streams }: { readonly streams: readonly StreamRow[
           <Gap height={(rows.length - end) * height} />
         </tbody>
       </table>
+      <p class="soft legend">
+        “Would be lost” is the time since the last backup: its messages would be gone if the servers were lost now. The
+        limit is the most that the agent's configuration allows.
+        <span class="of-wide-table">
+          {" "}
+          “Last proven” is the last drill that brought the stream back. “Growth” is its number of messages over the last
+          week, or since the first backup.
+        </span>
+      </p>
     </section>
   );
 }

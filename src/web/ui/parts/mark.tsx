@@ -1,6 +1,7 @@
 import type { PageState } from "../../server/api.ts";
 import type { Trouble } from "../server.ts";
-import { fullTimeText, timeText } from "../texts.ts";
+import { fullTimeText, sentence, timeText } from "../texts.ts";
+import { Advice } from "./advice.tsx";
 
 const shapes: Readonly<Record<PageState, string>> = {
   safe: "M8 4.5a3.5 3.5 0 1 0 0 7a3.5 3.5 0 0 0 0-7z",
@@ -34,9 +35,12 @@ export function Time({ at, isFull = false }: { readonly at: string; readonly isF
 /** In the place of a document that is not there yet, or cannot be had. */
 export function Pending({
   trouble,
+  title,
   text = "Loading …",
 }: {
   readonly trouble: Trouble | undefined;
+  /** The headline in trouble. The error stands below it. */
+  readonly title: string;
   readonly text?: string;
 }) {
   if (!trouble) {
@@ -50,14 +54,15 @@ export function Pending({
     <div class="headline" role="alert">
       <h1 id="title">
         <Mark state="wrong" />
-        {sentence(trouble.message)}
+        {trouble.status === 0 ? "Relight does not answer." : title}
       </h1>
-      <p class="lead">{trouble.hint}</p>
+      <div class="problem">
+        <p class="cause">{sentence(trouble.message)}</p>
+        <Advice hint={trouble.hint} />
+      </div>
     </div>
   );
 }
-
-const sentence = (text: string): string => `${text[0]?.toUpperCase() ?? ""}${text.slice(1).replace(/\.$/, "")}.`;
 
 /** Why something did not work, and what to do. */
 export function TroubleNote({ trouble }: { readonly trouble: Pick<Trouble, "message" | "hint"> | undefined }) {
@@ -65,8 +70,8 @@ export function TroubleNote({ trouble }: { readonly trouble: Pick<Trouble, "mess
     <div role="alert">
       {trouble && (
         <div class="note wrong">
-          <strong>{trouble.message}</strong>
-          <p>{trouble.hint}</p>
+          <strong>{sentence(trouble.message)}</strong>
+          <Advice hint={trouble.hint} />
         </div>
       )}
     </div>

@@ -1,5 +1,6 @@
 import type { ClusterStep, JobDocument } from "../../server/api.ts";
 import { jobs } from "../live.ts";
+import { inOwnZone } from "../texts.ts";
 import { useDocument } from "../use-document.ts";
 import { TroubleNote } from "./mark.tsx";
 
@@ -17,9 +18,9 @@ export function Steps({ steps }: { readonly steps: readonly ClusterStep[] }) {
             {signs[state] || index + 1}
           </span>
           <div>
-            {text}
+            {inOwnZone(text)}
             {state !== "planned" && <span class="unseen"> ({state})</span>}
-            {note && <p class="soft">{note}</p>}
+            {note && <p class="soft">{inOwnZone(note)}</p>}
           </div>
         </li>
       ))}
@@ -40,7 +41,7 @@ export function JobProgress({ id }: { readonly id: string }) {
         {job.state === "failed" ? (
           <TroubleNote trouble={{ message: job.text, hint: job.hint }} />
         ) : (
-          <p class={job.state === "done" ? "note safe" : "soft"}>{job.text}</p>
+          <p class={job.state === "done" ? "note safe" : "soft"}>{inOwnZone(job.text)}</p>
         )}
         <Steps steps={job.steps} />
       </div>

@@ -8,14 +8,14 @@ interface Props {
   readonly atMostMs: number | null;
 }
 
-/** A span against what was promised: "4 min of 15 min". */
+/** A span against what was promised: "4 min", "limit 15 min". */
 export function Target({ ms, atMostMs }: Props) {
   if (ms === null) return <span class="soft">not known</span>;
   const isMissed = atMostMs !== null && ms > atMostMs;
   return (
     <>
       {isMissed ? <strong class="wrong">{tableSpan(ms)}</strong> : ms === 0 ? "nothing" : tableSpan(ms)}
-      {atMostMs !== null && ms > 0 && <small> of {tableSpan(atMostMs)}</small>}
+      {atMostMs !== null && ms > 0 && <small class="limit"> limit {tableSpan(atMostMs)}</small>}
     </>
   );
 }

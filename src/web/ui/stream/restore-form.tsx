@@ -21,6 +21,11 @@ export function RestoreForm({ row: { account, stream, vanishedAt }, at, isNewest
   // A plan keeps its moment, even if a newer backup arrives while the person reads it.
   const [plan, setPlan] = useState<RestorePlanDocument & { readonly at: string }>();
   const { run, isRunning, trouble } = useAction();
+  // The next restore begins with the harmless choice again.
+  const disarm = (): void => {
+    setPlan(undefined);
+    setWay("renamed");
+  };
   const makePlan = async (): Promise<void> => {
     const request: RestoreRequest = {
       account,
@@ -82,7 +87,7 @@ export function RestoreForm({ row: { account, stream, vanishedAt }, at, isNewest
         </button>
         <TroubleNote trouble={trouble} />
       </form>
-      {plan && <RestorePlan {...{ plan, mayRestore }} isMerge={way === "merge"} />}
+      {plan && <RestorePlan {...{ plan, mayRestore }} isMerge={way === "merge"} onBegun={disarm} />}
     </section>
   );
 }

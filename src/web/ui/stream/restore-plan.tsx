@@ -1,9 +1,11 @@
 import { useEffect, useRef } from "preact/hooks";
 import type { JobDocument, RestoreOrder, RestorePlanDocument } from "../../server/api.ts";
+import { Advice } from "../parts/advice.tsx";
 import { Command } from "../parts/command.tsx";
 import { Confirmation } from "../parts/confirmation.tsx";
 import { choose } from "../place.ts";
 import { ask } from "../server.ts";
+import { inOwnZone, sentence } from "../texts.ts";
 
 interface Props {
   readonly plan: RestorePlanDocument;
@@ -11,10 +13,12 @@ interface Props {
   /** The lines of a merge are facts, and have no order. */
   readonly isMerge: boolean;
   readonly action?: "Restore" | "Undo";
+  /** The plan is used up then. */
+  readonly onBegun?: () => void;
 }
 
 /** What a restore would do. It begins when somebody has typed what it is about. */
-export function RestorePlan({ plan, mayRestore, isMerge, action = "Restore" }: Props) {
+export function RestorePlan({ plan, mayRestore, isMerge, action = "Restore", onBegun }: Props) {
   const { steps, warnings, refusals, command, confirm } = plan;
   // Where no server was reached there is a command, and no plan.
   const canBegin = mayRestore && plan.plan !== "";
@@ -24,6 +28,7 @@ export function RestorePlan({ plan, mayRestore, isMerge, action = "Restore" }: P
   const begin = async ([typed = ""]: readonly string[]): Promise<void> => {
     const order: RestoreOrder = { plan: plan.plan, confirm: typed };
     const { id } = await ask<JobDocument>("restore", { method: "POST", body: order });
+    onBegun?.();
     choose({ job: id, undo: null });
     scrollTo(0, 0);
   };
@@ -34,20 +39,20 @@ export function RestorePlan({ plan, mayRestore, isMerge, action = "Restore" }: P
       </h3>
       {refusals.map(({ text, hint }) => (
         <div key={text} class="note wrong">
-          <strong>{text}</strong>
-          <p>{hint}</p>
+          <strong>{sentence(text)}</strong>
+          <Advice hint={hint} />
         </div>
       ))}
       {refusals.length === 0 && (
         <List>
           {steps.map((step) => (
-            <li key={step}>{step}</li>
+            <li key={step}>{inOwnZone(step)}</li>
           ))}
         </List>
       )}
       {warnings.map((warning) => (
         <p key={warning} class="note late">
-          {warning}
+          {inOwnZone(warning)}
         </p>
       ))}
       {refusals.length === 0 && (

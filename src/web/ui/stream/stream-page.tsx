@@ -1,8 +1,9 @@
 import { dayWords } from "../../../duration.ts";
 import { formatBytes, groupDigits } from "../../../text.ts";
+import { problemsOf } from "../../problems.ts";
 import type { AlarmRow, StreamDocument, StreamRow } from "../../server/api.ts";
-import { Findings } from "../parts/findings.tsx";
 import { Mark, Pending, Time, TroubleNote } from "../parts/mark.tsx";
+import { Problems } from "../parts/problems.tsx";
 import { JobProgress } from "../parts/steps.tsx";
 import { Loss, Target } from "../parts/target.tsx";
 import { choose, place } from "../place.ts";
@@ -25,7 +26,7 @@ interface Props {
 export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
   const path = `streams/${encodeURIComponent(account)}/${encodeURIComponent(stream)}`;
   const { document, trouble } = useDocument<StreamDocument>(path);
-  if (!document) return <Pending trouble={trouble} />;
+  if (!document) return <Pending trouble={trouble} title="This stream cannot be shown." />;
   const { row, kind, backups, events } = document;
   const { query } = place.value;
   // Without a chosen moment, the page follows the newest backup.
@@ -45,15 +46,15 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
           {stream}
         </h1>
       </div>
-      {trouble ? <TroubleNote trouble={trouble} /> : <Facts row={row} />}
-      <Findings
-        findings={alarms
-          .filter((alarm) => alarm.account === account && (alarm.stream ?? stream) === stream)
-          .map(({ state, text, cure, since, kind }) => ({ state, text, cure, since, kind }))}
-        onUndo={isUndoing ? undefined : () => choose({ undo: "last", job: null })}
+      <TroubleNote trouble={trouble} />
+      <Problems
+        problems={problemsOf(
+          alarms.filter((alarm) => alarm.account === account && (alarm.stream ?? stream) === stream),
+        )}
       />
       {isUndoing && <UndoPanel key={path} {...{ account, stream, mayRestore }} />}
       {job && <JobProgress id={job} />}
+      {!trouble && <Facts row={row} />}
       <section aria-labelledby="timeline">
         <h2 id="timeline">Timeline</h2>
         <Timeline {...{ row, backups, events, at }} onPick={pick} />
@@ -73,7 +74,7 @@ function Facts({ row }: { readonly row: StreamRow }) {
   return (
     <dl class="facts">
       <div>
-        <dt>Safe until</dt>
+        <dt>Last backup</dt>
         <dd>
           <Time at={safeUntil} />
         </dd>

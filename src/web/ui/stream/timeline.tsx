@@ -1,7 +1,7 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { groupDigits } from "../../../text.ts";
 import type { BackupPoint, StreamEvent, StreamRow } from "../../server/api.ts";
-import { fullTimeText } from "../texts.ts";
+import { fullTimeText, inOwnZone } from "../texts.ts";
 import { eventKinds } from "./moments.ts";
 import { type Hovered, TimelineChart } from "./timeline-chart.ts";
 
@@ -40,11 +40,28 @@ export function Timeline({ row, backups, events, at, onPick }: Props) {
   return (
     <figure class="timeline">
       <div ref={holder} role="img" aria-label={`${groupDigits(messages)} messages, ${backups.length} backups`} />
+      <ul class="key soft" aria-hidden="true">
+        <li>
+          <i class="curve" /> messages in the stream
+        </li>
+        <li>
+          <i class="chosen" /> chosen moment
+        </li>
+        <li>
+          <i class="safe" /> drill or restore
+        </li>
+        <li>
+          <i class="late" /> messages removed
+        </li>
+        <li>
+          <i class="wrong" /> alarm, failure or deleted stream
+        </li>
+      </ul>
       <figcaption class="soft" aria-hidden="true">
         {hovered
           ? `${fullTimeText(hovered.at)}: ${groupDigits(hovered.messages)} messages`
           : "Click to look at a moment. Drag to zoom in, and double-click to zoom out."}
-        {event && ` · ${eventKinds[event.kind].name}: ${event.text}`}
+        {event && ` · ${eventKinds[event.kind].name}: ${inOwnZone(event.text)}`}
       </figcaption>
     </figure>
   );

@@ -3,6 +3,7 @@ import type { RestorePlanDocument, UndoRequest } from "../../server/api.ts";
 import { TroubleNote } from "../parts/mark.tsx";
 import { choose } from "../place.ts";
 import { ask } from "../server.ts";
+import { inOwnZone } from "../texts.ts";
 import { useAction } from "../use-document.ts";
 import { RestorePlan } from "./restore-plan.tsx";
 
@@ -29,7 +30,7 @@ export function UndoPanel({ account, stream, mayRestore }: Props) {
       <TroubleNote trouble={trouble} />
       {!plan && !trouble && <p role="status">Planning …</p>}
       {plan?.found?.map((text) => (
-        <p key={text}>{text}</p>
+        <p key={text}>{inOwnZone(text)}</p>
       ))}
       {plan && <RestorePlan {...{ plan, mayRestore }} action="Undo" isMerge />}
     </section>

@@ -1,0 +1,30 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { causedBy } from "../maintenance/overview/alarm.ts";
+import { problemsOf } from "./problems.ts";
+import type { AlarmRow } from "./server/api.ts";
+
+const full = { text: "the disk is full", hint: "Make room." };
+const late = (stream: string, since: string, failure = full): AlarmRow => ({
+  ...{ id: stream, kind: "stream-not-backed-up", state: "wrong", account: "APP", stream, since, until: null },
+  ...causedBy(`APP/${stream} is late`, failure),
+});
+const alarms = [late("A", "09:05"), late("B", "09:00", { text: "no leader", hint: "Wait." }), late("C", "09:01")];
+
+it("makes one problem of the alarms that have one cause", () => {
+  assert.deepEqual(
+    problemsOf(alarms).map(({ title, details, cause, since }) => [title, details, cause, since]),
+    [
+      ["2 streams have no recent backup.", ["APP/A is late", "APP/C is late"], full.text, "09:01"],
+      ["B has no recent backup.", ["APP/B is late"], "no leader", "09:00"],
+    ],
+  );
+});
+
+it("puts a repository that cannot be read first, with the alarms that it causes", () => {
+  const problems = problemsOf(alarms, { code: "FILE_SYSTEM", message: full.text, hint: full.hint });
+  assert.deepEqual(
+    problems.map(({ title, details }) => `${title} ${details.length}`),
+    ["The repository cannot be read. 2", "B has no recent backup. 1"],
+  );
+});

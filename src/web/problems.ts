@@ -1,0 +1,82 @@
+import type { AlarmKind } from "../maintenance/overview/alarm.ts";
+import { countText } from "../text.ts";
+import type { AlarmRow, ErrorDocument, PageState } from "./server/api.ts";
+
+/** Alarms that have one cause, and so need one thing done. */
+export interface Problem {
+  /** Stays the same while it lasts. */
+  readonly id: string;
+  readonly state: PageState;
+  /** "repository": it cannot be read. Otherwise the kind of the worst alarm. */
+  readonly kind: AlarmKind | "repository";
+  readonly title: string;
+  /** What each alarm says, without the cause. */
+  readonly details: readonly string[];
+  readonly cause: string | undefined;
+  readonly cure: string;
+  /** When the first alarm began. */
+  readonly since: string | undefined;
+  /** Set if all of it is about one stream. */
+  readonly about: { readonly account: string; readonly stream: string } | undefined;
+}
+
+export const unreadableTitle = "The repository cannot be read.";
+
+/** `who`: one stream by its name, or a number of streams. `has` agrees with it. */
+const titles: Readonly<Record<AlarmKind, (who: string, has: string) => string>> = {
+  history: (who, has) => `${who} ${has} lost data.`,
+  cluster: () => "The cluster is in trouble.",
+  damaged: () => "The repository is damaged.",
+  "no-backup": () => "Backups are overdue.",
+  "stream-not-backed-up": (who, has) => `${who} ${has} no recent backup.`,
+  "failed-drill": (who) => `${who} did not come back in a drill.`,
+  differed: (who) => `Older backups of ${who} are not right.`,
+  "slow-restore": (who) => `${who} would take too long to restore.`,
+  "no-copy": () => "A copy of the backups is overdue.",
+  "no-verification": () => "A verification is overdue.",
+  "no-retention": () => "Old backups are not being deleted.",
+  "no-drill": () => "A drill is overdue.",
+};
+
+/** A longer name would fill a phone's screen. The details have it. */
+const longestName = 32;
+
+type Named = Pick<AlarmRow, "id" | "kind" | "account" | "stream">;
+
+/** One short sentence about the first alarm and the others of its kind. It has no text of an error. Pure. */
+export function titleOf(worst: Named, alarms: readonly Named[]): string {
+  const same = alarms.filter(({ kind }) => kind === worst.kind);
+  const count = new Set(same.map(({ account, stream }) => `${account}/${stream}`)).size;
+  const name = worst.stream ?? "";
+  const who = count > 1 || name === "" || name.length > longestName ? countText(count, "stream") : name;
+  if (same.every(({ id }) => id.startsWith("unfinished "))) return `A merge into ${who} has not ended.`;
+  if (same.every(({ id }) => id.startsWith("vanished "))) return `${who} ${count > 1 ? "were" : "was"} deleted.`;
+  return titles[worst.kind](who, count > 1 ? "have" : "has");
+}
+
+/** Groups alarms by their cause, worst first. `trouble`: why the repository cannot be read. Pure. */
+export function problemsOf(alarms: readonly AlarmRow[], trouble?: ErrorDocument | null): readonly Problem[] {
+  // Without a known cause, the same advice shows that alarms belong together. Each lost stream needs its own undo.
+  const groups = Map.groupBy(alarms, ({ kind, account, stream, cause, cure }) =>
+    kind === "history" ? `${account}/${stream}` : (cause ?? cure),
+  );
+  const problems = [...groups].flatMap(([id, group]) => (group[0] ? [problemOf(id, group[0], group)] : []));
+  if (!trouble) return problems;
+  const caused = problems.find(({ cause }) => cause === trouble.message);
+  const unreadable: Problem = {
+    ...{ id: "repository", state: "wrong", kind: "repository", title: unreadableTitle, about: undefined },
+    ...{ details: caused?.details ?? [], cause: trouble.message, cure: trouble.hint, since: undefined },
+  };
+  return [unreadable, ...problems.filter((one) => one !== caused)];
+}
+
+function problemOf(id: string, worst: AlarmRow, group: readonly AlarmRow[]): Problem {
+  const { state, kind, cause, cure, account, stream } = worst;
+  const isOne = group.every((one) => one.account === account && one.stream === stream);
+  return {
+    ...{ id, state, kind, cause, cure, title: titleOf(worst, group) },
+    details: [...new Set(group.map(({ text }) => text.replace(`. Cause: ${cause}`, "")))],
+    since: group.map(({ since }) => since).sort()[0],
+    about: isOne && account !== null && stream !== null ? { account, stream } : undefined,
+  };
+}

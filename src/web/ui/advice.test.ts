@@ -1,0 +1,16 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { adviceOf } from "./advice.ts";
+import { fullTimeText, inOwnZone } from "./texts.ts";
+
+it("names a view or a control in place of a command or a flag", () => {
+  const { text, view, command } = adviceOf("See what can be done with: relight cluster plan --context sys");
+  assert.deepEqual([text, view?.path, command], ["See what can be done.", "cluster", undefined]);
+  assert.doesNotMatch(adviceOf("It is there. Use --as, or --if-exists replace.").text, /--/);
+  assert.equal(adviceOf("Use --replicas 1.").text, "Only on the command line: Use --replicas 1.");
+  assert.deepEqual(adviceOf("Try it: relight verify -r /b"), { text: "Try it:", command: "relight verify -r /b" });
+});
+
+it("writes the times in a server's text as the page writes its own", () => {
+  assert.equal(inOwnZone("since 2020-12-18 03:10:00 UTC, so"), `since ${fullTimeText("2020-12-18T03:10:00Z")}, so`);
+});

@@ -1,0 +1,94 @@
+import { useState } from "preact/hooks";
+import type { Problem } from "../../problems.ts";
+import { linkTo, place } from "../place.ts";
+import { sentence } from "../texts.ts";
+import { Advice } from "./advice.tsx";
+import { Command } from "./command.tsx";
+import { Mark, Time } from "./mark.tsx";
+
+/** More of them push the streams out of sight. */
+const shownAtFirst = 4;
+
+/** Problems, each under its own title. */
+export function Problems({ problems }: { readonly problems: readonly Problem[] }) {
+  const [isWhole, showAll] = useState(false);
+  const shown = isWhole ? problems : problems.slice(0, shownAtFirst);
+  return (
+    <>
+      <ul class="findings">
+        {shown.map((problem) => (
+          <li key={problem.id}>
+            <Mark state={problem.state} />
+            <div>
+              <strong>{problem.title}</strong>
+              <ProblemDetails problem={problem} />
+            </div>
+          </li>
+        ))}
+      </ul>
+      {shown.length < problems.length && (
+        <button type="button" onClick={() => showAll(true)}>
+          Show all {problems.length} problems
+        </button>
+      )}
+    </>
+  );
+}
+
+/** What happened, why, and what to do. Only one detail comes first, so that the advice fits on a phone's screen. */
+export function ProblemDetails({ problem }: { readonly problem: Problem }) {
+  const { kind, details, cause, cure, since, about } = problem;
+  const [first, ...more] = details;
+  const path = about && ["streams", about.account, about.stream];
+  const isOnStream = place.value.path[0] === "streams";
+  return (
+    <div class="problem">
+      {first && kind !== "repository" && <p>{sentence(first)}</p>}
+      {cause && <p class="cause">Cause: {sentence(cause, { isContinued: true })}</p>}
+      {kind === "history" && path ? <Undo {...{ path, cure }} /> : <Advice hint={cure} />}
+      <More details={kind === "repository" ? details : more} />
+      <p class="soft">
+        {since && (
+          <>
+            Since <Time at={since} />.{" "}
+          </>
+        )}
+        {path && !isOnStream && <a href={linkTo(path)}>Open {about.stream}</a>}
+      </p>
+    </div>
+  );
+}
+
+function More({ details }: { readonly details: readonly string[] }) {
+  if (details.length === 0) return null;
+  return (
+    <details>
+      <summary>
+        {details.length === 1 ? "1 more alarm belongs" : `${details.length} more alarms belong`} to this
+      </summary>
+      {details.map((text) => (
+        <p key={text}>{sentence(text)}</p>
+      ))}
+    </details>
+  );
+}
+
+function Undo({ path, cure }: { readonly path: readonly string[]; readonly cure: string }) {
+  const [undo, release] = [...cure.matchAll(/`(relight .*?)`(?=[.,]|$)/g)].map(([, command]) => command);
+  // The plan stands below, with its own button and command.
+  if (place.value.query.has("undo")) return null;
+  return (
+    <>
+      <p>Undo brings the messages back, and keeps what has come since. You see its plan first.</p>
+      <button type="button" class="main" onClick={() => location.assign(linkTo(path, { undo: "last" }))}>
+        Undo<span class="unseen"> the loss of {path.at(-1)}</span>
+      </button>
+      <details>
+        <summary>On the command line{release && ", or if it was intended"}</summary>
+        {undo && <Command text={undo} />}
+        {release && <p>If the change was intended, this ends the alarm:</p>}
+        {release && <Command text={release} />}
+      </details>
+    </>
+  );
+}
