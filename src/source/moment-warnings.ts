@@ -50,7 +50,7 @@ export function restoreWarnings(state: StreamState, reader: StreamReader): reado
   const { entry, until } = state;
   const [beforeLoss] = entry.beforeLosses ?? [];
   if (until === undefined && beforeLoss !== undefined) {
-    const lost = `the stream had lost messages before this backup; to restore those instead, pass --at ${beforeLoss}`;
+    const lost = `the stream had lost messages before this backup; --if-exists merge brings them back too, and the backup before that is --at ${beforeLoss}`;
     return [...differenceWarnings(state), lost];
   }
   const { record, between } = reader;

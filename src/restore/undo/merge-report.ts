@@ -1,4 +1,4 @@
-import { formatDuration, formatSeconds } from "../../duration.ts";
+import { formatSeconds, spanText } from "../../duration.ts";
 import { countText, groupDigits, timeText } from "../../text.ts";
 import type { ExecutedRestore } from "../execute-restore.ts";
 import type { MergePlan, MessageSpan, RestorePlan } from "../plan/restore-plan.ts";
@@ -41,7 +41,7 @@ export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
     ...stayingLines(plan, merge),
     ...leftOutLines(merge),
     ...consumerLines(merge),
-    ...(found === "missing" ? [] : [`Publishers get errors for about ${formatDuration(refusedSeconds * 1000)}.`]),
+    ...(found === "missing" ? [] : [`Publishers get errors for about ${spanText(refusedSeconds * 1000)}.`]),
     ...changes.map((change) => `change: ${change}`),
     ...warnings.map((warning) => `warning: ${warning}`),
   ]);
