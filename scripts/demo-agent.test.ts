@@ -1,16 +1,20 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import { connect } from "node:net";
-import { dirname, join } from "node:path";
 import { it } from "node:test";
-import { fileURLToPath } from "node:url";
-import type { OverviewDocument } from "../src/web/server/api.ts";
+import type {
+  AgentDocument,
+  BackupsDocument,
+  JobDocument,
+  OverviewDocument,
+  RestorePlanDocument,
+  StreamDocument,
+} from "../src/web/server/api.ts";
 import { eventually } from "../test/support/eventually.ts";
+import { openTestSession } from "../test/support/open-test-session.ts";
+import { RunningDemo } from "../test/support/page/running-demo.ts";
 import { inTemporaryDirectory } from "../test/support/temporary-directory.ts";
-
-const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
 /** Whether somebody listens at an address that the demo has printed. */
 async function answers(address: string): Promise<boolean> {
@@ -25,36 +29,46 @@ async function answers(address: string): Promise<boolean> {
   }
 }
 
-it("npm run demo:agent shows its streams on a page, and leaves nothing behind", async () => {
+it("npm run demo:agent lets a person cause accidents and undo them on its page, and leaves nothing behind", async () => {
   await inTemporaryDirectory(async (directory) => {
-    const demo = spawn(process.execPath, [join(root, "scripts", "run.mjs"), "scripts/demo-agent.ts"], {
-      ...{ cwd: root, env: { ...process.env, TMPDIR: directory } },
-      stdio: ["ignore", "pipe", "inherit"],
-      // A process group of its own, which gets Ctrl-C as from a terminal.
-      detached: true,
+    await using demo = new RunningDemo({ TMPDIR: directory });
+    const [page, server] = [await demo.page, await demo.says(/nats:\S+/)];
+    await eventually(async () => {
+      const { streams } = await demo.ask<OverviewDocument>("overview");
+      assert.deepEqual(streams.map(({ stream }) => stream).sort(), ["KV_carts", "ORDERS", "PAYMENTS", "SENSORS"]);
     });
-    const ended = once(demo, "exit");
-    let printed = "";
-    demo.stdout.setEncoding("utf8").on("data", (text: string) => {
-      printed += text;
+    const { consumers } = await demo.ask<StreamDocument>("streams/%24G/ORDERS");
+    assert.deepEqual(
+      consumers.map(({ name, undelivered }) => [name, undelivered >= 20_000]),
+      [["billing", true]],
+    );
+
+    demo.type("purge\ndelete");
+    await demo.says(/PAYMENTS is deleted/);
+    assert.equal((await demo.ask<AgentDocument>("backups", {})).backups?.isRunning, true);
+    await eventually(async () => {
+      assert.equal((await demo.ask<OverviewDocument>("overview")).headline[0], "2 streams have lost data.");
     });
-    const interrupt = (): void => void process.kill(-(demo.pid as number), "SIGINT");
-    try {
-      const [page = "", server = ""] = await eventually(() => {
-        assert.equal(demo.exitCode, null, printed);
-        return [/http:\S+/, /nats:\S+/].map((address) => address.exec(printed)?.[0] ?? assert.fail(printed));
-      });
-      await eventually(async () => {
-        const { streams } = (await (await fetch(new URL("api/overview", page))).json()) as OverviewDocument;
-        assert.deepEqual(streams.map(({ stream }) => stream).sort(), ["KV_carts", "ORDERS", "PAYMENTS", "SENSORS"]);
-      });
-      interrupt();
-      assert.deepEqual(await ended, [0, null]);
-      assert.deepEqual([await answers(page), await answers(server)], [false, false]);
-      assert.deepEqual(readdirSync(directory), []);
-    } finally {
-      if (demo.exitCode === null) interrupt();
-      await ended;
+    const { backups } = await demo.ask<BackupsDocument>("backups");
+    assert.match(backups.flatMap(({ notes }) => notes).join(), /PAYMENTS/);
+
+    const request = { account: "$G", stream: "ORDERS", others: ["PAYMENTS", "SENSORS"], at: null, merge: true };
+    const { plan, confirm, refusals, command } = await demo.ask<RestorePlanDocument>("restore/plan", request);
+    assert.deepEqual([confirm, refusals], ["3 streams", []]);
+    assert.match(command, /^relight restore latest '\$G\/ORDERS' '\$G\/PAYMENTS' '\$G\/SENSORS' --if-exists merge/);
+    const { id } = await demo.ask<JobDocument>("restore", { plan, confirm });
+    await eventually(async () => {
+      const job = await demo.ask<JobDocument>(`jobs/${id}`);
+      assert.deepEqual([job.state, job.text], ["done", "2 streams were restored."], JSON.stringify(job));
+    });
+    {
+      await using session = await openTestSession(server);
+      assert.ok((await session.api.streamInfo("ORDERS")).state.messages >= 20_000);
+      await session.api.streamInfo("PAYMENTS");
     }
+
+    assert.deepEqual(await demo.stop(), [0, null]);
+    assert.deepEqual([await answers(page), await answers(server)], [false, false]);
+    assert.deepEqual(readdirSync(directory), []);
   });
 });

@@ -1,10 +1,15 @@
-// npm run page:pictures [-- directory [pattern]]: writes docs/page.png, the screenshot in the README. Given a
-// directory, it writes screenshots of all views there, in three widths, light and dark.
+// npm run page:pictures [-- directory [pattern]]: writes docs/page.png, the screenshot in the README, from the demo of
+// the agent. Given a directory, it writes screenshots of all views there: of made-up documents in three widths, light
+// and dark, and of the demo in each of its accidents ("demo-*").
+import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Page } from "playwright-core";
+import type { OverviewDocument } from "../src/web/server/api.ts";
+import { eventually } from "../test/support/eventually.ts";
 import { openBrowser } from "../test/support/page/open-browser.ts";
+import { RunningDemo } from "../test/support/page/running-demo.ts";
 import { empty, locked, many, safe, shop, unreadable } from "../test/support/page/scenes.ts";
 import { type Answers, StandInServer } from "../test/support/page/stand-in-server.ts";
 
@@ -61,10 +66,73 @@ async function picture(view: View, path: string, options: Parameters<typeof brow
   await page.close();
 }
 
+const waitFor = (demo: RunningDemo, text: RegExp): Promise<void> =>
+  eventually(async () => assert.match((await demo.ask<OverviewDocument>("overview")).headline.join(" "), text));
+
+/** Signs in, once a drill has proven the backups. */
+async function openDemo(demo: RunningDemo): Promise<Page> {
+  await waitFor(demo, /^4 streams are safe.*proven/);
+  const page = await browser.newPage();
+  page.on("pageerror", (error) => console.error(error.stack));
+  await page.goto(await demo.page);
+  await page.getByLabel("Name").fill("demo");
+  await page.getByLabel("Password").fill(await demo.password);
+  await page.keyboard.press("Enter");
+  await page.locator("table.streams").waitFor();
+  return page;
+}
+
+async function picturesOfDemo(directory: string): Promise<void> {
+  await using demo = new RunningDemo();
+  const page = await openDemo(demo);
+  const orders = "streams/%24G/ORDERS";
+  const hashes = {
+    stream: orders,
+    undo: `${orders}?undo=last`,
+    backups: "backups",
+    restore: "restore",
+    cluster: "cluster",
+    drills: "drills",
+    overview: "",
+  };
+  const everyView = async (trouble: string): Promise<void> => {
+    for (const [name, hash] of Object.entries(hashes)) {
+      await page.evaluate(`location.hash = "#/${hash}"`);
+      await page.waitForTimeout(700);
+      for (const width of [390, 1280]) {
+        await page.setViewportSize({ width, height: 780 });
+        await page.waitForTimeout(200);
+        await page.screenshot({ path: resolve(directory, `demo-${trouble}-${name}-${width}.png`), fullPage: true });
+      }
+    }
+  };
+  for (const [typed, headline] of [
+    ["purge", /^ORDERS has lost/],
+    ["delete", /^2 streams have lost/],
+    ["server", /^2 streams have lost data\. (?!\d+ streams? \w+ safe)/],
+    ["disk", /^The repository cannot/],
+  ] as const) {
+    demo.type(typed);
+    await waitFor(demo, headline);
+    await page.reload();
+    await everyView(typed);
+  }
+  await demo.stop();
+  await page.getByRole("heading", { name: "Relight does not answer" }).waitFor();
+  await everyView("agent");
+}
+
 const [directory, pattern = ""] = process.argv.slice(2);
 const wanted = new RegExp(pattern);
 if (directory === undefined) {
-  await picture({ answers: safe }, join(root, "docs", "page.png"), { viewport: { width: 1200, height: 720 } });
+  await using demo = new RunningDemo();
+  const page = await openDemo(demo);
+  // Until then, the streams have no growth to show.
+  await page.waitForTimeout(30_000);
+  await page.setViewportSize({ width: 1200, height: 720 });
+  await page.reload();
+  await page.locator("td.trend svg").first().waitFor();
+  await page.screenshot({ path: join(root, "docs", "page.png") });
 } else {
   mkdirSync(resolve(directory), { recursive: true });
   for (const [name, view] of Object.entries(views)) {
@@ -79,5 +147,6 @@ if (directory === undefined) {
       }
     }
   }
+  if (wanted.test("demo-")) await picturesOfDemo(directory);
 }
 await browser.close();

@@ -28,7 +28,7 @@ const order: Readonly<Record<string, string>> = {
   system: "workers files",
   web: "ui server",
   "web/server": "changes documents access http",
-  "web/ui": "overview stream cluster drills parts",
+  "web/ui": "overview backups stream cluster drills parts",
 };
 
 interface Import {

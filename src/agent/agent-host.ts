@@ -5,6 +5,7 @@ import { connect, openSettingsSession } from "../jetstream/connection/connect.ts
 import { resolveConnectionSettings } from "../jetstream/connection/resolve-connection-settings.ts";
 import { orAnnouncedServers } from "../jetstream/connection/with-announced-servers.ts";
 import type { Session } from "../jetstream/session.ts";
+import type { Failure } from "../maintenance/overview/alarm.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { Store } from "../repository/store/store.ts";
 import { shellCommand } from "../shell-command.ts";
@@ -41,6 +42,27 @@ export interface PreparedPage {
 export interface PageAgent {
   /** Writes a warning to the agent's log. */
   readonly log: (text: string) => void;
+  /** Undefined while the agent stands by. */
+  readonly work: () => AgentWork | undefined;
+}
+
+export interface AgentWork {
+  readonly backups: BackupState;
+  /** Returns at once. The backup begins within seconds, or after the one that is running. */
+  readonly backUpNow: () => void;
+}
+
+/** Times are RFC 3339, by the store's clock. */
+export interface BackupState {
+  /** Also true while a backup that was asked for has not begun. */
+  readonly isRunning: boolean;
+  /** Backups wait for the cluster. */
+  readonly isPaused: boolean;
+  readonly nextAt: string | null;
+  /** The last run of this process. */
+  readonly last: { readonly at: string; readonly ok: boolean } | null;
+  /** Why the last run could not be stored. */
+  readonly failure: Failure | null;
 }
 
 /** Disposing it waits for a restore or a recovery that the page has started. */

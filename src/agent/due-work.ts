@@ -12,7 +12,7 @@ import { keyOf } from "../repository/latest-entries.ts";
 import { restoresSince } from "../repository/restore-records.ts";
 import { ageOf, isInFuture } from "../repository/times.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
-import { isDue, longestGap, type Schedule } from "./schedule.ts";
+import { isDue, longestGap, nextDue, type Schedule } from "./schedule.ts";
 
 /** An account as the agent knows it. */
 export interface DueAccount {
@@ -79,6 +79,21 @@ export function dueWork(
       })
       .map(({ name }) => name),
   };
+}
+
+/** When the first of the accounts is due for a backup; RFC 3339; null: never. Pure. */
+export function nextBackup(
+  when: Schedule,
+  accounts: readonly DueAccount[],
+  facts: RepositoryFacts,
+  overview: RepositoryOverview,
+): string | null {
+  const times = accounts.flatMap((account) => {
+    const last = lastAttempt(facts, overview, account);
+    const lastTime = { last: last === undefined ? undefined : new Date(last), name: "backup" };
+    return nextDue(when, lastTime, new Date(overview.at))?.toISOString() ?? [];
+  });
+  return times.sort()[0] ?? null;
 }
 
 /** A restored stream is backed up at once: until then, no backup has it as it is, and none has confirmed the restore. */

@@ -68,6 +68,7 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
   // What a person does on the page needs no lease, like a command. So it also works on an agent that stands by.
   await using page = prepared.open(repository.through(unguarded ?? repository.store), view, {
     log: (text) => report("warning", text),
+    work: () => scheduler,
   });
   await using server = await serveStatus(settings.listen, {
     ...{ tls: prepared.tls, others: page.handle },

@@ -23,11 +23,24 @@ export function isDue(schedule: Schedule, { last, name }: LastTime, now: Date): 
   // A time in the future says nothing about when it was done.
   if (last === undefined || isInFuture(last, now)) return true;
   if ("cron" in schedule) return last < lastMoment(schedule, now);
-  const { everyMs } = schedule;
+  return now.getTime() >= slotAfter(last, schedule.everyMs, name);
+}
+
+/** When something is due next: `now` if it is due, and undefined if it never will be. Pure. */
+export function nextDue(schedule: Schedule, { last, name }: LastTime, now: Date): Date | undefined {
+  if (isDue(schedule, { last, name }, now)) return now;
+  if ("cron" in schedule) {
+    const { cron, timeZone } = schedule;
+    return new Cron(cron, timeZone === undefined ? {} : { timezone: timeZone }).nextRun(now) ?? undefined;
+  }
+  return last && Number.isFinite(schedule.everyMs) ? new Date(slotAfter(last, schedule.everyMs, name)) : undefined;
+}
+
+function slotAfter(last: Date, everyMs: number, name: string): number {
   const offset = Math.floor(everyMs * shareOf(name));
-  const slot = Math.floor((now.getTime() - offset) / everyMs) * everyMs + offset;
+  const slot = (Math.floor((last.getTime() - offset) / everyMs) + 1) * everyMs + offset;
   // What was done late is not done again at once.
-  return last.getTime() < slot && now.getTime() - last.getTime() >= everyMs / 2;
+  return Math.max(slot, last.getTime() + everyMs / 2);
 }
 
 /** Each stream asks with the same schedule and time, and evaluating a cron pattern is slow. */

@@ -6,11 +6,12 @@ import { reportOf, type WorkFailures } from "../maintenance/overview/facts.ts";
 import { strictestLossMs, type Targets } from "../repository/targets.ts";
 import { systemClock } from "../system/clock.ts";
 import { GarbageNudge } from "../system/files/garbage-nudge.ts";
+import type { AgentWork, BackupState } from "./agent-host.ts";
 import { Backups } from "./backups.ts";
 import { ClusterWatch } from "./cluster-watch.ts";
 import { Copies } from "./copies.ts";
 import { drill } from "./drills.ts";
-import { dueWork } from "./due-work.ts";
+import { type DueAccount, dueWork, nextBackup } from "./due-work.ts";
 import { endsWithin } from "./ends-within.ts";
 import type { JobContext, JobName } from "./job-context.ts";
 import { AlarmRound } from "./notifications/alarm-round.ts";
@@ -23,7 +24,7 @@ const againAfterMs = 30_000;
 const endMs = 6_000;
 
 /** Does all work while this process has the lease. */
-export class Scheduler {
+export class Scheduler implements AgentWork {
   readonly #context: JobContext;
   readonly #signal: AbortSignal;
   readonly #alarms: AlarmRound;
@@ -36,6 +37,9 @@ export class Scheduler {
   readonly #notBefore = new Map<string, number>();
   readonly #againAfterMs: number;
   readonly #failures: WorkFailures = {};
+  /** Somebody has asked for a backup that has not begun yet. */
+  #isAsked = false;
+  #lastBackup: BackupState["last"] = null;
 
   constructor(context: JobContext, signal: AbortSignal) {
     this.#context = context;
@@ -53,6 +57,26 @@ export class Scheduler {
 
   get isPaused(): boolean {
     return this.#backups.isPaused;
+  }
+
+  get backups(): BackupState {
+    const { settings, view } = this.#context;
+    return {
+      isRunning: this.#isAsked || this.#running.has("backup"),
+      isPaused: this.isPaused,
+      nextAt: view.trouble ? null : nextBackup(settings.backup, this.#accounts, view.facts, view.overview),
+      last: this.#lastBackup,
+      failure: view.trouble ? failureOf(view.trouble) : (this.#failures.backup ?? null),
+    };
+  }
+
+  backUpNow(): void {
+    this.#isAsked = true;
+    this.#notBefore.delete("backup");
+  }
+
+  get #accounts(): readonly DueAccount[] {
+    return this.#context.lines.map(({ name, triedAt, settings: { label } }) => ({ label, name, triedAt }));
   }
 
   /** Ends when the signal is aborted and all work has ended. Throws WRONG_KEY. */
@@ -90,6 +114,8 @@ export class Scheduler {
         const { message, hint } = asRelightError(thrown);
         if (!isFailing && !this.#signal.aborted) this.#context.report("trouble", message, hint);
         isFailing = true;
+        if (this.#isAsked) this.#lastBackup = { at: this.#context.view.now.toISOString(), ok: false };
+        this.#isAsked = false;
       }
       await pause(isFailing ? this.#againAfterMs : tickMs);
     }
@@ -101,10 +127,11 @@ export class Scheduler {
     const { settings, view, lines, repository } = this.#context;
     await view.refresh();
     await this.#record("targets", () => this.#promise());
-    const accounts = lines.map(({ name, triedAt, settings: { label } }) => ({ label, name, triedAt }));
-    const due = dueWork(settings, accounts, view.facts, view.overview);
-    const late = lines.filter(({ settings: { label } }) => due.backups.includes(label));
-    const isResting = performance.now() < this.#backups.restsUntil;
+    const due = dueWork(settings, this.#accounts, view.facts, view.overview);
+    const late = lines.filter(({ settings: { label } }) => this.#isAsked || due.backups.includes(label));
+    const isResting = !this.#isAsked && performance.now() < this.#backups.restsUntil;
+    // A backup that is running may have passed a stream before somebody asked.
+    if (!this.#running.has("backup")) this.#isAsked = false;
     if (late.length > 0 && !isResting) this.#begin("backup", () => this.#backups.run(late));
     // These jobs read much, so only one runs at a time. A job that rests after a failure does not block the others.
     const isFree = (): boolean => !["verification", "retention", "drill"].some((job) => this.#running.has(job));
@@ -174,6 +201,7 @@ export class Scheduler {
       })
       .then((ok) => {
         this.#running.delete(called);
+        if (job === "backup" && !this.isPaused) this.#lastBackup = { at: view.now.toISOString(), ok };
         view.outdate();
         // Collect garbage now. Otherwise the buffers of several jobs pile up.
         new GarbageNudge({ everyBytes: 1 }).used(1);

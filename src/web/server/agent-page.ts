@@ -14,8 +14,8 @@ export async function prepareAgentPage(settings: AgentSettings, tool: string): P
   if (access.users.size > 0 || access.proxy) refuseOpenDoor(listen.host, access);
   return {
     ...{ address: (port) => addressOf({ ...listen, port }, access), tls: access.tls },
-    open: (repository, view, { log }) => {
-      const opened = new WebPage({ repository, view, access, log, servers: agentServers(settings, view, tool) });
+    open: (repository, view, agent) => {
+      const opened = new WebPage({ repository, view, access, ...agent, servers: agentServers(settings, view, tool) });
       return {
         handle: (request, response) => void opened.handle(request, response),
         [Symbol.asyncDispose]: () => opened[Symbol.asyncDispose](),

@@ -5,6 +5,9 @@
  * GET  /api/overview                                 OverviewDocument
  * GET  /api/streams/:account/:stream                 StreamDocument
  * GET  /api/streams/:account/:stream/messages?...    MessagesDocument   (MessagesQuery)
+ * GET  /api/backups?before=<time>                    BackupsDocument
+ * POST /api/backups                                  AgentDocument     asks the agent for a backup
+ * GET  /api/agent                                    AgentDocument
  * GET  /api/cluster?gone=n1&gone=n2                  ClusterDocument   gone: servers that will not come back
  * GET  /api/drills                                   DrillsDocument
  * GET  /api/drills/:id                               DrillDocument
@@ -19,6 +22,7 @@
  *
  * Errors have a status of 400 or more and an ErrorDocument. Status 401, on any of them: somebody has to sign in.
  */
+import type { BackupState } from "../../agent/agent-host.ts";
 import type { RaisedAlarm } from "../../maintenance/overview/alarm.ts";
 import type { OverviewTotal, StreamOverview } from "../../maintenance/overview/overview.ts";
 
@@ -71,6 +75,45 @@ export interface StreamDocument {
   /** One for each backup that differs from the one before it, oldest first. */
   readonly backups: readonly BackupPoint[];
   readonly events: readonly StreamEvent[];
+  /** Of the last backup. */
+  readonly consumers: readonly ConsumerRow[];
+}
+
+export interface ConsumerRow {
+  readonly name: string;
+  readonly filters: readonly string[];
+  /** The sequence of the stream up to which all is acknowledged. */
+  readonly ackFloor: number;
+  readonly unacknowledged: number;
+  readonly undelivered: number;
+}
+
+export interface AgentDocument {
+  /** False for `relight web`. */
+  readonly isAgent: boolean;
+  /** null: this process makes no backups. */
+  readonly backups: BackupState | null;
+}
+
+export interface BackupsDocument {
+  /** Of the whole repository. */
+  readonly count: number;
+  /** Newest first. */
+  readonly backups: readonly BackupRow[];
+  /** Pass it as `before` for older ones; null: there are none. */
+  readonly next: string | null;
+}
+
+export interface BackupRow {
+  /** Of the snapshot. */
+  readonly id: string;
+  readonly at: string;
+  readonly streams: number;
+  readonly messages: number;
+  readonly addedBytes: number;
+  readonly isHeld: boolean;
+  /** What the run did not expect. */
+  readonly notes: readonly string[];
 }
 
 export interface BackupPoint {
@@ -135,6 +178,8 @@ export interface MessageDocument {
 export interface RestoreRequest {
   readonly account: string;
   readonly stream: string;
+  /** More streams of the same account, for the same run. */
+  readonly others?: readonly string[] | undefined;
   /** null: all of the newest backup, including the messages that arrived while it ran. */
   readonly at: string | null;
   /** Another name; null: its own. */

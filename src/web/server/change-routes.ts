@@ -2,15 +2,16 @@ import { RelightError } from "../../errors.ts";
 import { isStreamName } from "../../formats/directory/backup-json.ts";
 import { requireMoment } from "../../moment.ts";
 import type { Change } from "./access/access-settings.ts";
-import type { ClusterDocument, JobDocument, RestorePlanDocument, RestoreRequest } from "./api.ts";
+import type { AgentDocument, ClusterDocument, JobDocument, RestorePlanDocument, RestoreRequest } from "./api.ts";
 import type { Route } from "./http/routes.ts";
-import type { Ask } from "./read-routes.ts";
+import { type Ask, agentDocument } from "./read-routes.ts";
 
 /** What plans changes, begins them, and tells how they go on. */
 export const changeRoutes: readonly Route<(ask: Ask) => Promise<unknown>>[] = [
   { method: "POST", path: "/api/restore/plan", answer: planRestore },
   { method: "POST", path: "/api/undo/plan", answer: planUndo },
   { method: "POST", path: "/api/restore", answer: restore },
+  { method: "POST", path: "/api/backups", answer: backUp },
   { method: "GET", path: "/api/cluster", answer: cluster },
   { method: "POST", path: "/api/recover", answer: recover },
   { method: "GET", path: "/api/jobs/:id", answer: async ({ words: [id = ""], services }) => services.jobs.get(id) },
@@ -29,6 +30,18 @@ function planUndo({ body, services, signal }: Ask): Promise<RestorePlanDocument>
 async function restore({ body, services, session }: Ask): Promise<JobDocument> {
   const user = permittedUser(session, "restore");
   return await services.restore.begin({ plan: text(body, "plan"), confirm: text(body, "confirm") }, user);
+}
+
+/** The agent would make this backup anyway, so everybody who sees the page may ask. */
+function backUp(ask: Ask): Promise<AgentDocument> {
+  const work = ask.work?.();
+  if (!work) {
+    throw new RelightError("NOT_ALLOWED", "only the page of the agent that works can make a backup", {
+      hint: "Open that page, or run: relight backup",
+    });
+  }
+  work.backUpNow();
+  return agentDocument(ask);
 }
 
 function cluster({ query, services, signal }: Ask): Promise<ClusterDocument> {
@@ -51,7 +64,11 @@ function permittedUser({ user, allow }: Ask["session"], change: Change): string 
 
 function restoreRequest(body: Ask["body"]): RestoreRequest {
   const at = body.at === null ? null : requireMoment(text(body, "at")).time.toISOString();
-  const { as = null, replace = false, merge = false } = body;
+  const { as = null, replace = false, merge = false, others = [] } = body;
+  if (!Array.isArray(others) || !others.every((name) => typeof name === "string" && isStreamName(name))) {
+    throw new RelightError("USAGE", '"others" is not a list of names of streams');
+  }
+  if (others.length > 0 && as !== null) throw new RelightError("USAGE", '"as" goes with one stream only');
   if (merge === true && (replace === true || as !== null)) {
     throw new RelightError("USAGE", '"merge" goes with neither "replace" nor "as"');
   }
@@ -62,7 +79,7 @@ function restoreRequest(body: Ask["body"]): RestoreRequest {
   }
   // nats-server 2.9 does not tell the name of an account, so it may be empty.
   const account = body.account === "" ? "" : text(body, "account");
-  return { account, stream: text(body, "stream"), at, as, replace: replace === true, merge: merge === true };
+  return { account, stream: text(body, "stream"), others, at, as, replace: replace === true, merge: merge === true };
 }
 
 function text(body: Ask["body"], name: string): string {

@@ -4,6 +4,7 @@ import { failureOf } from "../../maintenance/overview/alarm.ts";
 import { newestTime } from "../../newest-time.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { OverviewDocument, SessionDocument } from "./api.ts";
+import { PastBackups } from "./documents/backups-document.ts";
 import { PastDrills } from "./documents/drills-document.ts";
 import { overviewDocument } from "./documents/overview-document.ts";
 import { PastAlarms } from "./documents/stream-document.ts";
@@ -17,6 +18,7 @@ const timeoutMs = 20_000;
 export class PageView {
   readonly repository: Repository;
   readonly histories: StreamHistories;
+  readonly backups: PastBackups;
   readonly drills: PastDrills;
   readonly alarms: PastAlarms;
   readonly #view: RepositoryView;
@@ -34,6 +36,7 @@ export class PageView {
     this.#signal = signal;
     this.histories = new StreamHistories(repository);
     this.alarms = new PastAlarms(repository);
+    this.backups = new PastBackups(repository);
     this.drills = new PastDrills(repository);
   }
 

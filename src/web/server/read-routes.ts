@@ -1,9 +1,12 @@
+import type { PageAgent } from "../../agent/agent-host.ts";
 import { signatureOf } from "../../drill/restore/sign-report.ts";
 import { RelightError } from "../../errors.ts";
 import { requireMoment } from "../../moment.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import { readRestores } from "../../repository/restore-records.ts";
 import type {
+  AgentDocument,
+  BackupsDocument,
   DrillDocument,
   DrillsDocument,
   MessagesDocument,
@@ -21,6 +24,8 @@ import type { Services } from "./services.ts";
 /** A request for a document. */
 export interface Ask {
   readonly services: Services;
+  /** Undefined: no agent serves the page. */
+  readonly work: PageAgent["work"] | undefined;
   readonly words: readonly string[];
   readonly query: URLSearchParams;
   readonly session: SessionDocument;
@@ -36,6 +41,8 @@ export const readRoutes: readonly Route<(ask: Ask) => Promise<unknown>>[] = [
   { method: "GET", path: "/api/overview", answer: overview },
   { method: "GET", path: "/api/streams/:account/:stream", answer: stream },
   { method: "GET", path: "/api/streams/:account/:stream/messages", answer: messages },
+  { method: "GET", path: "/api/backups", answer: backups },
+  { method: "GET", path: "/api/agent", answer: agentDocument },
   { method: "GET", path: "/api/drills", answer: drills },
   { method: "GET", path: "/api/drills/:id", answer: drill },
 ];
@@ -75,7 +82,19 @@ async function messages({ words, query, view, signal }: Ask): Promise<MessagesDo
   });
 }
 
+async function backups({ query, view }: Ask): Promise<BackupsDocument> {
+  const before = query.get("before");
+  // A folder that has gone would list as empty.
+  await view.repository.checkPlace();
+  return await view.backups.list(before === null ? undefined : requireMoment(before).time);
+}
+
+export async function agentDocument({ work }: Ask): Promise<AgentDocument> {
+  return { isAgent: work !== undefined, backups: work?.()?.backups ?? null };
+}
+
 async function drills({ view }: Ask): Promise<DrillsDocument> {
+  await view.repository.checkPlace();
   return { drills: (await view.drills.list()).map(drillRow) };
 }
 

@@ -78,7 +78,7 @@ describe("the page's server", () => {
     const { servers, plan } = await ask<ClusterDocument>("/api/cluster");
     assert.deepEqual([servers.map((one) => one.state), plan], [["safe"], null]);
 
-    const wrong = await ask<{ code: string }>(`${stream}/messages?at=yesterday`, 400);
+    const wrong = await ask<{ code: string }>(`${stream}/messages?at=teatime`, 400);
     const missing = await ask<{ code: string }>("/api/streams/%24G/NONE/messages", 404);
     assert.deepEqual([wrong.code, missing.code], ["USAGE", "STREAM_NOT_FOUND"]);
 

@@ -1,5 +1,6 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { setTimeout as wait } from "node:timers/promises";
+import type { PageAgent } from "../../agent/agent-host.ts";
 import { type ListenAddress, listen, parseListenAddress } from "../../agent/listen.ts";
 import type { RepositoryView } from "../../agent/repository-view.ts";
 import { asRelightError, type ErrorCode, ExitCode, RelightError } from "../../errors.ts";
@@ -26,6 +27,8 @@ export interface PageOptions {
   readonly servers: Servers;
   /** Gets each failed sign-in, as a sentence. */
   readonly log?: (text: string) => void;
+  /** Set if an agent serves the page. */
+  readonly work?: PageAgent["work"];
 }
 
 /** While somebody looks at the page, the repository is read this often. */
@@ -35,12 +38,14 @@ const lookEveryMs = 10_000;
 export class WebPage implements AsyncDisposable {
   readonly #view: PageView;
   readonly #door: Door;
+  readonly #work: PageOptions["work"];
   readonly #services: Services;
   readonly #events = new EventHub();
   readonly #end = new AbortController();
   readonly #looking: Promise<void>;
 
-  constructor({ repository, view, access = localAccess, servers, log = () => {} }: PageOptions) {
+  constructor({ repository, view, access = localAccess, servers, log = () => {}, work }: PageOptions) {
+    this.#work = work;
     const { signal } = this.#end;
     const onChange = (job: JobDocument): void => {
       this.#events.send("job", job);
@@ -86,7 +91,7 @@ export class WebPage implements AsyncDisposable {
     const left = new AbortController();
     response.once("close", () => left.abort());
     const ask: Ask = {
-      ...{ words: route.words, query, session, view: this.#view, services: this.#services },
+      ...{ words: route.words, query, session, view: this.#view, services: this.#services, work: this.#work },
       body: method === "GET" ? {} : await readJson(request),
       signal: AbortSignal.any([left.signal, this.#end.signal]),
     };

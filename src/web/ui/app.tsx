@@ -2,6 +2,8 @@ import { useEffect, useRef } from "preact/hooks";
 import { visibleText } from "../../visible-text.ts";
 import { unreadableTitle } from "../problems.ts";
 import type { OverviewDocument } from "../server/api.ts";
+import { BackupList } from "./backups/backup-list.tsx";
+import { RestorePage } from "./backups/restore-page.tsx";
 import { ClusterPage } from "./cluster/cluster-page.tsx";
 import { DrillList } from "./drills/drill-list.tsx";
 import { DrillReport } from "./drills/drill-report.tsx";
@@ -40,6 +42,17 @@ export function App() {
             mayRestore={allow.includes("restore")}
           />
         )}
+        {view === "backups" && <BackupList />}
+        {view === "restore" &&
+          (overview ? (
+            <RestorePage
+              key={place.value.query.get("at")}
+              streams={overview.streams}
+              mayRestore={allow.includes("restore")}
+            />
+          ) : (
+            <Pending trouble={trouble} title={unreadableTitle} />
+          ))}
         {view === "cluster" && <ClusterPage mayRecover={allow.includes("recover")} />}
         {view === "drills" &&
           (first ? <DrillReport id={first} repository={overview?.repository ?? ""} /> : <DrillList />)}
@@ -55,7 +68,9 @@ function usePlace(path: readonly string[], isLoaded: boolean): void {
   useEffect(() => {
     const name = path.at(-1) ?? "";
     document.title =
-      name === "" ? "Relight" : `${visibleText(name).replace(/^(?:cluster|drills)$/, capitalized)} · Relight`;
+      name === ""
+        ? "Relight"
+        : `${visibleText(name).replace(/^(?:backups|restore|cluster|drills)$/, capitalized)} · Relight`;
     if (!isFirst.current) document.getElementById("main")?.focus({ preventScroll: true });
     isFirst.current = false;
   }, [key]);

@@ -6,6 +6,7 @@ import { zoneName } from "./texts.ts";
 
 const views = [
   { view: undefined, name: "Streams", path: [] },
+  { view: "backups", name: "Backups", path: ["backups"] },
   { view: "cluster", name: "Cluster", path: ["cluster"] },
   { view: "drills", name: "Drills", path: ["drills"] },
 ] as const;
@@ -16,7 +17,7 @@ interface Props {
 }
 
 export function PageHeader({ view, overview }: Props) {
-  const shown = view === "streams" ? undefined : view;
+  const shown = view === "streams" ? undefined : view === "restore" ? "backups" : view;
   return (
     <header class="top">
       <button type="button" class="skip" onClick={() => document.getElementById("main")?.focus()}>

@@ -146,7 +146,12 @@ export function streamDocument(row: StreamRow): StreamDocument {
     return { at, snapshot: at, messages, lastSequence: 12_000 + index * 140 };
   });
   return {
-    ...{ row, kind: "stream", backups },
+    ...{
+      row,
+      consumers: [{ name: "billing", filters: ["orders.>"], ackFloor: 48_000, unacknowledged: 11, undelivered: 200 }],
+      kind: "stream",
+      backups,
+    },
     events: [
       { at: ago(5.2 * day), kind: "drill", text: "everything came back" },
       { at: ago(3 * day), kind: "failed", text: "it had no leader" },

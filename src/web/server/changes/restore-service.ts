@@ -17,11 +17,12 @@ import { shellCommand } from "../../../shell-command.ts";
 import type { StreamState } from "../../../source/choose-state.ts";
 import { repositorySources } from "../../../source/repository-source.ts";
 import { findStreams } from "../../../source/select-streams.ts";
-import { nameList } from "../../../text.ts";
+import { countText, nameList, shortNameList, timeText } from "../../../text.ts";
 import type { JobDocument, RestoreOrder, RestorePlanDocument, RestoreRequest } from "../api.ts";
 import type { JobOrder, Jobs, RunningJob } from "./jobs.ts";
-import { jobSteps, planSteps, resultText, showEvent } from "./restore-steps.ts";
+import { jobSteps, planSteps, planWarnings, resultText, showEvent } from "./restore-steps.ts";
 import type { Servers } from "./servers.ts";
+import { severalPlan, severalResult, showResult, showStream } from "./several-streams.ts";
 
 interface Request extends RestoreRequest {
   /** Merge the backup from before the stream's last loss. */
@@ -87,7 +88,7 @@ export class RestoreService implements AsyncDisposable {
     const what = request.isUndo ? "Undo of the loss" : request.merge ? "Merge" : "Restore";
     const order: JobOrder = {
       ...{ user, steps: open.steps, command: document.command },
-      what: `${what} of ${request.stream}${request.as ? ` as ${request.as}` : ""}`,
+      what: `${what} of ${shortNameList(namesOf(request))}${request.as ? ` as ${request.as}` : ""}`,
       work: (job, signal) => this.#restore(open, { job, signal }),
     };
     try {
@@ -105,23 +106,23 @@ export class RestoreService implements AsyncDisposable {
   async #plan(request: Request, signal: AbortSignal): Promise<RestorePlanDocument> {
     signal.throwIfAborted();
     const { account, stream, at } = request;
-    const key = `${account}/${stream}`;
+    const keys = keysOf(request);
     this.#open = undefined;
-    const selection = { snapshot: "latest", at: at === null ? undefined : new Date(at), streams: [key] };
+    const selection = { snapshot: "latest", at: at === null ? undefined : new Date(at), streams: keys };
     const states = await findStreams(this.#repository, selection);
     const about = {
       command: this.#commandOf(request),
       plan: randomBytes(8).toString("hex"),
-      confirm: request.as ?? stream,
+      confirm: keys.length > 1 ? countText(keys.length, "stream") : (request.as ?? stream),
     };
     // A damaged record is an error, also if no server can be asked.
     await repositorySources(this.#repository, states)[0]?.describe(signal);
     let chosen: Chosen;
-    let result: StreamRestoreResult | undefined;
+    let results: readonly StreamRestoreResult[];
     try {
       await using session = await this.#servers.openAccount(account, signal);
       chosen = await this.#choose(session, request, states);
-      [result] = await restoreStreams(session, { ...this.#optionsOf(request, chosen), dryRun: true, signal });
+      results = await restoreStreams(session, { ...this.#optionsOf(request, chosen), dryRun: true, signal });
     } catch (error) {
       if (!isRelightError(error) || signal.aborted) throw error;
       const warnings = [`No server was asked whether this is possible: ${error.message}. The command will check it.`];
@@ -132,22 +133,15 @@ export class RestoreService implements AsyncDisposable {
         refusals: [],
         steps: [
           request.isUndo
-            ? `Bring back what ${key} has lost`
-            : `Restore ${key} as it was at ${at ?? "its newest backup"}`,
+            ? `Bring back what ${keys[0]} has lost`
+            : `Restore ${shortNameList(keys)} from ${at === null ? "the newest backup" : timeText(at)}`,
         ],
       };
     }
-    const plan = result?.plan;
-    if (!plan)
-      throw result && "error" in result ? result.error : new RelightError("INTERNAL", `there is no plan for ${key}`);
-    const refusals = refusalsOf(plan, chosen);
-    const changes = plan.changes
-      .filter((change) => !change.startsWith("renamed "))
-      .map((text) => `Not as in the backup: ${text}.`);
-    const warnings = [...plan.warnings, ...changes];
-    const document = { ...about, refusals, warnings, steps: planSteps(plan, account), found: chosen.found };
-    if (refusals.length === 0) {
-      this.#open = { ...chosen, request, document, steps: jobSteps(plan, account), until: performance.now() + planMs };
+    const { jobSteps: steps, ...planned } = plannedOf(results, request, chosen);
+    const document = { ...about, ...planned, found: chosen.found };
+    if (planned.refusals.length === 0) {
+      this.#open = { ...chosen, request, document, steps, until: performance.now() + planMs };
     }
     return document;
   }
@@ -162,15 +156,22 @@ export class RestoreService implements AsyncDisposable {
     const command = (from: RestoredFrom, ifExists: string, anew: boolean): string =>
       anew ? document.command : shellCommand`relight ${restoreWords(from)} --if-exists ${ifExists} ${{ typed }}`;
     const warnings: string[] = [];
-    const [result] = await restoreStreams(session, {
+    const isSeveral = namesOf(request).length > 1;
+    const results = await restoreStreams(session, {
       ...{ ...this.#optionsOf(request, chosen), safetySnapshot: true, signal },
       onUnrecorded: (warning) => warnings.push(`Warning: ${warning}.`),
       pending: await PendingRestores.open(session.api, {
         registry: defaultNotesDirectory(),
         command,
       }),
-      onEvent: (event) => showEvent(event, job),
+      onEvent: (event) => {
+        if (!isSeveral) showEvent(event, job);
+        else if (event.kind === "sending") showStream(job, event.stream, { state: "running", note: "" });
+      },
+      onResult: (result) => void (isSeveral && showResult(result, job)),
     });
+    if (isSeveral) return [severalResult(results), ...warnings].join(" ");
+    const [result] = results;
     if (result?.status === "skipped")
       return [`Nothing had to come back: ${request.stream} has it all.`, ...warnings].join(" ");
     if (result?.status !== "restored") {
@@ -213,8 +214,30 @@ export class RestoreService implements AsyncDisposable {
     const typed = [...this.#servers.repositoryOptions, ...this.#servers.connectionOptions({ account })];
     if (isUndo) return shellCommand`relight undo ${account}/${stream} ${{ typed }}`;
     const ifExists = ifExistsOf(request);
-    return shellCommand`relight restore latest ${account}/${stream} --at ${at} --as ${as} --if-exists ${ifExists} ${{ typed }}`;
+    return shellCommand`relight restore latest ${keysOf(request)} --at ${at} --as ${as} --if-exists ${ifExists} ${{ typed }}`;
   }
+}
+
+const namesOf = ({ stream, others = [] }: Request): readonly string[] => [...new Set([stream, ...others])];
+const keysOf = (request: Request): string[] => namesOf(request).map((stream) => `${request.account}/${stream}`);
+
+/** What a dry run has found. Throws its error if the only stream has no plan. */
+function plannedOf(
+  results: readonly StreamRestoreResult[],
+  request: Request,
+  chosen: Chosen,
+): Pick<RestorePlanDocument, "steps" | "warnings" | "refusals"> & { readonly jobSteps: readonly string[] } {
+  const { account, stream } = request;
+  const names = namesOf(request);
+  if (names.length > 1) return { ...severalPlan(results, account), jobSteps: names };
+  const [result] = results;
+  const plan = result?.plan;
+  if (!plan)
+    throw result && "error" in result ? result.error : new RelightError("INTERNAL", `there is no plan for ${stream}`);
+  return {
+    ...{ refusals: refusalsOf(plan, chosen), warnings: planWarnings(plan) },
+    ...{ steps: planSteps(plan, account), jobSteps: jobSteps(plan, account) },
+  };
 }
 
 const ifExistsOf = ({ merge, replace }: Request): "merge" | "replace" | undefined =>
@@ -227,6 +250,6 @@ function refusalsOf(plan: RestorePlan, { endsLoss }: Chosen): RestorePlanDocumen
     const hint = `Raise ${nameList(limits)}, or restore the backup under another name.`;
     return [{ text: `The limits of ${plan.stream} leave no room for what it has lost`, hint }];
   }
-  const hint = "Pick an earlier moment on the timeline, and restore that into the stream.";
+  const hint = "Pick an earlier moment or backup, and restore that into the stream.";
   return endsLoss ? [] : [{ text: `${plan.stream} has every message of this backup`, hint }];
 }

@@ -27,6 +27,12 @@ export function planSteps(plan: RestorePlan, account: string): readonly string[]
   ];
 }
 
+/** Pure. */
+export function planWarnings({ warnings, changes }: RestorePlan): readonly string[] {
+  const unasked = changes.filter((change) => !change.startsWith("renamed "));
+  return [...warnings, ...unasked.map((text) => `Not as in the backup: ${text}.`)];
+}
+
 /** The steps of the job, in the order of {@link showEvent}. Pure. */
 export function jobSteps(plan: RestorePlan, account: string): readonly string[] {
   const reading = `Read the backup of ${plan.stream}, and check it`;

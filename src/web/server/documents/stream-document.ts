@@ -18,7 +18,7 @@ import type { PastSurprise } from "../stream-histories.ts";
 export interface StreamSource {
   readonly row: StreamRow;
   /** Its last backup. */
-  readonly record: Pick<StreamRecord, "config">;
+  readonly record: Pick<StreamRecord, "config" | "consumers">;
   readonly points: readonly BackupPoint[];
   readonly unexpected: readonly PastSurprise[];
   readonly restores: readonly RestoreRecord[];
@@ -68,6 +68,10 @@ export function streamDocument(source: StreamSource): StreamDocument {
   ];
   return {
     ...{ row, kind: kind === "key-value" ? "bucket" : (kind ?? "stream"), backups: points },
+    consumers: record.consumers.map(({ name, config, ack_floor, num_ack_pending, num_pending }) => ({
+      ...{ name, ackFloor: ack_floor.stream_seq, unacknowledged: num_ack_pending, undelivered: num_pending },
+      filters: [config.filter_subjects ?? config.filter_subject ?? []].flat().map(String),
+    })),
     events: events.sort((a, b) => (a.at < b.at ? -1 : 1)),
   };
 }

@@ -1,5 +1,6 @@
 import { problemsOf } from "../../problems.ts";
 import type { OverviewDocument } from "../../server/api.ts";
+import { NextBackup } from "../backups/next-backup.tsx";
 import { Mark, Time } from "../parts/mark.tsx";
 import { ProblemDetails, Problems } from "../parts/problems.tsx";
 import { StreamTable } from "./stream-table.tsx";
@@ -17,6 +18,7 @@ export function Overview({ overview }: { readonly overview: OverviewDocument }) 
         </h1>
         {worst && <ProblemDetails problem={worst} />}
         {more.length > 0 && <p class={worst ? "outlook" : "lead"}>{more.join(" ")}</p>}
+        {!trouble && <NextBackup />}
         <p class="soft">
           {repository} at <Time at={at} />
           {verifiedAt && (

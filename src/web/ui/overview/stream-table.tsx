@@ -3,7 +3,7 @@ import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { groupDigits } from "../../../text.ts";
 import type { PageState, StreamRow } from "../../server/api.ts";
 import { stateNames } from "../parts/mark.tsx";
-import { choose, place } from "../place.ts";
+import { choose, linkTo, place } from "../place.ts";
 import { choiceIn, chosenStreams, directionOf, type Order } from "./stream-choice.ts";
 import { StreamLine } from "./stream-line.tsx";
 
@@ -41,6 +41,7 @@ export function StreamTable({ streams }: { readonly streams: readonly StreamRow[
           onInput={({ currentTarget: { value } }) => choose({ find: value })}
         />
         <States streams={streams} chosen={choice.state} />
+        {streams.length > 1 && <a href={linkTo(["restore"])}>Restore several</a>}
         <p role="status" class="soft">
           {rows.length < streams.length && `${groupDigits(rows.length)} of ${groupDigits(streams.length)} streams`}
         </p>

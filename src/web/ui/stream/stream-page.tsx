@@ -8,6 +8,7 @@ import { JobProgress } from "../parts/steps.tsx";
 import { Loss, Target } from "../parts/target.tsx";
 import { choose, place } from "../place.ts";
 import { useDocument } from "../use-document.ts";
+import { ConsumerTable } from "./consumer-table.tsx";
 import { EventList } from "./event-list.tsx";
 import { MessageList } from "./message-list.tsx";
 import { MomentChoice } from "./moment-choice.tsx";
@@ -27,7 +28,7 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
   const path = `streams/${encodeURIComponent(account)}/${encodeURIComponent(stream)}`;
   const { document, trouble } = useDocument<StreamDocument>(path);
   if (!document) return <Pending trouble={trouble} title="This stream cannot be shown." />;
-  const { row, kind, backups, events } = document;
+  const { row, kind, backups, events, consumers } = document;
   const { query } = place.value;
   // Without a chosen moment, the page follows the newest backup.
   const chosen = query.get("at");
@@ -61,6 +62,7 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
         <MomentChoice {...{ backups, at }} isNewest={chosen === null} onPick={pick} />
         <EventList events={events} onPick={pick} />
       </section>
+      <ConsumerTable consumers={consumers} />
       <div class="sides">
         <MessageList key={`${path} ${chosen}`} {...{ path, kind, at }} isNewest={chosen === null} />
         <RestoreForm key={`${path} ${chosen}`} {...{ row, at, mayRestore }} isNewest={chosen === null} />

@@ -1,0 +1,57 @@
+import { RelightError } from "../../../errors.ts";
+import type { RestorePlan } from "../../../restore/plan/restore-plan.ts";
+import type { StreamRestoreResult } from "../../../restore/restore-streams.ts";
+import { countText, shortNameList } from "../../../text.ts";
+import type { ClusterStep, RestorePlanDocument } from "../api.ts";
+import type { RunningJob } from "./jobs.ts";
+import { planSteps, planWarnings, resultText } from "./restore-steps.ts";
+
+type Planned = Pick<RestorePlanDocument, "steps" | "warnings" | "refusals">;
+
+/** The plan of a restore of several streams, with a step for each. One refusal stops them all. Pure. */
+export function severalPlan(results: readonly StreamRestoreResult[], account: string): Planned {
+  const plans = results.flatMap(({ plan }) => plan ?? []);
+  const refusals = results.flatMap((result) => {
+    const reasons = result.plan?.refusals.map(({ text, cure }) => ({ text, hint: cure })) ?? [];
+    if (reasons.length === 0 && "error" in result)
+      reasons.push({ text: result.error.message, hint: result.error.hint });
+    return reasons.map(({ text, hint }) => ({ text: `${result.stream}: ${text}`, hint }));
+  });
+  if (refusals.length === 0 && plans.every(({ action }) => action === "skip")) {
+    refusals.push({ text: "Nothing of this backup can come back into these streams", hint: "Pick an earlier backup." });
+  }
+  const what = (plan: RestorePlan): string =>
+    plan.action === "skip" && !plan.merge?.removedAgain.length
+      ? "It has every message of this backup, and stays as it is."
+      : planSteps(plan, account)
+          .map((step) => step.replace(/(?<![.:])$/, "."))
+          .join(" ");
+  return {
+    refusals,
+    steps: plans.map((plan) => `${plan.stream}: ${what(plan)}`),
+    warnings: plans.flatMap((plan) => planWarnings(plan).map((text) => `${plan.stream}: ${text}`)),
+  };
+}
+
+/** Changes the step of one stream. The job's steps are the names of its streams. */
+export function showStream(job: RunningJob, stream: string, change: Omit<ClusterStep, "text">): void {
+  job.show({ steps: job.document.steps.map((step) => (step.text === stream ? { ...step, ...change } : step)) });
+}
+
+export function showResult(result: StreamRestoreResult, job: RunningJob): void {
+  if ("error" in result) showStream(job, result.stream, { state: "failed", note: result.error.message });
+  else {
+    const note = result.status === "restored" ? resultText(result.done) : "Nothing had to come back.";
+    showStream(job, result.stream, { state: "done", note });
+  }
+}
+
+/** Throws if a stream has failed, with the code and the hint of the first one. */
+export function severalResult(results: readonly StreamRestoreResult[]): string {
+  const failed = results.filter((result) => "error" in result);
+  const restored = results.filter(({ status }) => status === "restored").length;
+  const text = `${countText(restored, "stream")} ${restored === 1 ? "was" : "were"} restored`;
+  if (!failed[0]) return `${text}.`;
+  const { code, hint } = failed[0].error;
+  throw new RelightError(code, `${text}, but not ${shortNameList(failed.map(({ stream }) => stream))}`, { hint });
+}

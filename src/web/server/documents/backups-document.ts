@@ -1,0 +1,55 @@
+import type { SnapshotName } from "../../../repository/catalogue.ts";
+import { heldSnapshots } from "../../../repository/holds.ts";
+import { keyOf, readableSnapshots } from "../../../repository/latest-entries.ts";
+import type { Repository } from "../../../repository/repository.ts";
+import type { Snapshot } from "../../../repository/snapshot.ts";
+import type { BackupRow, BackupsDocument } from "../api.ts";
+
+const atOnce = 25;
+/** A run can fail for thousands of streams. */
+const mostNotes = 3;
+
+type Read = Omit<BackupRow, "isHeld">;
+
+/** The list of snapshots. The page asks for the same ones again and again, so the last ones are remembered. */
+export class PastBackups {
+  readonly #repository: Repository;
+  #known = new Map<string, Read>();
+
+  constructor(repository: Repository) {
+    this.#repository = repository;
+  }
+
+  /** `before`: only older ones. Throws what the repository throws. */
+  async list(before: Date | undefined): Promise<BackupsDocument> {
+    const all = await this.#repository.snapshots();
+    const older = all.filter(({ time }) => before === undefined || time < before);
+    const names = older.slice(-atOnce).reverse();
+    const known = new Map(this.#known);
+    const unread = names.filter(({ id }) => !known.has(id));
+    for await (const snapshot of readableSnapshots(this.#repository, unread)) known.set(snapshot.id, rowOf(snapshot));
+    this.#known = new Map([...known].slice(-4 * atOnce));
+    const held = await heldSnapshots(this.#repository);
+    return {
+      count: all.length,
+      backups: names.map((name) => ({ ...(known.get(name.id) ?? unreadable(name)), isHeld: held.has(name.id) })),
+      next: older.length > atOnce ? (names.at(-1)?.time.toISOString() ?? null) : null,
+    };
+  }
+}
+
+function rowOf({ id, finished, streams, unexpected, addedBytes }: Snapshot): Read {
+  const present = streams.filter(({ vanishedAt }) => vanishedAt === null);
+  const notes = unexpected.map((one) => `${one.stream === "*" ? one.account : keyOf(one)}: ${one.text}`);
+  const more = notes.length - mostNotes;
+  return {
+    ...{ id, at: finished, streams: present.length, addedBytes },
+    messages: present.reduce((sum, { messages }) => sum + messages, 0),
+    notes: [...notes.slice(0, mostNotes), ...(more > 0 ? [`and ${more} more`] : [])],
+  };
+}
+
+const unreadable = ({ id, time }: SnapshotName): Read => ({
+  ...{ id, at: time.toISOString(), streams: 0, messages: 0, addedBytes: 0 },
+  notes: ["this snapshot cannot be read"],
+});

@@ -1,0 +1,62 @@
+import { useEffect, useState } from "preact/hooks";
+import type { AgentDocument } from "../../server/api.ts";
+import { changes } from "../live.ts";
+import { Time, TroubleNote } from "../parts/mark.tsx";
+import { linkTo } from "../place.ts";
+import { ask } from "../server.ts";
+import { useAction, useDocument } from "../use-document.ts";
+
+const lookEveryMs = 1_500;
+
+/** When the agent backs up next, and a button that does not wait for it. Shows nothing where no agent serves the page. */
+export function NextBackup() {
+  const [looks, setLooks] = useState(0);
+  const { document } = useDocument<AgentDocument>("agent", changes.value + looks);
+  const [wasAsked, setAsked] = useState(false);
+  const { run, isRunning, trouble } = useAction();
+  const backups = document?.backups;
+  useEffect(() => {
+    if (!backups) return;
+    const waitMs = backups.isRunning ? 0 : Date.parse(backups.nextAt ?? "") - Date.now();
+    if (!(waitMs < 60_000)) return;
+    const timer = setTimeout(() => setLooks((last) => last + 1), Math.max(0, waitMs) + lookEveryMs);
+    return () => clearTimeout(timer);
+  }, [backups]);
+  if (document?.isAgent && !backups) return <p class="soft">This agent stands by, and makes no backups now.</p>;
+  if (!backups) return null;
+  const begin = async (): Promise<void> => {
+    await ask("backups", { method: "POST", body: {} });
+    setAsked(true);
+    setLooks((last) => last + 1);
+  };
+  const { nextAt, last, isPaused } = backups;
+  return (
+    <div>
+      <p class="actions">
+        <button type="button" disabled={isRunning || backups.isRunning} onClick={() => run(begin)}>
+          Back up now
+        </button>
+        <span>
+          {backups.isRunning && "A backup is running … "}
+          {!backups.isRunning && isPaused && "Backups wait for the cluster. "}
+          {!backups.isRunning && last?.ok === false && (
+            <>
+              The last try failed: see <a href={linkTo(["backups"])}>Backups</a>.{" "}
+            </>
+          )}
+          {!backups.isRunning && wasAsked && last?.ok && (
+            <>
+              Backed up at <Time at={last.at} />.{" "}
+            </>
+          )}
+          {!backups.isRunning && nextAt && (
+            <span class="soft">
+              Next backup at <Time at={nextAt} />.
+            </span>
+          )}
+        </span>
+      </p>
+      <TroubleNote trouble={trouble} />
+    </div>
+  );
+}

@@ -1,0 +1,138 @@
+import { useState } from "preact/hooks";
+import { countText } from "../../../text.ts";
+import type { RestorePlanDocument, RestoreRequest, StreamRow } from "../../server/api.ts";
+import { Mark, Time, TroubleNote } from "../parts/mark.tsx";
+import { JobProgress } from "../parts/steps.tsx";
+import { linkTo, place } from "../place.ts";
+import { ask } from "../server.ts";
+import { RestorePlan } from "../stream/restore-plan.tsx";
+import { useAction } from "../use-document.ts";
+
+interface Props {
+  readonly streams: readonly StreamRow[];
+  readonly mayRestore: boolean;
+}
+
+/** The others are found by their names. */
+const mostShown = 200;
+
+/** Restores several streams of one account in one run, so that origins come before their mirrors. */
+export function RestorePage({ streams, mayRestore }: Props) {
+  const { query } = place.value;
+  const [at, job] = [query.get("at"), query.get("job")];
+  const accounts = [...new Set(streams.map(({ account }) => account))];
+  const [account = accounts[0] ?? "", setAccount] = useState<string>();
+  const [text, setText] = useState("");
+  const [chosen, setChosen] = useState<readonly string[]>([]);
+  const [replace, setReplace] = useState(false);
+  const [plan, setPlan] = useState<RestorePlanDocument>();
+  const { run, isRunning, trouble } = useAction();
+  const found = streams.filter(
+    (row) => row.account === account && row.stream.toLowerCase().includes(text.toLowerCase()),
+  );
+  const choose = (names: readonly string[]): void => {
+    setChosen([...new Set(names)]);
+    setPlan(undefined);
+  };
+  const makePlan = async (): Promise<void> => {
+    const [stream = "", ...others] = chosen;
+    const body: RestoreRequest = { account, stream, others, at, as: null, replace, merge: !replace };
+    setPlan(await ask<RestorePlanDocument>("restore/plan", { method: "POST", body }));
+  };
+  const disarm = (): void => {
+    choose([]);
+    setReplace(false);
+  };
+  return (
+    <div class="several">
+      <div class="headline">
+        <h1 id="title">Restore several streams</h1>
+        <p>
+          {at === null ? (
+            "From their newest backups."
+          ) : (
+            <>
+              As they were at <Time at={at} isFull />.
+            </>
+          )}{" "}
+          <a href={linkTo(["backups"])}>Pick another backup</a>
+        </p>
+      </div>
+      {job && <JobProgress id={job} />}
+      <form
+        onChange={() => setPlan(undefined)}
+        onSubmit={(event) => {
+          event.preventDefault();
+          void run(makePlan);
+        }}
+      >
+        {/* A plan that is on its way must not arrive for another choice. */}
+        <fieldset class="request" disabled={isRunning}>
+          <p class="actions">
+            {accounts.length > 1 && (
+              <select
+                aria-label="Account"
+                value={account}
+                onChange={({ currentTarget }) => {
+                  setAccount(currentTarget.value);
+                  choose([]);
+                }}
+              >
+                {accounts.map((name) => (
+                  <option key={name} value={name}>
+                    {name}
+                  </option>
+                ))}
+              </select>
+            )}
+            <input
+              type="search"
+              aria-label="Find streams"
+              placeholder="Find streams"
+              value={text}
+              onInput={({ currentTarget }) => setText(currentTarget.value)}
+            />
+            <button type="button" onClick={() => choose([...chosen, ...found.map(({ stream }) => stream)])}>
+              Choose all {found.length}
+            </button>
+            <button type="button" disabled={chosen.length === 0} onClick={() => choose([])}>
+              Choose none
+            </button>
+          </p>
+          <fieldset class="names" aria-label="Streams">
+            {found.slice(0, mostShown).map(({ stream, state, note }) => (
+              <label key={stream}>
+                <input
+                  type="checkbox"
+                  checked={chosen.includes(stream)}
+                  onChange={({ currentTarget: { checked } }) =>
+                    choose(checked ? [...chosen, stream] : chosen.filter((one) => one !== stream))
+                  }
+                />
+                <Mark state={state} />
+                {stream} <small>{note}</small>
+              </label>
+            ))}
+            {found.length > mostShown && <p class="soft">Type a name to find the other {found.length - mostShown}.</p>}
+          </fieldset>
+          <fieldset aria-label="Where to">
+            <label>
+              <input type="radio" name="way" checked={!replace} onChange={() => setReplace(false)} />
+              into the streams that are there, which keep their messages
+            </label>
+            <label>
+              <input type="radio" name="way" checked={replace} onChange={() => setReplace(true)} />
+              in place of the streams that are there, whose newer messages leave them
+            </label>
+            <p class="soft">Either way, a stream that is missing is created.</p>
+          </fieldset>
+          <button type="submit" disabled={chosen.length === 0}>
+            {isRunning ? "Planning …" : `Show the plan for ${countText(chosen.length, "stream")}`}
+          </button>
+        </fieldset>
+        <TroubleNote trouble={trouble} />
+      </form>
+      {plan && <RestorePlan {...{ plan, mayRestore }} isMerge onBegun={disarm} />}
+    </div>
+  );
+}
