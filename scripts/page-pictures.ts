@@ -132,7 +132,7 @@ if (directory === undefined) {
   await page.setViewportSize({ width: 1200, height: 720 });
   await page.reload();
   await page.locator("td.trend svg").first().waitFor();
-  await page.screenshot({ path: join(root, "docs", "page.png") });
+  await page.screenshot({ path: join(root, "docs", "page.png"), fullPage: true });
 } else {
   mkdirSync(resolve(directory), { recursive: true });
   for (const [name, view] of Object.entries(views)) {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { isDue, longestGap, type Schedule } from "./schedule.ts";
+import { isDue, longestGap, nextDue, type Schedule } from "./schedule.ts";
 
 const minute = 60_000;
 const at = (time: string): Date => new Date(`2026-${time}Z`);
@@ -67,4 +67,14 @@ describe("schedules", () => {
 it("the longest gap of a schedule for office hours is the weekend", () => {
   const tuesday = new Date("2026-12-15T09:00:00Z");
   assert.equal(longestGap({ cron: "*/5 9-17 * * 1-5", timeZone: "UTC" }, tuesday), (63 * 60 + 5) * 60_000);
+});
+
+it("tells when something is due next", () => {
+  const now = at("01-01T10:00:30");
+  const done = { last: now, name: "APP" };
+  const every = { everyMs: 5 * minute };
+  const next = nextDue(every, done, now) ?? assert.fail();
+  assert.deepEqual([isDue(every, done, new Date(next.getTime() - 1)), isDue(every, done, next)], [false, true]);
+  assert.deepEqual(nextDue({ cron: "0 3 * * *", timeZone: "UTC" }, done, now), at("01-02T03:00:00"));
+  assert.equal(nextDue({ everyMs: Number.POSITIVE_INFINITY }, done, now), undefined);
 });

@@ -37,12 +37,14 @@ async function prepareScheduler(story: RepositoryStory, more: string, watch: Wat
     report: (kind, said) => log.push(`${kind}: ${said}`),
   };
   const end = new AbortController();
+  const scheduler = new Scheduler(context, end.signal);
   let running: Promise<void> | undefined;
   return {
     context,
+    scheduler,
     /** Starts the scheduler if needed, and waits for a line of its log. */
     async runUntil(line: RegExp): Promise<void> {
-      running ??= new Scheduler(context, end.signal).run();
+      running ??= scheduler.run();
       await eventually(() => assert.match(log.join("\n"), line));
     },
     async [Symbol.asyncDispose](): Promise<void> {
@@ -54,6 +56,19 @@ async function prepareScheduler(story: RepositoryStory, more: string, watch: Wat
 }
 
 describe("a scheduler of the agent", { concurrency: true }, () => {
+  it("backs up when somebody asks, long before the next backup is due", async () => {
+    await using story = await startStory();
+    await using prepared = await prepareScheduler(story, "lose at most: 1d");
+    await prepared.runUntil(/^backup: /m);
+    const { scheduler } = prepared;
+    await eventually(() => assert.equal(scheduler.backups.isRunning, false));
+    assert.ok(Date.parse(scheduler.backups.nextAt ?? "") > Date.now() + 3_600_000);
+    await story.publish("ORDERS", 2);
+    scheduler.backUpNow();
+    await eventually(() => assert.equal(scheduler.backups.isRunning, false));
+    assert.deepEqual([scheduler.backups.last?.ok, prepared.context.view.facts.streams[0]?.messages], [true, 7]);
+  });
+
   it("raises an alarm while the store hangs", async () => {
     await using story = await startStory();
     const { promise: released, resolve: release } = Promise.withResolvers<void>();

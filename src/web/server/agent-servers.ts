@@ -24,7 +24,15 @@ export function agentServers(settings: AgentSettings, view: RepositoryView, tool
         hint: "Name its context in the agent's configuration.",
       });
     },
-    openCluster: (signal) => openCluster(settings, [], signal),
+    openCluster: async (signal) => {
+      const cluster = await openCluster(settings, [], signal);
+      const [first] = accounts;
+      if (cluster.system || cluster.session || !first) return cluster;
+      // No server was reached. Connecting once more gives the reason.
+      const session = await openAccount(first, signal);
+      const close = async (): Promise<void> => await session[Symbol.asyncDispose]();
+      return { session, account: session.api, others: [], system: undefined, [Symbol.asyncDispose]: close };
+    },
     connectionOptions: (to) => (to === "cluster" ? clusterWords() : view.whereabouts(to.account).connection),
   };
 }

@@ -75,6 +75,7 @@ async function messages({ words, query, view, signal }: Ask): Promise<MessagesDo
   };
   const typed = query.get("at");
   const at = typed === null ? undefined : requireMoment(typed).time;
+  await view.repository.checkPlace();
   return await messagesDocument(view.repository, {
     ...{ stream: words.join("/"), at, signal, subject: query.get("subject") ?? undefined },
     before: number("before", Number.MAX_SAFE_INTEGER),

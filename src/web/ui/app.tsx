@@ -1,6 +1,6 @@
 import { useEffect, useRef } from "preact/hooks";
 import { visibleText } from "../../visible-text.ts";
-import { unreadableTitle } from "../problems.ts";
+import { problemsOf, unreadableTitle } from "../problems.ts";
 import type { OverviewDocument } from "../server/api.ts";
 import { BackupList } from "./backups/backup-list.tsx";
 import { RestorePage } from "./backups/restore-page.tsx";
@@ -11,6 +11,7 @@ import { listen } from "./live.ts";
 import { Overview } from "./overview/overview.tsx";
 import { PageHeader } from "./page-header.tsx";
 import { Pending } from "./parts/mark.tsx";
+import { Problems } from "./parts/problems.tsx";
 import { place, scrollBack } from "./place.ts";
 import { SignIn } from "./sign-in.tsx";
 import { StreamPage } from "./stream/stream-page.tsx";
@@ -36,6 +37,10 @@ export function App() {
           ) : (
             <Pending trouble={trouble} title={unreadableTitle} />
           ))}
+        {/* These views go on with what was read last. */}
+        {(view === "streams" || view === "restore") && overview?.trouble && !trouble && (
+          <Problems problems={problemsOf([], overview.trouble)} />
+        )}
         {view === "streams" && (
           <StreamPage
             {...{ account: first, stream: second, alarms: overview?.alarms ?? [] }}
@@ -44,7 +49,7 @@ export function App() {
         )}
         {view === "backups" && <BackupList />}
         {view === "restore" &&
-          (overview ? (
+          (overview && !trouble ? (
             <RestorePage
               key={place.value.query.get("at")}
               streams={overview.streams}

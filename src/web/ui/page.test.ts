@@ -156,6 +156,32 @@ describe("the page in a browser", () => {
     ]);
   });
 
+  it("asks for a backup, and restores several streams from the list of backups", async () => {
+    const at = "2026-12-18T03:10:00.000Z";
+    const agent = {
+      isAgent: true,
+      backups: { isRunning: false, isPaused: false, nextAt: null, last: { at, ok: true }, failure: null },
+    };
+    const backup = { id: "1", at, streams: 2, messages: 9, addedBytes: 1, isHeld: false, notes: [] };
+    const listed = { count: 1, backups: [backup], next: null };
+    await open("#/backups", { ...shop, "GET agent": agent, "POST backups": agent, "GET backups": listed });
+    await role("button", "Back up now").click();
+    await page.getByText("Backed up at").waitFor();
+    await role("link", "Restore …").click();
+    await role("checkbox", "ORDERS").check();
+    await role("checkbox", "PAYMENTS").check();
+    await role("button", "Show the plan for 2 streams").click();
+    await page.getByLabel(/to confirm/).fill("ORDERS_RESTORED");
+    await role("button", /^Restore$/).click();
+    await page.locator(".job").waitFor();
+    assert.equal(await page.locator(".confirmation, [type=checkbox]:checked").count(), 0, "the form is still armed");
+    const body = { account: "APP", stream: "ORDERS", others: ["PAYMENTS"], at, as: null, replace: false, merge: true };
+    assert.deepEqual(server.orders.slice(0, 2), [
+      { to: "POST backups", body: {} },
+      { to: "POST restore/plan", body },
+    ]);
+  });
+
   /** Presses Tab until the focus is on something with this text. */
   async function tabTo(text: string): Promise<void> {
     for (let pressed = 0; pressed < 60; pressed++) {

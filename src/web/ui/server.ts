@@ -3,11 +3,14 @@ import type { ErrorDocument } from "../server/api.ts";
 /** What the server said in place of a document, or that it said nothing. */
 export class Trouble extends Error {
   readonly hint: string;
+  /** Undefined: it is no answer of Relight, but of a proxy or of nobody. */
+  readonly code: string | undefined;
   /** Of HTTP; 0: there was no answer. */
   readonly status: number;
 
-  constructor({ message, hint }: Omit<ErrorDocument, "code">, status: number) {
+  constructor({ code, message, hint }: Omit<ErrorDocument, "code"> & { readonly code?: string }, status: number) {
     super(message);
+    this.code = code;
     this.hint = hint;
     this.status = status;
   }
@@ -28,7 +31,7 @@ export async function ask<Document>(path: string, { method = "GET", body, signal
     throw new Trouble(
       {
         message: "the state of the backups is unknown",
-        hint: "Check that it is still running. This page keeps trying.",
+        hint: "Check that Relight is still running. This page keeps trying.",
       },
       0,
     );
@@ -36,6 +39,9 @@ export async function ask<Document>(path: string, { method = "GET", body, signal
   const answer = (await response.json().catch(() => undefined)) as unknown;
   signal?.throwIfAborted();
   if (response.ok) return answer as Document;
-  const unknown = { message: `the server answered with status ${response.status}`, hint: "Read its log." };
+  const unknown = {
+    message: `a proxy answered with status ${response.status}`,
+    hint: "Check that Relight is still running.",
+  };
   throw new Trouble((answer as ErrorDocument | undefined) ?? unknown, response.status);
 }

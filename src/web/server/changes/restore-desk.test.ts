@@ -6,7 +6,14 @@ import { PageClient } from "../../../../test/support/page-client.ts";
 import { readStream } from "../../../../test/support/read-stream.ts";
 import { RepositoryStory } from "../../../../test/support/repository-story.ts";
 import { createStream, purgeStream } from "../../../../test/support/stream-setup.ts";
-import type { ErrorDocument, JobDocument, OverviewDocument, RestorePlanDocument, StreamDocument } from "../api.ts";
+import type {
+  BackupsDocument,
+  ErrorDocument,
+  JobDocument,
+  OverviewDocument,
+  RestorePlanDocument,
+  StreamDocument,
+} from "../api.ts";
 import { listChanges } from "./change-log.ts";
 
 describe("a restore on the page", () => {
@@ -122,5 +129,33 @@ describe("a restore on the page", () => {
     const { refusals, warnings, command } = await page.post<RestorePlanDocument>("/api/restore/plan", request);
     assert.deepEqual([refusals, warnings.length], [[], 1]);
     assert.match(command, /^relight restore latest '\$G\/ORDERS' --at .* --as COPY/);
+  });
+
+  it("replaces several streams in one run, as they were at a moment", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const { server } = story;
+    process.env.XDG_STATE_HOME = server.path("state");
+    for (const name of ["A", "B"]) {
+      await createStream(server.nc, { name, subjects: [`${name}.>`] });
+      await story.publish(name, 3);
+    }
+    await story.backUp();
+    await using page = await PageClient.ofStory(story, ["restore"]);
+    const at = (await page.get<BackupsDocument>("/api/backups")).backups[0]?.at;
+    await story.publish("A", 2);
+    await story.backUp();
+    await server.session.api.request("STREAM.DELETE.B");
+    const request = { account: "$G", stream: "A", others: ["B"], at };
+    const refused = await page.post<RestorePlanDocument>("/api/restore/plan", request);
+    assert.deepEqual(
+      refused.refusals.map(({ text }) => text),
+      ['A: Stream "A" already exists'],
+    );
+    const { plan, confirm } = await page.post<RestorePlanDocument>("/api/restore/plan", { ...request, replace: true });
+    const { text, steps } = await page.ended(await page.post<JobDocument>("/api/restore", { plan, confirm }));
+    assert.equal(text, "2 streams were restored.");
+    assert.match(steps[0]?.note ?? "", /^3 messages are back in A\. .* held snapshot/);
+    for (const name of ["A", "B"]) assert.equal((await readStream(server.nc, name)).messages.length, 3);
+    await page.post("/api/backups", {}, 403);
   });
 });

@@ -109,6 +109,8 @@ export class RestoreService implements AsyncDisposable {
     const keys = keysOf(request);
     this.#open = undefined;
     const selection = { snapshot: "latest", at: at === null ? undefined : new Date(at), streams: keys };
+    // A folder that has gone would look like a repository without snapshots.
+    await this.#repository.checkPlace();
     const states = await findStreams(this.#repository, selection);
     const about = {
       command: this.#commandOf(request),

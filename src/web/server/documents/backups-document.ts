@@ -39,7 +39,11 @@ export class PastBackups {
 }
 
 function rowOf({ id, finished, streams, unexpected, addedBytes }: Snapshot): Read {
-  const present = streams.filter(({ vanishedAt }) => vanishedAt === null);
+  // A stream that the run could not back up keeps its older entry.
+  const failed = new Set(unexpected.filter(({ code }) => code === "failed").map(keyOf));
+  const present = streams.filter(
+    (one) => one.vanishedAt === null && !failed.has(keyOf(one)) && !failed.has(keyOf({ ...one, stream: "*" })),
+  );
   const notes = unexpected.map((one) => `${one.stream === "*" ? one.account : keyOf(one)}: ${one.text}`);
   const more = notes.length - mostNotes;
   return {

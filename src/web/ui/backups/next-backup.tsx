@@ -22,6 +22,10 @@ export function NextBackup() {
     const timer = setTimeout(() => setLooks((last) => last + 1), Math.max(0, waitMs) + lookEveryMs);
     return () => clearTimeout(timer);
   }, [backups]);
+  // Whoever has asked for a backup wants to see its figures at once.
+  useEffect(() => {
+    if (wasAsked) changes.value++;
+  }, [backups?.last?.at]);
   if (document?.isAgent && !backups) return <p class="soft">This agent stands by, and makes no backups now.</p>;
   if (!backups) return null;
   const begin = async (): Promise<void> => {

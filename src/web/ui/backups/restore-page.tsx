@@ -127,7 +127,9 @@ export function RestorePage({ streams, mayRestore }: Props) {
             <p class="soft">Either way, a stream that is missing is created.</p>
           </fieldset>
           <button type="submit" disabled={chosen.length === 0}>
-            {isRunning ? "Planning …" : `Show the plan for ${countText(chosen.length, "stream")}`}
+            {isRunning
+              ? "Planning …"
+              : `Show the plan${chosen.length > 0 ? ` for ${countText(chosen.length, "stream")}` : ""}`}
           </button>
         </fieldset>
         <TroubleNote trouble={trouble} />

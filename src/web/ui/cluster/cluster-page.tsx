@@ -31,16 +31,26 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
   const [last, setLast] = useState(document);
   if (document && document !== last) setLast(document);
   const shown = document ?? last;
-  if (!shown)
+  const again = (
+    <button type="button" disabled={isLoading} onClick={() => setLooks(looks + 1)}>
+      Look again
+    </button>
+  );
+  if (!shown) {
     return (
-      <Pending
-        trouble={trouble}
-        title="The cluster cannot be examined."
-        text={`Looking at the cluster, twice. ${duration}`}
-      />
+      <>
+        <Pending
+          trouble={trouble}
+          title="The cluster cannot be examined."
+          text={`Looking at the cluster, twice. ${duration}`}
+        />
+        {trouble && <p class="headline">{again}</p>}
+      </>
     );
+  }
   const { summary, findings, servers } = shown;
   const healthy = servers.filter((server) => server.state === "safe").length;
+  const ill = servers.length - healthy;
   const isWhole = healthy === servers.length && healthy > 0;
   // Healthy servers can hold streams that are in danger.
   const worst = findings.find(({ severity }) => severity !== "safe");
@@ -53,12 +63,12 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
           <Mark state={isWhole ? (worst?.severity ?? "safe") : "wrong"} />
           {isWhole && servers.length === 1
             ? "The server is healthy."
-            : `${isWhole ? "All" : `${healthy} of`} ${servers.length} servers are healthy.`}
+            : isWhole
+              ? `All ${servers.length} servers are healthy.`
+              : `${ill} of ${servers.length} servers ${ill === 1 ? "is" : "are"} in trouble.`}
           {isWhole && worst && " Some findings need your attention."}
         </h1>
-        <button type="button" disabled={isLoading} onClick={() => setLooks(looks + 1)}>
-          Look again
-        </button>
+        {again}
         <p role="status" class="soft">
           {isLoading && `Looking again. ${duration}`}
         </p>

@@ -54,7 +54,7 @@ export function Pending({
     <div class="headline" role="alert">
       <h1 id="title">
         <Mark state="wrong" />
-        {trouble.status === 0 ? "Relight does not answer." : title}
+        {trouble.code === undefined ? "Relight does not answer." : title}
       </h1>
       <div class="problem">
         <p class="cause">{sentence(trouble.message)}</p>
