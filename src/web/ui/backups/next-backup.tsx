@@ -2,7 +2,7 @@ import { useEffect, useState } from "preact/hooks";
 import type { AgentDocument } from "../../server/api.ts";
 import { changes } from "../live.ts";
 import { Time, TroubleNote } from "../parts/mark.tsx";
-import { linkTo } from "../place.ts";
+import { linkTo, place } from "../place.ts";
 import { ask } from "../server.ts";
 import { useAction, useDocument } from "../use-document.ts";
 
@@ -44,9 +44,7 @@ export function NextBackup() {
           {backups.isRunning && "A backup is running … "}
           {!backups.isRunning && isPaused && "Backups wait for the cluster. "}
           {!backups.isRunning && last?.ok === false && (
-            <>
-              The last try failed: see <a href={linkTo(["backups"])}>Backups</a>.{" "}
-            </>
+            <>The last try failed. {place.value.path[0] !== "backups" && <a href={linkTo(["backups"])}>See why.</a>} </>
           )}
           {!backups.isRunning && wasAsked && last?.ok && (
             <>

@@ -75,7 +75,7 @@ function More({ details }: { readonly details: readonly string[] }) {
 
 function Undo({ path, cure }: { readonly path: readonly string[]; readonly cure: string }) {
   const [undo, release] = [...cure.matchAll(/`(relight .*?)`(?=[.,]|$)/g)].map(([, command]) => command);
-  // The plan stands below, with its own button and command.
+  // The plan stands above, with its own button and command.
   if (place.value.query.has("undo")) return null;
   return (
     <>

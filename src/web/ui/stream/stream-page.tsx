@@ -47,14 +47,15 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
           {stream}
         </h1>
       </div>
+      {/* What somebody has just asked for comes first, so that a phone shows it. */}
+      {isUndoing && <UndoPanel key={path} {...{ account, stream, mayRestore }} />}
+      {job && <JobProgress id={job} />}
       <TroubleNote trouble={trouble} />
       <Problems
         problems={problemsOf(
           alarms.filter((alarm) => alarm.account === account && (alarm.stream ?? stream) === stream),
         )}
       />
-      {isUndoing && <UndoPanel key={path} {...{ account, stream, mayRestore }} />}
-      {job && <JobProgress id={job} />}
       {!trouble && <Facts row={row} />}
       <section aria-labelledby="timeline">
         <h2 id="timeline">Timeline</h2>
