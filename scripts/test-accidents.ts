@@ -57,6 +57,8 @@ const failed = all.filter(({ faults }) => faults.length > 0).map(({ round }) => 
 const acknowledged = all.reduce((sum, played) => sum + played.acknowledged, 0).toLocaleString("en");
 const killed = all.filter(({ wasKilled }) => wasKilled).length;
 console.log(`${acknowledged} acknowledged messages, ${killed} kills, ${Math.round((Date.now() - began) / 1000)} s`);
+const named = all.filter(({ neededTime }) => neededTime).map(({ round }) => round.number);
+if (named.length > 0) console.log(`needed --to, because the purge of a queue looked like work: ${named.join(",")}`);
 if (failed.length > 0) console.log(`failed: ${failed.join(",")}`);
 console.log(`${all.length - failed.length} of ${all.length} accidents were undone`);
 process.exitCode = failed.length === 0 ? 0 : 1;

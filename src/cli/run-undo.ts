@@ -92,9 +92,19 @@ export async function undoStream(
       streams: results.map(restoreResultJson),
     });
   printEarlier(earlier);
+  if (!to && result?.status === "skipped" && result.plan.merge && result.plan.config.retention !== "limits")
+    printQueueHint(state.entry);
   if (!to && !last && result?.status === "skipped" && result.plan.keys && !result.plan.config.mirror)
     await printWayBack(context, repository, state.entry, result.plan.keys, keys);
   return exitCode;
+}
+
+/** A server counts a message as acknowledged that is purged after its delivery. */
+function printQueueHint({ stream, takenAt }: StreamEntry): void {
+  const command = shellCommand`relight undo ${stream} --to ${takenAt}`;
+  printText(
+    suggest(`If it was purged all the same, name a time before that, such as that of a backup:\n  ${command}\n`),
+  );
 }
 
 /** Suggests the last backup that is older than the bucket's last write. */

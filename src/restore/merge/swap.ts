@@ -1,16 +1,13 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { archivedConsumers } from "../../archive/captured-state.ts";
 import type { ErrorCode } from "../../errors.ts";
-import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
+import { asRelightError, isRelightError, type RelightError } from "../../errors.ts";
 import type { ConsumerInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { asideStage, setAside, withoutAside } from "../../jetstream/aside.ts";
-import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
-import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { History } from "../../source/merge/history.ts";
 import type { Merged } from "../../source/merge/merge-histories.ts";
 import { applyMerge, findMerge, mergeHistories } from "../../source/merge/merge-histories.ts";
-import { countText } from "../../text.ts";
 import type { ExecutedRestore, ExecuteOptions } from "../execute-restore.ts";
 import { executeRestore, replicaNotes } from "../execute-restore.ts";
 import { limitsFor } from "../plan/account-limits.ts";
@@ -24,22 +21,17 @@ import { blockPublishers, isBlockable, openStream, stillChanging } from "./block
 import type { Latecomer } from "./latecomers.ts";
 import { withLatecomers } from "./latecomers.ts";
 import { findLed, noHistory, reportedConsumers } from "./live-history.ts";
-import type { MergeSafety, SavedStream } from "./merge-safety.ts";
-import { summaryOf, withLateRepeats } from "./merge-summary.ts";
+import type { MergeSafety } from "./merge-safety.ts";
 import { MergedCopies } from "./merged-copies.ts";
 import type { PlannedMerge } from "./plan-merge.ts";
+import { againHint, isAsPlanned, isUnopened, planOutdated, told } from "./swap-checks.ts";
+import type { Deleted, Taken } from "./swap-summary.ts";
+import { swapSummary } from "./swap-summary.ts";
 
 export interface SwapOptions extends Pick<ExecuteOptions, "tool" | "signal" | "onEvent" | "connections" | "restored"> {
   readonly safety: MergeSafety;
   /** When the stream was blocked, if it is already; ms since 1970. */
   readonly blockedAt?: number | undefined;
-}
-
-/** A stream that is blocked and saved, and what the merged stream is with it. */
-interface Taken {
-  readonly info: StreamInfo;
-  readonly saved: SavedStream;
-  readonly merged: Merged;
 }
 
 /** A controller may take the name again each time, and a cluster frees it a little after the deletion. */
@@ -61,8 +53,7 @@ export class Swap {
   /** What has to be restored. Undefined while the planned live stream is still there. */
   #merged: History | undefined;
   #first: Merged;
-  /** `consumers`: as they were just before the deletion. */
-  readonly #deleted: (Taken & { readonly consumers: readonly ConsumerInfo[] })[] = [];
+  readonly #deleted: Deleted[] = [];
   #blockedAt: number | undefined;
   #refusals = 0;
   readonly #copies: MergedCopies;
@@ -84,29 +75,19 @@ export class Swap {
    */
   async run(): Promise<ExecutedRestore> {
     const started = Date.now();
-    const { prepared, merge, live } = this.#planned;
     const done = await this.#restore().catch(async (error: unknown) => {
       throw await this.#giveUp(error);
     });
     const info = await this.#open(done.info);
     const refusedSeconds = this.#blockedAt === undefined ? undefined : (Date.now() - this.#blockedAt) / 1000;
     this.#options.onEvent?.({ kind: "opened", stream: this.#stream });
-    const [first, ...others] = live ? this.#deleted : [undefined, ...this.#deleted];
-    const kept = live && first && { ...live, ...first.saved.history, reported: [] };
-    const { fromCopies = [] } = prepared.plan.merge ?? {};
-    const summary = summaryOf({ merge, merged: this.#first, live: kept, consumed: 0, fromCopies }, prepared.target);
-    const repeats = this.#deleted.map((one) => ({
-      ...{ saved: one.saved.history.consumers, last: one.consumers },
-      outcomes: one === first ? [] : one.merged.outcomes,
-    }));
-    const late = others.reduce((sum, one) => sum + (one?.saved.history.sequences.count ?? 0), 0);
-    const notes = others.length > 0 ? [latecomerNote(late)] : [];
+    const { merge, notes } = swapSummary(this.#planned, this.#first, this.#deleted);
     notes.push(...(await replicaNotes(this.#session, info, { ...this.#options, wait: replicaWait() })));
     notes.push(...(await this.#copies.wake()));
     const place = this.#deleted[0]?.saved.place;
     return {
       ...{ ...done, info, seconds: (Date.now() - started) / 1000, refusedSeconds },
-      plan: { ...this.#copies.plan, expected: done.plan.expected, merge: withLateRepeats(summary, repeats) },
+      plan: { ...this.#copies.plan, expected: done.plan.expected, merge },
       outcome: { ...done.outcome, notes: [...notes, ...done.outcome.notes] },
       ...(place && placeFields(place)),
     };
@@ -270,33 +251,6 @@ export class Swap {
   }
 }
 
-const againHint = "Run the same command again: it goes on from there.";
-
-function told(thrown: unknown, state: string, hint?: string): RelightError {
-  const isAbort = thrown instanceof Error && thrown.name === "AbortError";
-  const error = isAbort ? new RelightError("CANCELLED", "the merge was cancelled") : asRelightError(thrown);
-  return new RelightError(error.code, `${error.message}; ${state}`, {
-    cause: thrown,
-    context: error.context,
-    hint: hint ?? error.hint,
-  });
-}
-
-/** Whether a restore has made the stream, and no publisher has reached it. */
-const isUnopened = (config: StreamConfig): boolean =>
-  asideStage(config) === "restored" || restoreLeftover(config) !== undefined;
-
-const isAsPlanned = (now: StreamInfo, then: StreamInfo | undefined): boolean =>
-  now.created === then?.created &&
-  now.state.last_seq >= then.state.last_seq &&
-  differingFields(comparedStream(withoutAside(now.config)), comparedStream(withoutAside(then.config))).length === 0;
-
-const planOutdated = (stream: string): RelightError =>
-  new RelightError("PLAN_OUTDATED", `"${stream}" was deleted or changed since the plan was made`, {
-    context: { stream },
-    hint: "Run the command again for a new plan.",
-  });
-
 /** Newer messages may push returning ones out, and the restore must allow for that. */
 const withoutLimits = (config: StreamConfig): StreamConfig => ({ ...config, max_bytes: -1, max_msgs_per_subject: -1 });
 
@@ -311,6 +265,3 @@ function withConsumers(saved: History, reported: readonly ConsumerInfo[]): Histo
   });
   return { ...saved, consumers };
 }
-
-const latecomerNote = (messages: number): string =>
-  `somebody created the stream again during the merge${messages > 0 ? `; the ${countText(messages, "message")} that it got follow the others` : ""}`;

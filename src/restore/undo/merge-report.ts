@@ -89,7 +89,11 @@ function leftOutLines({ removedAgain, inNoBackup, consumed }: MergePlan): string
       const limit = one.limit === "ttl" ? "their time to live" : one.limit;
       return `Left out: ${countText(one.messages, "message")} (${sequencesText(one)}) that ${limit} would remove at once.`;
     }),
-    ...(consumed > 0 ? [`Left out: ${countText(consumed, "message")} that its consumers have had.`] : []),
+    ...(consumed > 0
+      ? [
+          `Left out: ${countText(consumed, "message")} that its consumers seem to have acknowledged. If they were purged, an undo with --to brings them back.`,
+        ]
+      : []),
     ...(inNoBackup
       ? [`Lost: ${countText(inNoBackup, "message")} that came after the backup and before the loss.`]
       : []),

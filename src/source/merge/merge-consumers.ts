@@ -77,7 +77,11 @@ function mergeOne(
   const position = next > 0 ? alignment.newer.place(next) - 1 : stream.lastSequence;
   const waiting = alignment.newer.placeAll(pendingOf(state).intersection(newer.sequences));
   const open = wanted.upTo(position).union(waiting);
-  const between = open.count > 0 ? sequences.upTo(position).above(open.first).difference(open).count : 0;
+  // A purge of some subjects can move the floor over messages that stay, so the floor of the backup counts too.
+  const oldFloor = before?.state && alignment.older.place(before.state.ackFloor.stream);
+  const passed = oldFloor === undefined ? 0 : alignment.newer.placeAll(newer.sequences).above(oldFloor).first;
+  const back = Math.min(open.first, passed || open.first) - 1;
+  const between = open.count > 0 ? sequences.upTo(position).above(back).difference(open).count : 0;
   const repeated = Math.min(between, state.delivered.consumer + (before?.state?.delivered.consumer ?? 0));
   // A client may still acknowledge a message under its old sequence, which must not stand for a returning one.
   const inFlight = open.upTo(newer.lastSequence).above(state.ackFloor.stream);
@@ -85,7 +89,7 @@ function mergeOne(
   const staysAhead =
     wanted.upTo(position).count === 0 ||
     (repeated > mostRepeated && open.count <= mostPending && isSafe && mayWait(config));
-  const merged = staysAhead ? stateAt(state, position, open) : stateAt(state, open.first - 1, new SequenceRanges());
+  const merged = staysAhead ? stateAt(state, position, open) : stateAt(state, back, new SequenceRanges());
   const twice = acknowledgedSince(wanted.count, state, before, alignment) + (staysAhead ? 0 : repeated);
   return [
     { ...consumer, state: withPosition(merged, config) },

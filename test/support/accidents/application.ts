@@ -3,6 +3,7 @@ import type { NatsConnection } from "@nats-io/nats-core";
 import { RawBucket } from "../bucket-clients.ts";
 import { patiently, requestMs } from "../histories/patiently.ts";
 import { jsRequest } from "../js-request.ts";
+import { readConsumers } from "../read-consumers.ts";
 import { awaitConsumers, createConsumer, createStream, purgeStream } from "../stream-setup.ts";
 import { startController } from "./controller.ts";
 import { fillKeys, overwriteKeys } from "./overwrite-keys.ts";
@@ -73,6 +74,12 @@ export class Application implements AsyncDisposable {
     }
     const wanted = { stream: this.#config, consumers: this.workers.map(({ config }) => config) };
     if (controllerMs) this.#stopController = startController(this.#nc, wanted, controllerMs);
+  }
+
+  /** The acknowledgement floor of each consumer. */
+  async floors(): Promise<ReadonlyMap<string, number>> {
+    const all = await patiently(() => readConsumers(this.#nc, this.stream));
+    return new Map(all.map(({ name, ack_floor }) => [name, ack_floor.stream_seq]));
   }
 
   resume(moment: WorkerPlan["resumes"]): void {

@@ -12,6 +12,8 @@ export interface Evidence {
   readonly workers: readonly Worker[];
   /** The stream before the accident, and before the undo if there was one. */
   readonly seen: readonly LeaderContents[];
+  /** After a filtered purge: the floors of the consumers before the undo. */
+  readonly floors?: ReadonlyMap<string, number> | undefined;
   readonly backupBegan: number;
   readonly accidentBegan: number;
   readonly accidentEnded: number;
@@ -27,6 +29,10 @@ const fault = (texts: readonly string[], what: string): string[] =>
   texts.length === 0 ? [] : [`${texts.length} ${what}: ${texts.slice(0, 6).join(", ")}`];
 
 const wants = ({ plan: { filter } }: Worker, subject: string): boolean => !filter || subject.endsWith(`.${filter}`);
+
+/** A filtered purge can make the server move a floor over a message that stays, which then counts as acknowledged. */
+const wasPassed = ({ floors }: Evidence, { plan }: Worker, { seq, subject }: Sent): boolean =>
+  plan.filter === "b" && subject.endsWith(".b") && seq <= (floors?.get(plan.name) ?? 0);
 
 /** Such a stream gets new times, and a controller can create a consumer while it is filled. */
 const isPublishedAgain = ({ config, setting }: Round): boolean =>
@@ -109,7 +115,10 @@ export function judgeWorker(evidence: Evidence, worker: Worker, { messages }: Le
   const { name } = worker.plan;
   const isQueue = "retention" in evidence.round.config;
   const all = [...messages.map((one) => ({ ...one, text: textOf(one) })), ...(isQueue ? owed(evidence) : [])];
-  const missed = all.filter(({ text, subject }) => wants(worker, subject) && !worker.answered.has(text));
+  const passed = new Set(evidence.sent.filter((one) => wasPassed(evidence, worker, one)).map(({ text }) => text));
+  const missed = all.filter(
+    ({ text, subject }) => wants(worker, subject) && !worker.answered.has(text) && !passed.has(text),
+  );
   const foreign = evidence.sent.filter(({ text, subject }) => !wants(worker, subject) && worker.got.has(text));
   const mayRepeatAll = isPublishedAgain(evidence.round) && evidence.round.controllerMs !== undefined;
   const repeats = (mayRepeatAll ? [] : worker.repeats)

@@ -12,7 +12,10 @@ export class Operator {
   readonly #port: number;
   readonly #repository: string;
   /** The last plan of each run of a merge. */
-  readonly #plans: { readonly consumers: readonly { readonly name: string; readonly twice: number }[] }[] = [];
+  readonly #plans: {
+    readonly returning: { readonly messages: number };
+    readonly consumers: readonly { readonly name: string; readonly twice: number }[];
+  }[] = [];
   readonly #began = Date.now();
   #homes = 0;
 
@@ -58,6 +61,11 @@ export class Operator {
     if (run.killedAt === undefined) this.#check(words, run, [0]);
     else this.story.push(`${words.join(" ")}: killed ${point.isSent ? "after" : "before"} ${run.killedAt}`);
     return run.killedAt !== undefined;
+  }
+
+  /** Whether a run has planned to bring messages back. */
+  get hasPlanned(): boolean {
+    return this.#plans.some(({ returning }) => returning.messages > 0);
   }
 
   /** How many messages a consumer may get twice, as the commands said. */

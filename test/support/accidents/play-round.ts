@@ -16,6 +16,8 @@ export interface PlayedRound {
   /** The commands, and what they said. */
   readonly story: readonly string[];
   readonly wasKilled: boolean;
+  /** The command found no loss, and `--to` was needed. */
+  readonly neededTime: boolean;
   /** How many messages were acknowledged. */
   readonly acknowledged: number;
 }
@@ -46,7 +48,7 @@ export async function playRound(
   const goOn = (): Promise<unknown> => Promise.all(publishers.map((one) => one.acknowledged(5)));
   const isGone = round.accident === "deletion";
   const faults: string[] = [];
-  let wasKilled = false;
+  let [wasKilled, neededTime] = [false, false];
   try {
     await Promise.all([operator.init(), application.start()]);
     const backupBegan = performance.now();
@@ -69,6 +71,7 @@ export async function playRound(
       round.command === "restore"
         ? ["restore", "latest", "--if-exists", "merge"]
         : ["undo", stream, ...(bucket ? ["--to", moment, "--key", "db.*"] : [])];
+    const floors = round.accident === "filtered purge" ? await application.floors() : undefined;
     application.resume("undo");
     const uncounted: [number, number][] = [];
     const noteDeletion = (): void =>
@@ -81,7 +84,11 @@ export async function playRound(
       await sleep(300);
       if (wasKilled) uncounted.push([began, performance.now()]);
     }
-    await operator.undo(words);
+    const hasRestored = await operator.undo(words);
+    // The counters of a queue can make a purge look like work that was done. The command then says to name a time.
+    const isQueuePurge = "retention" in round.config && round.accident.endsWith("purge");
+    neededTime = isQueuePurge && !hasRestored && !operator.hasPlanned;
+    if (neededTime) await operator.undo(["undo", stream, "--to", moment]);
     const undoEnded = performance.now();
     await goOn();
     if (round.isRepeated && (await operator.undo(words))) faults.push("the same command changed the stream again");
@@ -90,7 +97,7 @@ export async function playRound(
     await operator.backUp().catch((error: Error) => faults.push(`the next ${error.message}`));
 
     const times = { backupBegan, accidentBegan, accidentEnded, undoEnded, uncounted };
-    const evidence: Evidence = { round, sent: application.sent, workers, seen, ...times };
+    const evidence: Evidence = { round, sent: application.sent, workers, seen, floors, ...times };
     const replicas = await readReplicas(nc, stream);
     for (const [server, contents] of replicas)
       faults.push(...judgeStream(evidence, contents).map((fault) => `${server}: ${fault}`));
@@ -103,5 +110,5 @@ export async function playRound(
     faults.push(error instanceof Error ? error.message : String(error));
   }
   const acknowledged = application.sent.filter(({ seq }) => seq > 0).length;
-  return { round, faults, story: operator.story, wasKilled, acknowledged };
+  return { round, faults, story: operator.story, wasKilled, neededTime, acknowledged };
 }
