@@ -70,7 +70,10 @@ describe("what people type", () => {
     await story.server.session.api.request("STREAM.PURGE.ORDERS");
     await story.backUp();
     assert.equal((await json(1, "status", ...place)).state, "wrong");
-    assert.match((await relight("status")).stdout, /^ORDERS has lost data\.\n.*ORDERS: .*\n.*Since .*\n.*relight undo \S*ORDERS\S* -r /);
+    assert.match(
+      (await relight("status")).stdout,
+      /^ORDERS has lost data\.\n.*ORDERS: .*\n.*Since .*\n.*relight undo \S*ORDERS\S* -r /,
+    );
     await run("init", story.server.path("empty"), "--no-encryption");
     assert.equal((await json(3, "status", "-r", story.server.path("empty"))).state, "late");
     await json(10, "status", "-r", story.server.path("none"));

@@ -57,8 +57,8 @@ export function overviewOf(facts: RepositoryFacts, now: Date): RepositoryOvervie
   const accounts = new Set(targets?.accounts.map(({ name }) => name));
   const targetOf = targets && targetFinder(targets);
   // An agent that has reached no account yet does not know their names. The backups are there all the same.
-const isUnnamed = accounts.size === 1 && accounts.has(null);
-const covered = facts.streams.filter((entry) => (isUnnamed || accounts.has(entry.account)) && isCovered?.(entry));
+  const isUnnamed = accounts.size === 1 && accounts.has(null);
+  const covered = facts.streams.filter((entry) => (isUnnamed || accounts.has(entry.account)) && isCovered?.(entry));
   const streams = covered
     .sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
     .map((entry) => {
