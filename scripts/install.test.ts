@@ -79,12 +79,12 @@ describe("the package, as npm installs it", { concurrency: true }, () => {
     return `git+file://${repository}`;
   }
 
-  it("works from a git URL, of which npm makes the package itself", async () => {
-    await assertWorks(await install("git", await makeRepository("repository")));
-  });
-
-  // This builds again, which takes as long as all other tests together.
+  // Each of these builds again, which takes as long as all other tests together.
   if (process.env.RELIGHT_LONG) {
+    it("works from a git URL, of which npm makes the package itself", async () => {
+      await assertWorks(await install("git", await makeRepository("repository")));
+    });
+
     it("works from a git URL for everybody, also over an older one", async () => {
       const prefix = join(scratch, "git-prefix");
       const url = await makeRepository("global-repository");

@@ -7,6 +7,11 @@ const longFiles = `cluster-apply install killed-recovery first-meeting verify-cl
   page interrupted-snapshots moving-streams encrypted first-sentence failed-restores damaged-archives test-runner
   edit-archive render-schemas plan-property archive-damage`.split(/\s+/);
 
+/** These test a demo or the tools of other tests, or have a script of their own. `npm run test:long` runs them. */
+const longOnly = ["demo-agent", "first-sentence", "histories", "stream-kinds", "trials"];
+
+export const isLongOnly = (file: string): boolean => longOnly.includes(basename(file, ".test.ts"));
+
 /** The part of a run in which the other files with clusters start. They take up to a minute. */
 const clustersWithin = 0.7;
 

@@ -11,7 +11,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { prepareServers } from "./prepare-servers.ts";
 import { needsOf } from "./test-needs.ts";
-import { inStartOrder } from "./test-order.ts";
+import { inStartOrder, isLongOnly } from "./test-order.ts";
 import { longLimits, type TestFileResult, TestRunner, testLimits } from "./test-runner.ts";
 import { keepScratchInMemory } from "./test-scratch.ts";
 
@@ -77,7 +77,9 @@ const indent = (text: string): string => text.replace(/^/gm, "         ");
 // `npm run test:cluster` runs the long cluster tests.
 const chosen = globSync("{src,test,scripts}/**/*.test.ts")
   .filter((file) => !file.endsWith(".wide.test.ts"))
-  .filter((file) => filters.length === 0 || filters.some((filter) => file.includes(filter)));
+  .filter((file) =>
+    filters.length === 0 ? long || !isLongOnly(file) : filters.some((filter) => file.includes(filter)),
+  );
 const files = inStartOrder(chosen)
   .map((file) => ({ file, ...needsOf(file) }))
   .filter(({ servers }) => !unit || !servers);

@@ -14,7 +14,7 @@ interface Facts {
 
 /** Measured on two cores: the fixed cost of a swap, and the messages and bytes that a server takes in a second. */
 const rates = {
-  standalone: { seconds: 0.3, messages: 600_000, bytes: 200e6 },
+  standalone: { seconds: 0.3, messages: 600_000, bytes: 140e6 },
   cluster: { seconds: 1.5, messages: 150_000, bytes: 60e6 },
 } as const;
 
