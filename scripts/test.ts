@@ -1,7 +1,8 @@
 // npm test: runs the formatter, linter, type check, build and all tests. With parts of paths as arguments, it runs only
 // those files, and prepares only what they need. --unit (npm run test:unit) takes the files that need no server.
-// --long (npm run test:long) adds the long loops of some tests, like RELIGHT_LONG=1, and shares no processes. The last
-// line is plain text: "N passed, N failed", and ", N skipped" if some were.
+// --long (npm run test:long) adds the long loops of some tests, like RELIGHT_LONG=1, and shares no processes.
+// --wide (npm run test:wide) takes the *.wide.test.ts files instead. The last line is plain text:
+// "N passed, N failed", and ", N skipped" if some were.
 import { spawn } from "node:child_process";
 import { once, setMaxListeners } from "node:events";
 import { globSync } from "node:fs";
@@ -26,12 +27,13 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 process.chdir(root);
 // With this cache, processes and worker threads do not strip the types again.
 process.env.NODE_COMPILE_CACHE ??= join(root, "node_modules", ".cache", "node-compile");
-const filters = process.argv.slice(2).filter((argument) => argument !== "--long" && argument !== "--unit");
+const filters = process.argv.slice(2).filter((argument) => !["--long", "--unit", "--wide"].includes(argument));
 const unit = process.argv.includes("--unit");
 const long = process.argv.includes("--long");
 if (long) process.env.RELIGHT_LONG = "1";
 else keepScratchInMemory();
-const limits = long ? longLimits : testLimits;
+const wide = process.argv.includes("--wide");
+const limits = long || wide ? longLimits : testLimits;
 const count = { passed: 0, failed: 0, skipped: 0 };
 const interrupted = new AbortController();
 setMaxListeners(0, interrupted.signal);
@@ -74,9 +76,9 @@ function report({ file, seconds, passed, skipped, failed, output }: TestFileResu
 
 const indent = (text: string): string => text.replace(/^/gm, "         ");
 
-// `npm run test:cluster` runs the long cluster tests.
+// The wide files of S3 and of the matrix need what their own scripts set up.
 const chosen = globSync("{src,test,scripts}/**/*.test.ts")
-  .filter((file) => !file.endsWith(".wide.test.ts"))
+  .filter((file) => file.endsWith(".wide.test.ts") === wide && !(wide && /s3-store|matrix/.test(file)))
   .filter((file) =>
     filters.length === 0 ? long || !isLongOnly(file) : filters.some((filter) => file.includes(filter)),
   );
