@@ -36,14 +36,13 @@ export interface LimitsCase {
 export async function withinLimits(
   stream: LimitsCase,
 ): Promise<{ readonly returning: SequenceRanges; readonly removed: readonly RemovedAgain[] }> {
-  const { config, staying, read } = stream;
+  const { config, staying } = stream;
   let { returning } = stream;
   const removed: RemovedAgain[] = [];
   const limits: Record<RemovedAgain["limit"], () => Promise<SequenceRanges> | SequenceRanges> = {
     max_age: () => overAge({ ...stream, returning }),
     ttl: () => expired({ ...stream, returning }),
-    max_msgs_per_subject: () =>
-      overwritten({ config, live: returning.union(staying), added: staying, gone: returning, read }),
+    max_msgs_per_subject: () => overSubjectLimit({ ...stream, returning }),
     max_msgs: () => oldest(returning, returning.count + staying.count - limitOf(config.max_msgs)),
     max_bytes: () => overBytes({ ...stream, returning }),
   };
@@ -75,6 +74,26 @@ async function expired({ config, returning, read, now }: LimitsCase): Promise<Se
     }
   });
   return found;
+}
+
+async function overSubjectLimit({ config, returning, staying, read }: LimitsCase): Promise<SequenceRanges> {
+  let vanished = 0;
+  const counted: LimitsCase["read"] = (only, take) => {
+    if (only === staying) vanished = staying.count;
+    return read(only, (batch) => {
+      if (only === staying) vanished -= batch.count;
+      take(batch);
+    });
+  };
+  const found = await overwritten({
+    config,
+    live: returning.union(staying),
+    added: staying,
+    gone: returning,
+    read: counted,
+  });
+  // Live messages that are replaced while they are read leave room that is not there.
+  return returning.difference(found).count <= vanished ? returning : found;
 }
 
 async function overBytes({
