@@ -13,7 +13,7 @@ import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { findServer } from "../src/drill/servers/find-server.ts";
 import { LocalServer } from "../src/drill/servers/local-server.ts";
 import { Repository } from "../src/repository/repository.ts";
-import { DiskStore } from "../src/repository/store/disk-store.ts";
+import { DiskStore } from "../src/repository/store/disk/disk-store.ts";
 import { userLine } from "../src/web/server/access/passwords.ts";
 import { fillStream } from "../test/support/fill.ts";
 import { JsonRecords } from "../test/support/json-records.ts";

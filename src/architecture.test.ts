@@ -23,6 +23,7 @@ const order: Readonly<Record<string, string>> = {
   jetstream: "copies capture connection wire",
   maintenance: "check overview release copy verify inspect",
   repository: "store",
+  "repository/store": "s3 disk",
   restore: "undo update merge extract replace copies pending keys publish send plan",
   source: "merge",
   system: "workers files",

@@ -224,17 +224,17 @@ export const catalogue = {
   STORE_FAILED: {
     exit: ExitCode.unreachable,
     meaning: "The place that the repository lies in does not answer, or refuses.",
-    hint: "Check the bucket, the credentials, --s3-endpoint and the network. The store's own words are in the message.",
+    hint: "Check the bucket, the credentials, the store's address and the network. The store's own words are in the message.",
   },
   STORE_DENIED: {
     exit: ExitCode.unreachable,
     meaning: "The repository's store does not accept the credentials, or they do not permit what is needed.",
-    hint: "Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE.",
+    hint: "Check the store's credentials, and what they permit.",
   },
   BUCKET_NOT_FOUND: {
     exit: ExitCode.unreachable,
     meaning: "There is no bucket of this name.",
-    hint: "Correct the name, or create the bucket. If it exists elsewhere, correct --s3-endpoint.",
+    hint: "Correct the name, or create the bucket. If it exists elsewhere, correct the store's address.",
   },
   CLOCKS_DIFFER: {
     exit: ExitCode.failed,

@@ -15,7 +15,7 @@ export type CommandValue =
 /** Flags whose values must not be printed. */
 const secret = /^--(?:system-)?(?:password|token|seed|jwt)$/;
 
-const takesUrl = /^(?:-s|--server|--s3-endpoint)=?$/;
+const takesUrl = /^(?:-s|--server|--[a-z0-9-]+-endpoint)=?$/;
 
 /**
  * Builds a command, or some flags of one, that works when it is pasted into a POSIX shell, whatever the names hold:

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Repository } from "../../src/repository/repository.ts";
 import { ObjectReader } from "../../src/repository/sealed-object.ts";
-import { S3Store } from "../../src/repository/store/s3-store.ts";
+import { S3Store } from "../../src/repository/store/s3/s3-store.ts";
 import { UnrulyS3 } from "../../test/support/unruly-s3.ts";
 import { type BenchCase, password } from "./bench.ts";
 import { restoreGoals } from "./restores.ts";

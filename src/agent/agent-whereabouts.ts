@@ -1,4 +1,5 @@
 import type { RepositoryFacts } from "../maintenance/overview/facts.ts";
+import { storeFlagsOf } from "../repository/store/store-kinds.ts";
 
 import { connectionWords, repositoryWords, type Whereabouts } from "../suggested-commands.ts";
 import type { AccountSettings } from "./configuration/accounts.ts";
@@ -16,10 +17,10 @@ export function accountSettings(
 
 /** The flags that lead a command to the agent's repository, and to an account. Pure. */
 export function agentWhereabouts(settings: AgentSettings, facts: RepositoryFacts, account: string | null): Whereabouts {
-  // Commands take the profile from $AWS_PROFILE. The password command may hold the password, and alarms go to others.
-  const { s3Profile: _profile, passwordCommand: _command, ...repository } = settings.repository;
+  // The password command may hold the password, and alarms go to others.
+  const { repository, passwordFile, identity } = settings.repository;
   return {
-    repository: repositoryWords(repository),
+    repository: repositoryWords({ repository, ...storeFlagsOf(settings.repository), passwordFile, identity }),
     connection: connectionWords({ ...accountSettings(settings, facts, account)?.connection }),
   };
 }

@@ -8,7 +8,7 @@ import { createStream } from "../../test/support/stream-setup.ts";
 import { isRelightError } from "../errors.ts";
 import { newKeyPair } from "../repository/keys.ts";
 import { Repository } from "../repository/repository.ts";
-import { DiskStore } from "../repository/store/disk-store.ts";
+import { DiskStore } from "../repository/store/disk/disk-store.ts";
 import type { CopySettings } from "./configuration/settings.ts";
 import { Copies, openCopy } from "./copies.ts";
 import { RepositoryView } from "./repository-view.ts";

@@ -6,7 +6,7 @@ import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
 import { freePorts } from "../drill/servers/local-cluster.ts";
 import { Repository } from "../repository/repository.ts";
-import { DiskStore } from "../repository/store/disk-store.ts";
+import { DiskStore } from "../repository/store/disk/disk-store.ts";
 
 describe("relight agent with further repositories", () => {
   it("copies the backups to each, and tells once of one that fails, and of its end", async () => {

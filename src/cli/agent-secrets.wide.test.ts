@@ -15,7 +15,7 @@ import { freePorts } from "../drill/servers/local-cluster.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import { listReports, readReport } from "../repository/reports.ts";
 import { Repository } from "../repository/repository.ts";
-import { DiskStore } from "../repository/store/disk-store.ts";
+import { DiskStore } from "../repository/store/disk/disk-store.ts";
 import { userLine } from "../web/server/access/passwords.ts";
 
 const mark = "tangerine";

@@ -5,7 +5,7 @@ import { AgentProcess } from "../../test/support/agent-process.ts";
 import { eventually } from "../../test/support/eventually.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
 import { Repository } from "../repository/repository.ts";
-import { DiskStore } from "../repository/store/disk-store.ts";
+import { DiskStore } from "../repository/store/disk/disk-store.ts";
 
 const common = ["repository: repository", "listen: 0", "drill: {every: never}"];
 

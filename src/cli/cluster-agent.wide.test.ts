@@ -8,7 +8,7 @@ import { runRelight } from "../../test/support/relight-process.ts";
 import { readLedgerFile } from "../cluster/ledger/ledger-file.ts";
 import { takeOverLedger } from "../cluster/ledger/open-ledger.ts";
 import { Repository } from "../repository/repository.ts";
-import { DiskStore } from "../repository/store/disk-store.ts";
+import { DiskStore } from "../repository/store/disk/disk-store.ts";
 
 const common = ["repository: repository", "listen: 0", "drill: {every: never}"];
 

@@ -6,7 +6,7 @@ import { PageClient } from "../../test/support/page-client.ts";
 import { RecoveryCluster } from "../../test/support/recovery-cluster.ts";
 import { backupToRepository } from "../backup/repository/backup-to-repository.ts";
 import { Repository } from "../repository/repository.ts";
-import { DiskStore } from "../repository/store/disk-store.ts";
+import { DiskStore } from "../repository/store/disk/disk-store.ts";
 import type { ClusterDocument, JobDocument } from "../web/server/api.ts";
 
 describe("a recovery on the page", () => {

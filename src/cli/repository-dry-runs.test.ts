@@ -5,7 +5,7 @@ import { checkedJson } from "../../test/support/checked-json.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
 import { inParallel } from "../in-parallel.ts";
 import { newKeyPair } from "../repository/keys.ts";
-import { DiskStore } from "../repository/store/disk-store.ts";
+import { DiskStore } from "../repository/store/disk/disk-store.ts";
 import { buildProgram, everyCommand } from "./build-program.ts";
 import { commandPath } from "./command-path.ts";
 

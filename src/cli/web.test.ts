@@ -5,7 +5,7 @@ import { runRelight, summaryOf } from "../../test/support/relight-process.ts";
 import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
 import { Repository } from "../repository/repository.ts";
-import { DiskStore } from "../repository/store/disk-store.ts";
+import { DiskStore } from "../repository/store/disk/disk-store.ts";
 import { noteChange } from "../web/server/changes/change-log.ts";
 
 describe("relight web", () => {

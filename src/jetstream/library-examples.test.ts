@@ -14,7 +14,7 @@ import { readStream, type StreamContents } from "../../test/support/read-stream.
 import { createConsumer, createStream } from "../../test/support/stream-setup.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import { Repository } from "../repository/repository.ts";
-import { DiskStore } from "../repository/store/disk-store.ts";
+import { DiskStore } from "../repository/store/disk/disk-store.ts";
 
 const examples = readExamples("docs/library.md");
 

@@ -14,7 +14,7 @@ import type { Unlock } from "../repository/keys.ts";
 import { defaultGraceMs, pruneRepository } from "../repository/prune.ts";
 import { Repository } from "../repository/repository.ts";
 import type { StreamEntry, Unexpected } from "../repository/snapshot.ts";
-import { openStore } from "../repository/store/open-store.ts";
+import { openStore, type StoreSettings } from "../repository/store/store-kinds.ts";
 import { type Damage, verifyAndReport } from "../repository/verify-repository.ts";
 import { restoreStreams } from "../restore/restore-streams.ts";
 import { statesOf } from "../source/choose-state.ts";
@@ -22,10 +22,7 @@ import { repositorySources, streamSource } from "../source/repository-source.ts"
 import { selectStreams } from "../source/select-streams.ts";
 
 /** The credentials for a repository: a password or secret age keys. An unencrypted repository needs neither. */
-export interface OpenOptions extends Unlock {
-  /** The URL of an S3 server other than Amazon's. */
-  readonly s3Endpoint?: string | undefined;
-}
+export interface OpenOptions extends Unlock, StoreSettings {}
 
 /** "latest", the id of a snapshot or a unique part of it, or a time as the commands take it: "10m ago". */
 export type Moment = Date | string;
@@ -177,15 +174,12 @@ export class BackupRepository {
 }
 
 /**
- * Opens a repository in a directory or in `s3://bucket/prefix`, which `relight init` has made.
+ * Opens a repository that `relight init` has made. `place` is what `--repository` takes.
  *
  * Throws REPOSITORY_NOT_FOUND, WRONG_KEY, REPOSITORY_DAMAGED, STORE_FAILED, STORE_DENIED and BUCKET_NOT_FOUND.
  */
-export async function openRepository(
-  place: string,
-  { s3Endpoint, ...unlock }: OpenOptions = {},
-): Promise<BackupRepository> {
-  return new BackupRepository(await Repository.open(openStore(place, { endpoint: s3Endpoint }), unlock));
+export async function openRepository(place: string, options: OpenOptions = {}): Promise<BackupRepository> {
+  return new BackupRepository(await Repository.open(await openStore(place, options), options));
 }
 
 /** The tool name that is recorded in snapshots. */

@@ -13,7 +13,7 @@ import { newKeyPair } from "./keys.ts";
 import { isDamage } from "./latest-entries.ts";
 import { writeReport } from "./reports.ts";
 import { Repository } from "./repository.ts";
-import { DiskStore } from "./store/disk-store.ts";
+import { DiskStore } from "./store/disk/disk-store.ts";
 import { verifyRepository } from "./verify-repository.ts";
 
 const tool = "relight test";

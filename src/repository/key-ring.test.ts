@@ -8,7 +8,7 @@ import { newKeyPair } from "./keys.ts";
 import type { PackWriter, PiecePlace } from "./pack-writer.ts";
 import { Repository } from "./repository.ts";
 import { snapshotId } from "./snapshot.ts";
-import { DiskStore } from "./store/disk-store.ts";
+import { DiskStore } from "./store/disk/disk-store.ts";
 
 async function store(writer: PackWriter, text: string): Promise<PiecePlace> {
   const place = await writer.add(Buffer.from(text));

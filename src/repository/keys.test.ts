@@ -5,7 +5,7 @@ import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts"
 import { isRelightError } from "../errors.ts";
 import { keyKind, lockKeys, newKeyPair, unlockKeys } from "./keys.ts";
 import { Repository } from "./repository.ts";
-import { DiskStore } from "./store/disk-store.ts";
+import { DiskStore } from "./store/disk/disk-store.ts";
 
 describe("the keys of a repository", () => {
   it("RP-20: are stored in a standard age file, which opens with its password and no other", async () => {

@@ -6,7 +6,7 @@ import { watchedStore } from "../../test/support/watched-store.ts";
 import { newKeyPair } from "./keys.ts";
 import { PackReader } from "./pack-reader.ts";
 import { PackWriter, type PiecePlace } from "./pack-writer.ts";
-import { DiskStore } from "./store/disk-store.ts";
+import { DiskStore } from "./store/disk/disk-store.ts";
 
 const pieceBytes = 400_000;
 

@@ -6,7 +6,7 @@ import { newKeyPair } from "./keys.ts";
 import { pruneRepository } from "./prune.ts";
 import { listReports, readReport, writeReport } from "./reports.ts";
 import { Repository } from "./repository.ts";
-import { DiskStore } from "./store/disk-store.ts";
+import { DiskStore } from "./store/disk/disk-store.ts";
 
 describe("reports in a repository", () => {
   it("can be written and read with a write-only key, and outlast forget and prune", async () => {

@@ -16,7 +16,7 @@ import { writePruneNote } from "./prune-notes.ts";
 import { writeReport } from "./reports.ts";
 import { Repository } from "./repository.ts";
 import { Run } from "./run.ts";
-import { DiskStore } from "./store/disk-store.ts";
+import { DiskStore } from "./store/disk/disk-store.ts";
 import { verifyRepository } from "./verify-repository.ts";
 
 async function startStory(): Promise<RepositoryStory> {

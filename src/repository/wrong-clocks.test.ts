@@ -13,7 +13,7 @@ import { pruneRepository } from "./prune.ts";
 import { listReports, readReport, writeReport } from "./reports.ts";
 import type { Repository } from "./repository.ts";
 import { snapshotId } from "./snapshot.ts";
-import { DiskStore } from "./store/disk-store.ts";
+import { DiskStore } from "./store/disk/disk-store.ts";
 
 const year = 365 * 24 * 3_600_000;
 const tool = "relight test";

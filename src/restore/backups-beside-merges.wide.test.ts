@@ -6,7 +6,7 @@ import { StoryCluster } from "../../test/support/story-cluster.ts";
 import { purgeStream } from "../../test/support/stream-setup.ts";
 import { mergeOf, UndoScene } from "../../test/support/undo-scene.ts";
 import { backupToRepository } from "../backup/repository/backup-to-repository.ts";
-import { DiskStore } from "../repository/store/disk-store.ts";
+import { DiskStore } from "../repository/store/disk/disk-store.ts";
 
 const configs = {
   PLAIN: {},

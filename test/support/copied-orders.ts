@@ -9,7 +9,7 @@ import type { StreamConfig, StreamState } from "../../src/jetstream/api-types.ts
 import { captureStream } from "../../src/jetstream/capture/capture-stream.ts";
 import type { Session } from "../../src/jetstream/session.ts";
 import { Repository } from "../../src/repository/repository.ts";
-import { DiskStore } from "../../src/repository/store/disk-store.ts";
+import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
 import {
   type RestoreStreamsOptions,
   restoreStreams,

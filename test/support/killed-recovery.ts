@@ -5,7 +5,7 @@ import { recoverCluster } from "../../src/cluster/apply/recover-cluster.ts";
 import type { RecoveryEvent } from "../../src/cluster/apply/recovery-request.ts";
 import { noWords } from "../../src/cluster/plan/plan-request.ts";
 import { Repository } from "../../src/repository/repository.ts";
-import { DiskStore } from "../../src/repository/store/disk-store.ts";
+import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
 import { openTestSession } from "./open-test-session.ts";
 import { connectAsSystem } from "./recovery-cluster.ts";
 

@@ -10,7 +10,7 @@ import { forgetSnapshots } from "../../src/repository/forget.ts";
 import { newKeyPair } from "../../src/repository/keys.ts";
 import { pruneRepository } from "../../src/repository/prune.ts";
 import { Repository } from "../../src/repository/repository.ts";
-import { DiskStore } from "../../src/repository/store/disk-store.ts";
+import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
 import type { Store } from "../../src/repository/store/store.ts";
 import { type RestoreStreamsOptions, restoreStreams } from "../../src/restore/restore-streams.ts";
 import { RepositorySource } from "../../src/source/repository-source.ts";

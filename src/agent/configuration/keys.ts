@@ -1,5 +1,17 @@
+import { addressForms, storeOptions } from "../../repository/store/store-kinds.ts";
 import * as time from "./durations.ts";
-import { type Keys, list, named, optional, required, section, switchable, usual, type Values } from "./kinds.ts";
+import {
+  type Keys,
+  type Kind,
+  list,
+  named,
+  optional,
+  required,
+  section,
+  switchable,
+  usual,
+  type Values,
+} from "./kinds.ts";
 import { receiver } from "./receiver.ts";
 import * as of from "./scalars.ts";
 
@@ -10,9 +22,19 @@ const whenKeys = {
   "time zone": optional(of.timeZone, "Europe/Berlin", "For `cron`; default: the host's."),
 } satisfies Keys;
 
+/** The settings of all kinds of store. `storeSettingsOf` reads their values, so they need no types. */
+function storeKeys(isCopy: boolean): object {
+  const kinds: Readonly<Record<string, Kind<string>>> = { url: of.webAddress, file: of.path };
+  const entries = storeOptions.flatMap(({ words, value, key }) =>
+    key && (isCopy || !key.onlyForCopies)
+      ? [[words.join(" "), optional(kinds[value] ?? of.text, key.example, key.about)]]
+      : [],
+  );
+  return Object.fromEntries(entries);
+}
+
 /** What opens a repository. */
 const repositoryKeys = {
-  "s3 endpoint": optional(of.webAddress, "https://minio.example.com", "An S3 server that is not Amazon's."),
   "password file": optional(of.path, "password", "File with the repository's password; default: $RELIGHT_PASSWORD."),
   "password command": optional(of.command, "pass relight", "Shell command that prints the password."),
   identity: optional(list(of.path), "key.txt", "File with a secret age key, in place of a password."),
@@ -67,13 +89,14 @@ export const accountKeys = {
 } satisfies Keys;
 
 export const placeKeys = {
-  repository: required(of.place, "/backups/nats", "A directory or s3://bucket/prefix. `relight init` makes it."),
+  repository: required(of.place, "/backups/nats", `\`relight init\` makes it: ${addressForms}.`),
+  ...storeKeys(false),
   ...repositoryKeys,
 } satisfies Keys;
 
 export const copyPlaceKeys = {
   repository: required(of.place, "s3://backups-dr/nats", "Has its own keys. `relight init` makes it."),
-  "s3 profile": optional(of.text, "backups-dr", "AWS profile with its credentials; default: $AWS_PROFILE."),
+  ...storeKeys(true),
   ...repositoryKeys,
   "password file": optional(of.path, "offsite-password", "Default: what opens the repository above."),
 } satisfies Keys;

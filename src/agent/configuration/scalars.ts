@@ -1,6 +1,7 @@
 import { Cron } from "croner";
 import { nearestName } from "../../nearest-name.ts";
 import { hasUserInfo } from "../../redact-url.ts";
+import { insteadOfCredentials } from "../../repository/store/store-kinds.ts";
 import { sizeIn } from "../../size.ts";
 import { parseListenAddress } from "../listen.ts";
 import type { ConfigurationText } from "./configuration-text.ts";
@@ -89,8 +90,9 @@ export const link = secretText("an address without a password, such as https://r
 
 /** Of a repository. Logs, alarms and reports show it. */
 export const place = scalar("a path", { type: "string" }, (typed, file) => {
-  if (!hasUserInfo(typed)) return pathIn(typed, file);
-  throw new TypeError("this address holds credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY instead");
+  const instead = insteadOfCredentials(typed);
+  if (instead === undefined) return pathIn(typed, file);
+  throw new TypeError(`this address holds credentials; ${instead} instead`);
 });
 
 export const subject = scalar(

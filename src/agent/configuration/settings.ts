@@ -1,5 +1,6 @@
 import { ambiguousUnit, dayMs, durationWords } from "../../duration.ts";
 import type { ForgetPolicy } from "../../repository/forget.ts";
+import { type StoreSettings, storeSettingsOf } from "../../repository/store/store-kinds.ts";
 import { strictestLossMs, type Targets } from "../../repository/targets.ts";
 import { longestGap, type Schedule } from "../schedule.ts";
 import { type AccountSettings, accountsOf, checkConnection } from "./accounts.ts";
@@ -39,10 +40,8 @@ export interface PageSettings {
 }
 
 /** As the command line names them. */
-export interface RepositorySettings {
+export interface RepositorySettings extends StoreSettings {
   readonly repository: string;
-  readonly s3Endpoint?: string;
-  readonly s3Profile?: string;
   readonly passwordFile?: string;
   readonly passwordCommand?: string;
   readonly identity?: readonly string[];
@@ -164,10 +163,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
   };
 }
 
-type RepositoryKeys = Pick<
-  Configuration,
-  "repository" | "s3 endpoint" | "password file" | "password command" | "identity"
-> & { readonly "s3 profile"?: string | undefined };
+type RepositoryKeys = Pick<Configuration, "repository" | "password file" | "password command" | "identity">;
 
 export const repositoryOf = (given: RepositoryKeys): RepositorySettings => ({ ...placeOf(given), ...unlockOf(given) });
 
@@ -179,8 +175,7 @@ export const copyRepositoryOf = (copy: RepositoryKeys, main: RepositoryKeys): Re
 
 const placeOf = (given: RepositoryKeys): RepositorySettings => ({
   repository: given.repository,
-  ...(given["s3 endpoint"] ? { s3Endpoint: given["s3 endpoint"] } : {}),
-  ...(given["s3 profile"] ? { s3Profile: given["s3 profile"] } : {}),
+  ...storeSettingsOf(({ words }) => Reflect.get(given, words.join(" "))),
 });
 
 const unlockOf = (given: RepositoryKeys): Omit<RepositorySettings, "repository"> => ({

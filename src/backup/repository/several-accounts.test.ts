@@ -10,7 +10,7 @@ import { drillRestore } from "../../drill/restore/drill-restore.ts";
 import { connect } from "../../jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { Repository } from "../../repository/repository.ts";
-import { DiskStore } from "../../repository/store/disk-store.ts";
+import { DiskStore } from "../../repository/store/disk/disk-store.ts";
 
 interface Summary {
   readonly streams: readonly { readonly account: string; readonly stream: string }[];

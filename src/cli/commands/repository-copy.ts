@@ -1,10 +1,12 @@
 import type { Command } from "commander";
 import type { Repository } from "../../repository/repository.ts";
+import { addressForms } from "../../repository/store/store-kinds.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { copiedSnapshotJson } from "../../results/repository-json.ts";
 import { countText, formatBytes } from "../../text.ts";
 import { snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { addTargetStoreOptions, targetStoreSettings } from "../options/store-options.ts";
 import { collect } from "../options/values.ts";
 import { printJson, printSummary, printText } from "../output/print-text.ts";
 import { type DryRunFlags, type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
@@ -71,8 +73,6 @@ export function registerCopy(parent: Command): void {
 
 interface TargetFlags {
   readonly to: string;
-  readonly toS3Endpoint?: string;
-  readonly toS3Profile?: string;
   readonly toPasswordFile?: string;
   readonly toPasswordCommand?: string;
   readonly toIdentity?: readonly string[];
@@ -80,10 +80,8 @@ interface TargetFlags {
 
 /** Adds the options that name a second repository and open it. */
 function addTargetOptions(command: Command): Command {
-  return command
-    .requiredOption("--to <place>", "the other repository: a directory, or s3://bucket/prefix")
-    .option("--to-s3-endpoint <url>", "its S3 server")
-    .option("--to-s3-profile <name>", "AWS profile with its credentials (default: $AWS_PROFILE)")
+  command.requiredOption("--to <place>", `the other repository: ${addressForms}`);
+  return addTargetStoreOptions(command)
     .option("--to-password-file <file>", "file with its password (default: $RELIGHT_TO_PASSWORD)")
     .option("--to-password-command <command>", "shell command that prints its password")
     .option("--to-identity <file>", "file with a secret age key for it; may be repeated", collect);
@@ -91,11 +89,9 @@ function addTargetOptions(command: Command): Command {
 
 /** Throws what opening it throws: REPOSITORY_NOT_FOUND, WRONG_KEY. */
 function openTarget(flags: TargetFlags & RepositoryFlags): Promise<Repository> {
-  const { to, toS3Endpoint, toS3Profile, toPasswordFile, toPasswordCommand, toIdentity, limitUpload, limitDownload } =
-    flags;
+  const { to, toPasswordFile, toPasswordCommand, toIdentity, limitUpload, limitDownload } = flags;
   const own = {
-    s3Endpoint: toS3Endpoint,
-    s3Profile: toS3Profile,
+    ...targetStoreSettings(flags),
     passwordFile: toPasswordFile,
     passwordCommand: toPasswordCommand,
   };

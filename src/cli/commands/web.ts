@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { readOnlyStore } from "../../repository/store/guarded-store.ts";
+import { storeFlagsOf } from "../../repository/store/store-kinds.ts";
 import { connectionWords, optionWords, repositoryWords } from "../../suggested-commands.ts";
 import type { AccessFiles } from "../../web/server/access/access-settings.ts";
 import type { Servers } from "../../web/server/changes/servers.ts";
@@ -45,8 +46,14 @@ export function registerWeb(parent: Command): void {
       const [listen, access] = [listenAddress(flags.listen), await readAccess(flags)];
       refuseOpenDoor(listen.host, access);
       const repository = await openRepository(flags, { wrap: readOnlyStore });
-      const { s3Endpoint, passwordFile, passwordCommand, identity } = flags;
-      const place = { repository: repository.store.address, s3Endpoint, passwordFile, passwordCommand, identity };
+      const { passwordFile, passwordCommand, identity } = flags;
+      const place = {
+        repository: repository.store.address,
+        ...storeFlagsOf(flags),
+        passwordFile,
+        passwordCommand,
+        identity,
+      };
       const connection = connectionWords({ ...connectionFlags(command) });
       const servers: Servers = {
         tool,

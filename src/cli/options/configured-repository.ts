@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { asRelightError } from "../../errors.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { openStore } from "../../repository/store/store-kinds.ts";
 import { printMessage } from "../output/print-text.ts";
 import { givenUnlock, type RepositoryFlags } from "./repository-options.ts";
 
@@ -16,9 +17,8 @@ export async function configuredRepository(command: Command): Promise<Repository
   const address = flags.repository ?? process.env.RELIGHT_REPOSITORY;
   if (!address) return undefined;
   const { Repository } = await import("../../repository/repository.ts");
-  const { openStore } = await import("../../repository/store/open-store.ts");
   try {
-    const store = openStore(address, { retryTimeoutMs, endpoint: flags.s3Endpoint });
+    const store = await openStore(address, { ...flags, retryTimeoutMs });
     if ((await Repository.readConfig(store)).encryption === "none") return await Repository.open(store, {});
     const unlock = await givenUnlock(flags);
     return unlock && (await Repository.open(store, unlock));

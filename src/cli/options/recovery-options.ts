@@ -5,6 +5,7 @@ import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import type { OperatorWords } from "../../cluster/plan/plan-request.ts";
 import { RelightError } from "../../errors.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { addressForms, isStoreUrl } from "../../repository/store/store-kinds.ts";
 import { addRepositoryOptions, openRepository, type RepositoryFlags } from "./repository-options.ts";
 import { streamNames } from "./values.ts";
 
@@ -21,7 +22,7 @@ interface BackupSources {
 /** Adds `-r`, and the options that open a repository. */
 export function addRepositorySource(command: Command): Command {
   const option = addRepositoryOptions(command).options.find(({ long }) => long === "--repository");
-  if (option) option.description = "use the last backups in this repository: a directory, or s3://bucket/prefix";
+  if (option) option.description = `use the last backups in this repository: ${addressForms}`;
   return command;
 }
 
@@ -47,7 +48,7 @@ export async function openBackupSources(flags: BackupSourceFlags): Promise<Backu
 /** An account may have streams with the names "config" and "keys". Their backups are directories with a backup.json. */
 function isRepository(path: string): boolean {
   const has = (name: string): boolean => existsSync(join(path, name));
-  return path.startsWith("s3://") || (has("config") && has("keys") && !has("config/backup.json"));
+  return isStoreUrl(path) || (has("config") && has("keys") && !has("config/backup.json"));
 }
 
 /** The flags of `cluster plan` and `cluster apply`: what only the operator knows or decides. */

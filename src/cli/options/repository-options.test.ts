@@ -3,7 +3,7 @@ import { PassThrough } from "node:stream";
 import { it } from "node:test";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
 import { Repository } from "../../repository/repository.ts";
-import { DiskStore } from "../../repository/store/disk-store.ts";
+import { DiskStore } from "../../repository/store/disk/disk-store.ts";
 import { openRepository } from "./repository-options.ts";
 
 it("a wrong password gets another try, and --password is explained once", (context) =>

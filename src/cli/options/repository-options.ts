@@ -6,16 +6,15 @@ import { expandHome } from "../../jetstream/connection/file-reference.ts";
 import type { KeyHolder, Unlock } from "../../repository/keys.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Store } from "../../repository/store/store.ts";
+import { addressForms, openStore, type StoreSettings } from "../../repository/store/store-kinds.ts";
 import { readLimited } from "../../system/files/read-limited.ts";
 import { askSecret } from "../ask-secret.ts";
 import { printMessage } from "../output/print-text.ts";
+import { addStoreOptions } from "./store-options.ts";
 import { collect, parseRate } from "./values.ts";
 
-export interface RepositoryFlags {
+export interface RepositoryFlags extends StoreSettings {
   readonly repository?: string | undefined;
-  readonly s3Endpoint?: string | undefined;
-  /** Default: $AWS_PROFILE. */
-  readonly s3Profile?: string | undefined;
   readonly passwordFile?: string | undefined;
   readonly passwordCommand?: string | undefined;
   readonly identity?: readonly string[] | undefined;
@@ -26,9 +25,8 @@ export interface RepositoryFlags {
 
 /** Adds the options that name a repository and open it. */
 export function addRepositoryOptions(command: Command): Command {
-  return command
-    .option("-r, --repository <place>", "a directory, or s3://bucket/prefix (default: $RELIGHT_REPOSITORY)")
-    .option("--s3-endpoint <url>", "URL of an S3 server other than Amazon's (default: $AWS_ENDPOINT_URL)")
+  command.option("-r, --repository <place>", `${addressForms} (default: $RELIGHT_REPOSITORY)`);
+  return addStoreOptions(command)
     .option("--password-file <file>", "file with the repository's password (default: $RELIGHT_PASSWORD)")
     .option("--password-command <command>", "shell command that prints the password")
     .option("--identity <file>", "file with a secret age key, instead of a password; may be repeated", collect)
@@ -50,12 +48,8 @@ export function repositoryAddress({ repository = process.env.RELIGHT_REPOSITORY 
 
 /** Opens the store that the flags name. Throws USAGE. */
 export async function storeOf(flags: RepositoryFlags): Promise<Store> {
-  const { openStore } = await import("../../repository/store/open-store.ts");
   const { limitedStore } = await import("../../repository/store/limited-store.ts");
-  const store = openStore(expandHome(repositoryAddress(flags)), {
-    endpoint: flags.s3Endpoint,
-    profile: flags.s3Profile,
-  });
+  const store = await openStore(expandHome(repositoryAddress(flags)), flags);
   return limitedStore(store, { upload: flags.limitUpload, download: flags.limitDownload });
 }
 

@@ -6,6 +6,7 @@ import { ConfigurationText } from "../../agent/configuration/configuration-text.
 import { readChoice, readCopies, readRepository } from "../../agent/configuration/for-commands.ts";
 import type { RepositorySettings } from "../../agent/configuration/settings.ts";
 import { expandHome } from "../../jetstream/connection/file-reference.ts";
+import { isStoreUrl, storeSettingsOf } from "../../repository/store/store-kinds.ts";
 import { commandPath } from "../command-path.ts";
 import { takeConnection } from "./configured-connection.ts";
 import { hasOption, setConfigured } from "./configured-options.ts";
@@ -79,20 +80,21 @@ async function takeRepository(
     if (named === undefined) throw error;
   }
   if (found === undefined) return false;
-  const { repository, s3Endpoint, s3Profile, ...key } = found;
+  const settings = found;
+  const key = { passwordFile: found.passwordFile, passwordCommand: found.passwordCommand, identity: found.identity };
   const { passwordFile, passwordCommand, identity } = command.optsWithGlobals<BackupSourceFlags>();
   // The variables are meant for the agent's own repository, and would open no copy that has its own key and server.
-  const { RELIGHT_PASSWORD, AWS_ENDPOINT_URL, AWS_ENDPOINT_URL_S3 } = isOwn ? process.env : ({} as NodeJS.ProcessEnv);
+  const isSet = (variable: string): boolean => isOwn && Boolean(process.env[variable]);
   setConfigured(command, {
-    ...{ repository: named ?? repository, s3Profile },
-    ...(AWS_ENDPOINT_URL || AWS_ENDPOINT_URL_S3 ? {} : { s3Endpoint }),
-    ...(passwordFile || passwordCommand || identity || RELIGHT_PASSWORD ? {} : key),
+    repository: named ?? found.repository,
+    ...storeSettingsOf(({ name, variables }) => !variables?.some(isSet) && settings[name]),
+    ...(passwordFile || passwordCommand || identity || isSet("RELIGHT_PASSWORD") ? {} : key),
   });
   return isOwn;
 }
 
 const placeOf = (address: string): string =>
-  address.includes("://") ? address.replace(/\/+$/, "") : resolve(expandHome(address));
+  isStoreUrl(address) ? address.replace(/\/+$/, "") : resolve(expandHome(address));
 
 /** A backup by hand must not store what the agent leaves out, nor report the purges that it expects. */
 function takeChoice(command: Command, file: ConfigurationText, hasAllAccounts: boolean): void {

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { storeFlagsOf } from "../../repository/store/store-kinds.ts";
 import { connectionWords, optionWords, repositoryWords, type Whereabouts } from "../../suggested-commands.ts";
 import { withoutConfigured } from "./configured-options.ts";
 import { connectionFlags } from "./connection-options.ts";
@@ -6,16 +7,14 @@ import type { RepositoryFlags } from "./repository-options.ts";
 
 /** The flags that a command was typed with. What comes from the environment or the agent's file is there for the next command too. */
 export function whereaboutsOf(command: Command): Whereabouts {
-  const { repository, s3Endpoint, passwordFile, passwordCommand, identity } = withoutConfigured(
-    command,
-    command.opts<RepositoryFlags>(),
-  );
+  const typed = withoutConfigured(command, command.opts<RepositoryFlags>());
+  const { repository, passwordFile, passwordCommand, identity } = typed;
   const { user, ...flags } = withoutConfigured(command, connectionFlags(command));
   const hasPassword = Boolean(process.env.NATS_PASSWORD) && flags.password === undefined;
   return {
     repository: [
       ...(repository ? ["-r", repository] : []),
-      ...repositoryWords({ s3Endpoint, passwordFile, passwordCommand, identity }),
+      ...repositoryWords({ ...storeFlagsOf(typed), passwordFile, passwordCommand, identity }),
     ],
     connection: hasPassword ? optionWords({ ...flags, user }) : connectionWords({ ...flags, user }),
   };

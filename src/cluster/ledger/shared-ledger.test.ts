@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
 import { Repository } from "../../repository/repository.ts";
-import { DiskStore } from "../../repository/store/disk-store.ts";
+import { DiskStore } from "../../repository/store/disk/disk-store.ts";
 import { emptyLedger, type Ledger, withEntry } from "../state/ledger.ts";
 import { changeLedgerFile, readLedgerFile } from "./ledger-file.ts";
 import { shareLedger, takeOverLedger } from "./open-ledger.ts";

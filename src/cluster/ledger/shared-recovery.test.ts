@@ -7,7 +7,7 @@ import { inTemporaryDirectory } from "../../../test/support/temporary-directory.
 import { RelightError } from "../../errors.ts";
 import { newKeyPair } from "../../repository/keys.ts";
 import { Repository } from "../../repository/repository.ts";
-import { DiskStore } from "../../repository/store/disk-store.ts";
+import { DiskStore } from "../../repository/store/disk/disk-store.ts";
 import { findStream, type Ledger, type LedgerStream, withStream } from "../state/ledger.ts";
 import { recoveryPlaces } from "./find-ledger-path.ts";
 import { changeLedgerFile, readLedgerFile } from "./ledger-file.ts";

@@ -7,7 +7,7 @@ import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
 import { newKeyPair } from "../../repository/keys.ts";
 import { Repository } from "../../repository/repository.ts";
-import { DiskStore } from "../../repository/store/disk-store.ts";
+import { DiskStore } from "../../repository/store/disk/disk-store.ts";
 import { verifyRepository } from "../../repository/verify-repository.ts";
 import { copySnapshots } from "./copy-snapshots.ts";
 

@@ -6,7 +6,7 @@ import { startLeafPair } from "../../../test/support/leaf-pair.ts";
 import { isLong } from "../../../test/support/tested-versions.ts";
 import { backupToRepository } from "../../backup/repository/backup-to-repository.ts";
 import { Repository } from "../../repository/repository.ts";
-import { DiskStore } from "../../repository/store/disk-store.ts";
+import { DiskStore } from "../../repository/store/disk/disk-store.ts";
 import { compareLive } from "./compare-live.ts";
 
 describe("a work queue with a message that is too large for the leaf connection", () => {

@@ -8,9 +8,9 @@ import { itIsAStore } from "../../../test/support/store-tests.ts";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
 import { SleeplessClock } from "../../../test/support/test-clock.ts";
 import { UnrulyS3 } from "../../../test/support/unruly-s3.ts";
-import { DiskStore } from "./disk-store.ts";
+import { DiskStore } from "./disk/disk-store.ts";
 import { limitedStore } from "./limited-store.ts";
-import { S3Store } from "./s3-store.ts";
+import { S3Store } from "./s3/s3-store.ts";
 import type { Store } from "./store.ts";
 
 const mebibyte = 1024 * 1024;

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { UnrulyS3 } from "../../../test/support/unruly-s3.ts";
 import { isRelightError } from "../../errors.ts";
-import { openStore } from "./open-store.ts";
 import { probeStore } from "./probe-store.ts";
+import { openStore } from "./store-kinds.ts";
 
 describe("probeStore", () => {
   it("leaves nothing behind, and rejects a server that ignores If-None-Match", async () => {
     await using server = await UnrulyS3.start();
-    const store = openStore(`s3://${server.bucket}/nats`, { endpoint: server.endpoint });
+    const store = await openStore(`s3://${server.bucket}/nats`, { s3Endpoint: server.endpoint });
     assert.deepEqual(await probeStore(store), { deletes: true });
     assert.equal(server.objects.size, 0);
 

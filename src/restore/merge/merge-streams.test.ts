@@ -12,7 +12,7 @@ import { RelightError } from "../../errors.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { heldSnapshots } from "../../repository/holds.ts";
-import { DiskStore } from "../../repository/store/disk-store.ts";
+import { DiskStore } from "../../repository/store/disk/disk-store.ts";
 import { repositorySources } from "../../source/repository-source.ts";
 import { selectStreams } from "../../source/select-streams.ts";
 import { restoreStreams } from "../restore-streams.ts";

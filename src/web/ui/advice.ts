@@ -22,7 +22,7 @@ const controls: readonly (readonly [flag: RegExp, sentence: string])[] = [
   [/--as\b/, "Choose “under another name”, and type a name that is free."],
   [/--at\b/, "Pick another moment."],
   [/--server\b/, "Check that the server is running, and that Relight has its address and credentials."],
-  [/--s3-endpoint/, "Check the bucket, the credentials, the store's address and the network."],
+  [/--[a-z0-9]+-endpoint/, "Check the bucket, the credentials, the store's address and the network."],
   [/--repository\b| -r /, "Check that the repository is still at this address, and that its disk is mounted."],
 ];
 

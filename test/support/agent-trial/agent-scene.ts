@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { renameSync, symlinkSync, writeFileSync } from "node:fs";
 import type { Session } from "../../../src/jetstream/session.ts";
 import { Repository } from "../../../src/repository/repository.ts";
-import { DiskStore } from "../../../src/repository/store/disk-store.ts";
+import { DiskStore } from "../../../src/repository/store/disk/disk-store.ts";
 import { AgentProcess } from "../agent-process.ts";
 import { startHooks } from "../hook-server.ts";
 import { openTestSession } from "../open-test-session.ts";

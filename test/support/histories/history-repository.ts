@@ -5,7 +5,7 @@ import { resolveConnectionSettings } from "../../../src/jetstream/connection/res
 import type { Session } from "../../../src/jetstream/session.ts";
 import { newKeyPair } from "../../../src/repository/keys.ts";
 import { Repository } from "../../../src/repository/repository.ts";
-import { DiskStore } from "../../../src/repository/store/disk-store.ts";
+import { DiskStore } from "../../../src/repository/store/disk/disk-store.ts";
 import { verifyAndReport } from "../../../src/repository/verify-repository.ts";
 import type { RestoreOptions } from "../../../src/restore/plan/restore-plan.ts";
 import { restoreStreams } from "../../../src/restore/restore-streams.ts";

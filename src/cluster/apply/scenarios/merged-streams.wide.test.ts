@@ -16,7 +16,7 @@ import { backupToRepository } from "../../../backup/repository/backup-to-reposit
 import { backupStream } from "../../../backup/stream/backup-stream.ts";
 import { RelightError } from "../../../errors.ts";
 import { Repository } from "../../../repository/repository.ts";
-import { DiskStore } from "../../../repository/store/disk-store.ts";
+import { DiskStore } from "../../../repository/store/disk/disk-store.ts";
 import { recoveryPlaces } from "../../ledger/find-ledger-path.ts";
 import { changeLedgerFile } from "../../ledger/ledger-file.ts";
 import { notePendingRestores, withMeanwhile } from "../../state/pending-restores.ts";

@@ -10,7 +10,7 @@ import { runRelight } from "../../../../test/support/relight-process.ts";
 import { runKilled, Watcher } from "../../../../test/support/run-killed.ts";
 import { backupToRepository } from "../../../backup/repository/backup-to-repository.ts";
 import { Repository } from "../../../repository/repository.ts";
-import { DiskStore } from "../../../repository/store/disk-store.ts";
+import { DiskStore } from "../../../repository/store/disk/disk-store.ts";
 import type { RecoveryOutcome } from "../recovery-request.ts";
 
 const messagesOf = ({ messages }: StreamContents = assert.fail()): readonly string[] =>

@@ -8,7 +8,7 @@ import { inTemporaryDirectory } from "../../../../test/support/temporary-directo
 import { RepositoryView } from "../../../agent/repository-view.ts";
 import { isRelightError } from "../../../errors.ts";
 import { Repository } from "../../../repository/repository.ts";
-import { DiskStore } from "../../../repository/store/disk-store.ts";
+import { DiskStore } from "../../../repository/store/disk/disk-store.ts";
 import { servePage, WebPage } from "../web-page.ts";
 import { type AccessFiles, readAccess, refuseOpenDoor } from "./access-settings.ts";
 import { userLine } from "./passwords.ts";

@@ -2,10 +2,9 @@ import { randomBytes } from "node:crypto";
 import { link, open, readdir, rm, stat } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
 import { getSystemErrorMap } from "node:util";
-import { RelightError } from "../../errors.ts";
-import { isDirectory, makeDirectory } from "../../system/files/make-directory.ts";
-import { syncDirectory, writeDurably } from "../../system/files/staged-directory.ts";
-import { accessOf, giveAccess, giveFolderAccess } from "./disk-access.ts";
+import { RelightError } from "../../../errors.ts";
+import { isDirectory, makeDirectory } from "../../../system/files/make-directory.ts";
+import { syncDirectory, writeDurably } from "../../../system/files/staged-directory.ts";
 import {
   type ByteRange,
   gatherPaced,
@@ -15,7 +14,8 @@ import {
   pacedParts,
   type Store,
   type StoredObject,
-} from "./store.ts";
+} from "../store.ts";
+import { accessOf, giveAccess, giveFolderAccess } from "./disk-access.ts";
 
 /** The suffix of a file that is being written. Listings skip such files. */
 const partial = ".partial";

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { eventually } from "../../../test/support/eventually.ts";
-import { RepositoryStory } from "../../../test/support/repository-story.ts";
-import { itIsAStore } from "../../../test/support/store-tests.ts";
-import { createStream } from "../../../test/support/stream-setup.ts";
-import { SleeplessClock, TestClock } from "../../../test/support/test-clock.ts";
-import { type S3Fault, type S3Request, s3Error, UnrulyS3 } from "../../../test/support/unruly-s3.ts";
-import { forgetSnapshots } from "../forget.ts";
-import { pruneRepository } from "../prune.ts";
+import { eventually } from "../../../../test/support/eventually.ts";
+import { RepositoryStory } from "../../../../test/support/repository-story.ts";
+import { itIsAStore } from "../../../../test/support/store-tests.ts";
+import { createStream } from "../../../../test/support/stream-setup.ts";
+import { SleeplessClock, TestClock } from "../../../../test/support/test-clock.ts";
+import { type S3Fault, type S3Request, s3Error, UnrulyS3 } from "../../../../test/support/unruly-s3.ts";
+import { forgetSnapshots } from "../../forget.ts";
+import { pruneRepository } from "../../prune.ts";
 import { S3Store } from "./s3-store.ts";
 
 /** Returns the fault to inject into a request, if any. */

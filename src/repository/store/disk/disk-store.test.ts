@@ -5,9 +5,9 @@ import { mkdtemp, readdir, rm, utimes, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { eventually } from "../../../test/support/eventually.ts";
-import { itIsAStore } from "../../../test/support/store-tests.ts";
-import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
+import { eventually } from "../../../../test/support/eventually.ts";
+import { itIsAStore } from "../../../../test/support/store-tests.ts";
+import { inTemporaryDirectory } from "../../../../test/support/temporary-directory.ts";
 import { DiskStore } from "./disk-store.ts";
 
 describe("a store in a directory", () => {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { SleeplessClock } from "../../../test/support/test-clock.ts";
-import { type S3Fault, s3Error, UnrulyS3 } from "../../../test/support/unruly-s3.ts";
-import type { ErrorCode, RelightError } from "../../errors.ts";
+import { SleeplessClock } from "../../../../test/support/test-clock.ts";
+import { type S3Fault, s3Error, UnrulyS3 } from "../../../../test/support/unruly-s3.ts";
+import type { ErrorCode, RelightError } from "../../../errors.ts";
 import { storeError } from "./s3-errors.ts";
 import { S3Store } from "./s3-store.ts";
 

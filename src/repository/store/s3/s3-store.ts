@@ -1,11 +1,9 @@
 import { createHash, randomBytes } from "node:crypto";
 import { Readable } from "node:stream";
 import type { S3Client, S3ServiceException } from "@aws-sdk/client-s3";
-import { isRelightError, RelightError } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
-import { type Clock, systemClock } from "../../system/clock.ts";
-import { isTransient, NotS3, otherRegion, storeError, TruncatedBody } from "./s3-errors.ts";
-import { lockObject, lockOfBucket } from "./s3-locks.ts";
+import { isRelightError, RelightError } from "../../../errors.ts";
+import { inParallel } from "../../../in-parallel.ts";
+import { type Clock, systemClock } from "../../../system/clock.ts";
 import {
   type ByteRange,
   gatherPaced,
@@ -15,7 +13,9 @@ import {
   pacedParts,
   type Store,
   type StoredObject,
-} from "./store.ts";
+} from "../store.ts";
+import { isTransient, NotS3, otherRegion, storeError, TruncatedBody } from "./s3-errors.ts";
+import { lockObject, lockOfBucket } from "./s3-locks.ts";
 
 export interface S3Options {
   /** The URL of a server other than Amazon's, such as "http://127.0.0.1:9000". */

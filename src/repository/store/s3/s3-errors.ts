@@ -1,6 +1,6 @@
 import type { S3ServiceException } from "@aws-sdk/client-s3";
-import { RelightError, type RelightErrorOptions } from "../../errors.ts";
-import { redactUrl } from "../../redact-url.ts";
+import { RelightError, type RelightErrorOptions } from "../../../errors.ts";
+import { redactUrl } from "../../../redact-url.ts";
 
 /** An answer that no S3 server gives. */
 export class NotS3 extends Error {}
@@ -55,11 +55,14 @@ export function storeError(cause: unknown, address: string, server = "Amazon S3"
   const status = $metadata?.httpStatusCode;
   const failed = (text: string, options: RelightErrorOptions = {}): RelightError =>
     new RelightError("STORE_FAILED", `${address}: ${text}`, { cause, ...options });
-  const denied = (text: string, hint?: string): RelightError =>
-    new RelightError("STORE_DENIED", `${address}: ${text}`, { cause, hint });
+  const denied = (
+    text: string,
+    hint = "Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE.",
+  ): RelightError => new RelightError("STORE_DENIED", `${address}: ${text}`, { cause, hint });
 
   if (name === "NoSuchBucket") {
-    return new RelightError("BUCKET_NOT_FOUND", `${address}: ${endpoint} has no such bucket`, { cause });
+    const hint = "Correct the name, or create the bucket. If it exists elsewhere, correct --s3-endpoint.";
+    return new RelightError("BUCKET_NOT_FOUND", `${address}: ${endpoint} has no such bucket`, { cause, hint });
   }
   if (name === "CredentialsProviderError") return denied("no credentials for it were found");
   if (refusedCredentials.includes(name)) return denied(`the credentials are not accepted (${name})`);
@@ -94,7 +97,8 @@ export function storeError(cause: unknown, address: string, server = "Amazon S3"
       hint: "Run the command again later.",
     });
   }
-  return failed(`${name}: ${message?.replaceAll(server, endpoint)}`);
+  const hint = "Check the bucket, the credentials, --s3-endpoint and the network.";
+  return failed(`${name}: ${message?.replaceAll(server, endpoint)}`, { hint });
 }
 
 /** S3 servers send their errors as XML with a code. */

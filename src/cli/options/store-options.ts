@@ -1,0 +1,20 @@
+import type { Command } from "commander";
+import { type StoreSettings, storeOptions, storeSettingsOf } from "../../repository/store/store-kinds.ts";
+
+/** Adds the flags of all kinds of store. */
+export function addStoreOptions(command: Command): Command {
+  for (const { words, value, help } of storeOptions) if (help) command.option(`--${words.join("-")} <${value}>`, help);
+  return command;
+}
+
+/** The same for a second repository. They begin with `--to-`. */
+export function addTargetStoreOptions(command: Command): Command {
+  for (const { words, value, targetHelp } of storeOptions) {
+    if (targetHelp) command.option(`--to-${words.join("-")} <${value}>`, targetHelp);
+  }
+  return command;
+}
+
+/** The settings that the flags of `addTargetStoreOptions` give. */
+export const targetStoreSettings = (flags: object): StoreSettings =>
+  storeSettingsOf(({ name }) => Reflect.get(flags, `to${name.charAt(0).toUpperCase()}${name.slice(1)}`));

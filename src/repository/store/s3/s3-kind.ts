@@ -1,0 +1,36 @@
+import type { StoreKind } from "../store-kind.ts";
+
+export interface S3Settings {
+  /** The URL of an S3 server other than Amazon's. */
+  readonly s3Endpoint?: string | undefined;
+  /** The AWS profile that supplies the credentials. Default: $AWS_PROFILE. */
+  readonly s3Profile?: string | undefined;
+}
+
+export const s3Kind: StoreKind<S3Settings> = {
+  scheme: "s3",
+  form: "s3://bucket/prefix",
+  credentials: "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
+  options: {
+    s3Endpoint: {
+      value: "url",
+      help: "URL of an S3 server other than Amazon's (default: $AWS_ENDPOINT_URL)",
+      targetHelp: "its S3 server",
+      key: { example: "https://minio.example.com", about: "An S3 server that is not Amazon's." },
+      variables: ["AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"],
+    },
+    s3Profile: {
+      value: "name",
+      targetHelp: "AWS profile with its credentials (default: $AWS_PROFILE)",
+      key: {
+        example: "backups-dr",
+        about: "AWS profile with its credentials; default: $AWS_PROFILE.",
+        onlyForCopies: true,
+      },
+    },
+  },
+  async open(address, { s3Endpoint, s3Profile, retryTimeoutMs }) {
+    const { S3Store } = await import("./s3-store.ts");
+    return new S3Store(address, { endpoint: s3Endpoint, profile: s3Profile, retryTimeoutMs });
+  },
+};

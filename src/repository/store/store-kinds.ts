@@ -1,0 +1,65 @@
+import { RelightError } from "../../errors.ts";
+import { hasUserInfo, redactUrl } from "../../redact-url.ts";
+import { diskKind } from "./disk/disk-kind.ts";
+import { type S3Settings, s3Kind } from "./s3/s3-kind.ts";
+import type { Store } from "./store.ts";
+import type { RetryOptions, StoreKind, StoreOption } from "./store-kind.ts";
+
+/** The settings of all kinds of store. Each kind reads its own. */
+export interface StoreSettings extends S3Settings {}
+
+const kinds: readonly StoreKind[] = [diskKind, s3Kind];
+
+/** The addresses that there are, in words. */
+export const addressForms = kinds
+  .map(({ form }) => form)
+  .join(", ")
+  .replace(/, (?!.*, )/, " or ");
+
+/** A setting, with the words that its flags and its key are made of: ["s3", "endpoint"]. */
+export interface NamedStoreOption extends StoreOption {
+  readonly name: keyof StoreSettings;
+  readonly words: readonly string[];
+}
+
+export const storeOptions: readonly NamedStoreOption[] = kinds.flatMap(({ options }) =>
+  Object.entries<StoreOption>(options).map(([name, option]) => ({
+    ...option,
+    name: name as keyof StoreSettings,
+    words: name.split(/(?=[A-Z])/).map((word) => word.toLowerCase()),
+  })),
+);
+
+/** Collects the settings for which `find` has a value. */
+export const storeSettingsOf = (find: (option: NamedStoreOption) => unknown): StoreSettings =>
+  Object.fromEntries(storeOptions.map((option) => [option.name, find(option)]).filter(([, value]) => value));
+
+/** The settings that a suggested command can be given as flags. */
+export const storeFlagsOf = (settings: StoreSettings): StoreSettings =>
+  storeSettingsOf(({ name, help }) => help && settings[name]);
+
+const schemeOf = (address: string): string | undefined => /^([a-z][a-z0-9+.-]+):\/\//i.exec(address)?.[1];
+
+const kindOf = (address: string): StoreKind | undefined => kinds.find(({ scheme }) => scheme === schemeOf(address));
+
+/** False for a path. */
+export const isStoreUrl = (address: string): boolean => schemeOf(address) !== undefined;
+
+/** If the address holds credentials, this says what to do instead. Logs, alarms and reports show addresses. */
+export function insteadOfCredentials(address: string): string | undefined {
+  if (!hasUserInfo(address)) return undefined;
+  return kindOf(address)?.credentials ?? "give the store's credentials in the environment";
+}
+
+/** Opens the store at an address, without a request. Throws USAGE for an address that no kind of store has. */
+export async function openStore(address: string, options: StoreSettings & RetryOptions = {}): Promise<Store> {
+  const kind = kindOf(address);
+  const instead = insteadOfCredentials(address);
+  if (instead !== undefined) {
+    throw new RelightError("USAGE", `${redactUrl(address)}: the address of a repository cannot hold credentials`, {
+      hint: `Leave them out, and ${instead}.`,
+    });
+  }
+  if (kind === undefined) throw new RelightError("USAGE", `${address}: a repository must be ${addressForms}`);
+  return await kind.open(address, options);
+}
