@@ -6,6 +6,8 @@ import { binaryName, inScratch, runProgram, type ServerSource } from "./run-prog
 export const goSource: ServerSource = {
   name: "go",
   title: "go install",
+  // Later ones need Go 1.27, and not every Go may fetch a newer one.
+  lastPatches: { "2.15": "2.15.3" },
   fetch: (version, target, env) => goInstall(`github.com/nats-io/nats-server/v2@v${version}`, binaryName, target, env),
 };
 

@@ -72,7 +72,7 @@ describe("findServer", () => {
     inTemporaryDirectory(async (scratch) => {
       const steps: string[] = [];
       const env = { ...bare(scratch), NATS_SERVER: join(scratch, "gone") };
-      const found = await findServer({ env, sources: [source("2.15.3")], onStep: (text) => steps.push(text) });
+      const found = await findServer({ env, sources: [source("2.15.4")], onStep: (text) => steps.push(text) });
       assert.equal(found.from, "release");
       assert.match(steps[0] ?? "", /skipping .*gone \(NATS_SERVER\): it does not run/);
     }));
@@ -103,16 +103,16 @@ describe("findServer", () => {
   it("downloads a server again when its file in the cache is damaged", () =>
     inTemporaryDirectory(async (scratch) => {
       const env = bare(scratch);
-      const { path } = await findServer({ env, sources: [source("2.15.3")] });
+      const { path } = await findServer({ env, sources: [source("2.15.4")] });
       await truncate(path, 0);
-      assert.equal((await findServer({ env, sources: [source("2.15.3")] })).from, "release");
+      assert.equal((await findServer({ env, sources: [source("2.15.4")] })).from, "release");
       assert.equal((await findServer({ env, sources: [] })).from, "cache");
     }));
 
   it("refuses a download with another version", () =>
     inTemporaryDirectory(async (scratch) => {
-      const find = findServer({ version: "2.15.0", env: bare(scratch), sources: [source("2.15.3")] });
-      await assert.rejects(find, /a source of the test: it is version 2\.15\.3/);
+      const find = findServer({ version: "2.15.0", env: bare(scratch), sources: [source("2.15.4")] });
+      await assert.rejects(find, /a source of the test: it is version 2\.15\.4/);
     }));
 
   it("lists in its error everything that was tried, and why it failed", () =>
@@ -150,12 +150,37 @@ describe("findServer", () => {
       };
       const find = (version: string | undefined, ...sources: ServerSource[]): Promise<FoundServer> =>
         findServer({ version, env, sources });
-      for (const wish of ["2.15.3", "2.12"]) await assert.rejects(find(wish, old), /no such/);
+      for (const wish of ["2.15.4", "2.12"]) await assert.rejects(find(wish, old), /no such/);
       assert.equal((await find("2.15", old)).version, "2.15.1");
       // The cached patch is used until the newest one is wanted explicitly.
       assert.deepEqual([(await find("2.15")).from, (await find(undefined)).version], ["cache", "2.15.1"]);
-      assert.equal((await find("2.15.3", old, source("2.15.3"))).version, "2.15.3");
-      assert.equal((await find("2.15")).version, "2.15.3");
+      assert.equal((await find("2.15.4", old, source("2.15.4"))).version, "2.15.4");
+      assert.equal((await find("2.15")).version, "2.15.4");
+    }));
+
+  it("takes the newest of the older patches, and finds it again by its own number", () =>
+    inTemporaryDirectory(async (scratch) => {
+      const upTo = (last: string): ServerSource => ({
+        ...source(last),
+        lastPatches: { "2.15": last },
+        fetch: (version, target, env) =>
+          version === last ? source(last).fetch(version, target, env) : Promise.reject(new Error("no such")),
+      });
+      const env = bare(scratch);
+      assert.equal((await findServer({ env, sources: [upTo("2.15.1"), upTo("2.15.3")] })).version, "2.15.3");
+      assert.equal((await findServer({ version: "2.15.3", env, sources: [] })).from, "cache");
+    }));
+
+  it("makes do with another patch in the cache when nothing may be downloaded", () =>
+    inTemporaryDirectory(async (scratch) => {
+      const env = { ...bare(scratch), RELIGHT_SERVER_SOURCES: "none" };
+      for (const version of ["2.12.9", "2.12.15", "2.14.1"]) {
+        await writeProgram(join(env.RELIGHT_CACHE, "nats-server", version, binaryName), versionTeller(version));
+      }
+      assert.equal((await findServer({ version: "2.12", env })).version, "2.12.15");
+      for (const version of ["2.12.8", "2.11", undefined]) {
+        await assert.rejects(findServer({ version, env }), /cache: no [^\n]*$/);
+      }
     }));
 
   it("uses the sources in the environment in their order, and refuses unknown names", () =>
@@ -182,7 +207,7 @@ describe("findServer", () => {
 
   it("works for several processes at once, and without a home directory", () =>
     inTemporaryDirectory(async (scratch) => {
-      const version = "2.15.3";
+      const version = "2.15.4";
       const file = releaseArchive(version);
       const folder = file.replace(/\.tar\.gz$/, "");
       await writeProgram(join(scratch, folder, binaryName), versionTeller(version));
@@ -213,7 +238,7 @@ describe("findServer", () => {
         }),
       );
       const [{ path } = { path: "" }] = answers;
-      assert.match(path, new RegExp(`^${scratch}/relight-cache-[^/]+/nats-server/2\\.15\\.3/nats-server`));
+      assert.match(path, new RegExp(`^${scratch}/relight-cache-[^/]+/nats-server/2\\.15\\.4/nats-server`));
       for (const answer of answers) assert.deepEqual({ ...answer, from: "" }, { path, version, from: "" });
       assert.ok((await stat(path)).size > 0);
       assert.deepEqual(await readdir(join(path, "..")), [binaryName]);

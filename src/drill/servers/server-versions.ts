@@ -1,16 +1,16 @@
 import { isAtLeast, parseServerVersion } from "../../jetstream/server-version.ts";
 
-/** The version that is fetched when nobody asks for another. */
-export const defaultServerVersion = "2.15.3";
+/** The newest release. It is fetched when nobody asks for another. */
+export const defaultServerVersion = "2.15.4";
 
-/** The patch that is downloaded for each minor version: the newest one that Relight is tested with. */
+/** The patch that is downloaded for each minor version. From 2.10 to 2.14 it is the last that every source has. */
 export const pinnedVersions: Readonly<Record<string, string>> = {
   "2.9": "2.9.25",
   "2.10": "2.10.26",
   "2.11": "2.11.11",
   "2.12": "2.12.8",
   "2.14": "2.14.6",
-  "2.15": "2.15.3",
+  "2.15": defaultServerVersion,
 };
 
 const minor = /^v?(\d+\.\d+)$/;
@@ -26,6 +26,12 @@ export function exactVersion(wanted: string | undefined): string | undefined {
   if (wanted === undefined) return defaultServerVersion;
   return exact.exec(wanted)?.[1] ?? pinnedVersions[minor.exec(wanted)?.[1] ?? ""];
 }
+
+/** The minor version that a version belongs to: "2.10" for "2.10.26". */
+export const minorOf = (version: string): string => version.split(".", 2).join(".");
+
+/** Sorts exact versions, the newest first. */
+export const newestFirst = (a: string, b: string): number => b.localeCompare(a, "en", { numeric: true });
 
 /**
  * Whether a binary of `version` satisfies what is wanted: a minor version, an exact one, or by default any supported
