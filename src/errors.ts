@@ -246,6 +246,17 @@ export const catalogue = {
     meaning: "The repository's store does not have an object that should be there.",
     hint: "See what is affected with: relight verify.",
   },
+  OBJECT_ARCHIVED: {
+    exit: ExitCode.unreachable,
+    meaning:
+      "The store has moved an object to an archive tier, such as Glacier. It is not damaged, but must be thawed.",
+    hint: "Thaw what is archived, which takes hours, and then try again: relight thaw",
+  },
+  LOCKS_NOT_RENEWED: {
+    exit: ExitCode.incomplete,
+    meaning: "A prune has done its other work, but could not renew the locks that keep backups from being deleted.",
+    hint: "Allow this user to read and extend the store's locks. Then, before they end, run: relight prune",
+  },
   OBJECT_EXISTS: {
     exit: ExitCode.failed,
     meaning: "The repository's store has an object of this name already; it was not replaced.",

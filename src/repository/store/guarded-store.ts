@@ -12,6 +12,8 @@ export function changedStore(store: Store, methods: Partial<Store>): Store {
     delete: (name) => store.delete(name),
     ...(renewLocks && { renewLocks: (isNeeded, now) => renewLocks.call(store, isNeeded, now) }),
     now: () => store.now(),
+    history: store.history,
+    archive: store.archive,
     ...methods,
   };
 }

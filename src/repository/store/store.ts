@@ -5,6 +5,44 @@ export interface StoredObject {
   readonly bytes: number;
   /** When it was written, by the store's clock. */
   readonly modified: Date;
+  /** Set in a tier whose objects must be thawed before they are read, such as Glacier. */
+  readonly archiveTier?: ArchiveTier | undefined;
+  /** Set if this is not the version that the store gives out by default. */
+  readonly version?: string | undefined;
+}
+
+export interface ArchiveTier {
+  /** The store's own word: "DEEP_ARCHIVE". */
+  readonly name: string;
+  /** False if the tier archives only some of its objects, and a listing does not say which. */
+  readonly isCertain: boolean;
+}
+
+/** One write or deletion of an object. */
+export interface ObjectVersion extends StoredObject {
+  readonly version: string;
+  /** The object was deleted at `modified`. */
+  readonly isDeletion?: boolean | undefined;
+  /** Versions with the same tag have the same content. */
+  readonly tag?: string | undefined;
+}
+
+/** The versions that a store keeps of objects that were deleted or overwritten. */
+export interface StoreHistory {
+  /** The versions of each name are listed oldest first. Returns undefined if this place keeps none. */
+  list(prefix: string): Promise<readonly ObjectVersion[] | undefined>;
+  /** Reads one version, like `Store.get`. */
+  get(object: ObjectVersion, range?: ByteRange, pace?: Pace): Promise<Uint8Array>;
+}
+
+export type ArchiveState = "readable" | "archived" | "thawing";
+
+/** Works on objects that are listed with an `archiveTier`. Both methods throw OBJECT_MISSING. */
+export interface StoreArchive {
+  /** Asks for the state, without reading the object. */
+  stateOf(object: StoredObject): Promise<ArchiveState>;
+  /** Begins to make the object readable for at least `days`, which takes hours. A thaw under way is no error. */
+  thaw(object: StoredObject, days: number): Promise<void>;
 }
 
 /** A part of an object, in bytes. */
@@ -19,23 +57,34 @@ export interface ByteRange {
  * rate.
  *
  * An unusable store throws STORE_FAILED, STORE_DENIED or BUCKET_NOT_FOUND. A directory throws FILE_SYSTEM. After such
- * an error, a `put` or a `delete` may have taken effect or not.
+ * an error, a `put` or a `delete` may have taken effect or not. A refusal to give an object out is STORE_DENIED or
+ * OBJECT_ARCHIVED, and never OBJECT_MISSING: callers take a missing object for damage.
  */
 export interface Store {
   /** The address for messages: a path, or "s3://bucket/prefix". It must not contain a secret. */
   readonly address: string;
   /** Lists all objects whose names begin with `prefix`, sorted by name. */
   list(prefix: string): Promise<readonly StoredObject[]>;
-  /** Reads an object or a range of it. A range past the end returns fewer bytes. Throws OBJECT_MISSING. */
+  /**
+   * Reads an object or a range of it. A range past the end returns fewer bytes. If somebody has put another version over
+   * the object, it reads the original, as long as the store has that. Throws OBJECT_MISSING, OBJECT_ARCHIVED.
+   */
   get(name: string, range?: ByteRange, pace?: Pace): Promise<Uint8Array>;
   /** Writes an object whole and durably, or not at all. Of several writers of one name, all but one get OBJECT_EXISTS. */
   put(name: string, bytes: Uint8Array, pace?: Pace): Promise<void>;
   /** Deletes an object. A missing or locked object causes no error, so list again to see whether it is gone. */
   delete(name: string): Promise<void>;
-  /** Renews the locks of needed objects from `now`, if the store locks objects. Returns how many it renewed. */
+  /**
+   * Renews the locks of needed objects from `now`, if the store locks objects. Returns how many it renewed. Throws
+   * LOCKS_NOT_RENEWED, with that number in `context.renewed`, if a needed object may be left without a new lock.
+   */
   renewLocks?(isNeeded: (object: StoredObject) => boolean, now: Date): Promise<number>;
   /** Reads the store's clock, which decides the age of objects. */
   now(): Promise<Date>;
+  /** Only for kinds of store that can keep versions. */
+  readonly history?: StoreHistory | undefined;
+  /** Only for kinds of store that have archive tiers. */
+  readonly archive?: StoreArchive | undefined;
 }
 
 export const objectMissing = ({ address }: Store, name: string): RelightError =>
@@ -44,11 +93,23 @@ export const objectMissing = ({ address }: Store, name: string): RelightError =>
 export const objectExists = ({ address }: Store, name: string): RelightError =>
   new RelightError("OBJECT_EXISTS", `${address} has an object ${name} already`, { context: { name } });
 
-/** Whether the store works, but does not let this user have the object. A retry would not help. */
-export function isWithheld(error: unknown): error is RelightError {
-  if (!isRelightError(error, "FILE_SYSTEM")) return isRelightError(error, "STORE_DENIED");
-  return ["EACCES", "EPERM", "ENOTDIR", "EIO"].includes((error.cause as NodeJS.ErrnoException | undefined)?.code ?? "");
+/** `tier`: the store's own word for it. */
+export const objectArchived = ({ address }: Pick<Store, "address">, name: string, tier: string): RelightError =>
+  new RelightError("OBJECT_ARCHIVED", `${address}: ${name} is archived in ${tier}, and must be thawed first`, {
+    context: { name, tier },
+  });
+
+const systemCode = ({ cause }: RelightError): string => (cause as NodeJS.ErrnoException | undefined)?.code ?? "";
+
+/** Whether the store declines to give an object out. That says nothing about its content, so it is no damage. */
+export function isRefusal(error: unknown): error is RelightError {
+  if (isRelightError(error, "FILE_SYSTEM")) return ["EACCES", "EPERM"].includes(systemCode(error));
+  return isRelightError(error, "STORE_DENIED", "OBJECT_ARCHIVED");
 }
+
+/** Whether the store works, but does not let this user have the object. A retry would not help. */
+export const isWithheld = (error: unknown): error is RelightError =>
+  isRefusal(error) || (isRelightError(error, "FILE_SYSTEM") && ["ENOTDIR", "EIO"].includes(systemCode(error)));
 
 /** Resolves when the rate limit allows this many more bytes. */
 export type Pace = (bytes: number) => Promise<void>;
