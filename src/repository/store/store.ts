@@ -87,10 +87,10 @@ export interface Store {
   readonly archive?: StoreArchive | undefined;
 }
 
-export const objectMissing = ({ address }: Store, name: string): RelightError =>
+export const objectMissing = ({ address }: Pick<Store, "address">, name: string): RelightError =>
   new RelightError("OBJECT_MISSING", `${address} has no object ${name}`, { context: { name } });
 
-export const objectExists = ({ address }: Store, name: string): RelightError =>
+export const objectExists = ({ address }: Pick<Store, "address">, name: string): RelightError =>
   new RelightError("OBJECT_EXISTS", `${address} has an object ${name} already`, { context: { name } });
 
 /** `tier`: the store's own word for it. */

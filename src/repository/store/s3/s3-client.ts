@@ -1,0 +1,137 @@
+import { createHash, X509Certificate } from "node:crypto";
+import { readFile } from "node:fs/promises";
+import type { S3Client, S3ClientConfig } from "@aws-sdk/client-s3";
+import { RelightError } from "../../../errors.ts";
+import { ProxyFailure, proxyFor, proxyHeaders, TunnelAgent } from "../network.ts";
+
+export type Sdk = typeof import("@aws-sdk/client-s3");
+
+export interface ClientSettings {
+  /** The URL of a server other than Amazon's, such as "http://127.0.0.1:9000". */
+  readonly endpoint?: string | undefined;
+  /** The AWS profile that supplies the credentials. Default: $AWS_PROFILE. */
+  readonly profile?: string | undefined;
+}
+
+export interface OpenClient {
+  readonly sdk: Sdk;
+  readonly client: S3Client;
+  /** Undefined means the configured region. */
+  readonly region: string | undefined;
+  /** Tells whether a later client has found other credentials. */
+  readonly fingerprint: string;
+}
+
+/** A request, as the SDK's middleware sees it. */
+interface WireRequest {
+  protocol: string;
+  hostname: string;
+  port?: number | undefined;
+  path: string;
+  readonly headers: Record<string, string>;
+  readonly body?: unknown;
+}
+
+/** A connection is dropped after being idle for this long. */
+const idleMs = 60_000;
+
+const nothing = (): void => {};
+const silent = { debug: nothing, info: nothing, warn: nothing, error: nothing };
+
+/** Makes a client from what the AWS variables and files say now. Throws USAGE, and what finding credentials throws. */
+export async function openClient({ endpoint, profile }: ClientSettings, region?: string): Promise<OpenClient> {
+  const sdk = await import("@aws-sdk/client-s3");
+  const { env } = process;
+  const ofProfile = await readProfile(profile);
+  // Most other servers have no host names for buckets, and accept any region.
+  const named = region || env.AWS_REGION || env.AWS_DEFAULT_REGION || ofProfile.region || (endpoint && "us-east-1");
+  const bundle = env.AWS_CA_BUNDLE || ofProfile.ca_bundle;
+  const needsAgent = bundle || proxyFor(URL.parse(endpoint ?? "") ?? new URL("https://amazonaws.com"));
+  const config: S3ClientConfig & { readonly ignoreCache: boolean } = {
+    ...(named ? { region: named } : {}),
+    ...(endpoint ? { endpoint, forcePathStyle: true } : {}),
+    ...(profile === undefined ? {} : { profile }),
+    // Otherwise the SDK reads the credentials file once in the life of a process.
+    ignoreCache: true,
+    // Other servers support fewer checksums than Amazon's. The encryption already authenticates packs.
+    requestChecksumCalculation: "WHEN_REQUIRED",
+    responseChecksumValidation: "WHEN_REQUIRED",
+    // `S3Connection` does the retries, because it also handles truncated responses.
+    maxAttempts: 1,
+    requestHandler: {
+      ...{ connectionTimeout: 5_000, socketTimeout: idleMs },
+      ...(needsAgent ? { httpsAgent: new TunnelAgent(bundle && (await readBundle(bundle))) } : {}),
+    },
+    // Otherwise the SDK prints a warning for every failed streaming upload.
+    logger: silent,
+  };
+  const client = new sdk.S3Client(config);
+  useMd5(client);
+  useHttpProxy(client);
+  const { accessKeyId, secretAccessKey, sessionToken } = await client.config.credentials();
+  return { sdk, client, region, fingerprint: md5Of(`${accessKeyId} ${secretAccessKey} ${sessionToken}`) };
+}
+
+/** The value of the header Content-MD5. */
+export const md5Of = (content: Uint8Array | string): string => createHash("md5").update(content).digest("base64");
+
+/** The SDK has no setting for a CA bundle, and asks the instance metadata if it finds no region. */
+async function readProfile(profile: string | undefined): Promise<Readonly<Record<string, string | undefined>>> {
+  const { getProfileName, loadSharedConfigFiles } = await import("@smithy/core/config");
+  const { configFile, credentialsFile } = await loadSharedConfigFiles({ ignoreCache: true });
+  const name = getProfileName(profile === undefined ? {} : { profile });
+  return { ...configFile[name], ...credentialsFile[name] };
+}
+
+async function readBundle(path: string): Promise<string> {
+  try {
+    const text = await readFile(path, "utf8");
+    // TLS would ignore a file without a certificate.
+    new X509Certificate(text);
+    return text;
+  } catch (cause) {
+    throw new RelightError("USAGE", `${path} cannot be read as certificates in PEM`, {
+      ...{ cause, hint: "Correct AWS_CA_BUNDLE, or ca_bundle in the AWS profile." },
+    });
+  }
+}
+
+/** Where Amazon demands a checksum, the SDK sends a CRC that many other servers reject. All of them take an MD5. */
+function useMd5(client: S3Client): void {
+  client.middlewareStack.add(
+    (next) => (args) => {
+      const { headers, body } = args.request as WireRequest;
+      const newer = Object.keys(headers).filter((name) => /^x-amz-(?:sdk-)?checksum-/i.test(name));
+      for (const name of newer) delete headers[name];
+      if (newer.length > 0 && typeof body === "string") headers["content-md5"] = md5Of(body);
+      return next(args);
+    },
+    { step: "build", priority: "low" },
+  );
+}
+
+/** A request without TLS needs no tunnel. It goes to the proxy after it is signed, with its whole URL. */
+function useHttpProxy(client: S3Client): void {
+  client.middlewareStack.add(
+    (next) => async (args) => {
+      const request = args.request as WireRequest;
+      const target = new URL(`${request.protocol}//${request.hostname}:${request.port ?? ""}`);
+      const proxy = target.protocol === "http:" ? proxyFor(target) : undefined;
+      if (proxy === undefined) return await next(args);
+      const { protocol, hostname, port } = proxy;
+      Object.assign(request, {
+        protocol,
+        hostname,
+        port: Number(port) || undefined,
+        path: target.origin + request.path,
+      });
+      Object.assign(request.headers, proxyHeaders(proxy));
+      const result = await next(args).catch((error: NodeJS.ErrnoException) => {
+        throw error.syscall ? new ProxyFailure(proxy, error) : error;
+      });
+      if ((result.response as { readonly statusCode: number }).statusCode === 407) throw new ProxyFailure(proxy, 407);
+      return result;
+    },
+    { step: "deserialize", priority: "low" },
+  );
+}

@@ -1,0 +1,49 @@
+import type { ObjectVersion, Store, StoredObject } from "./store.ts";
+
+/** Two writers may rightly write these, and their content protects no backup. */
+const shared = /^(?:leases\/|clock-|snapshots\/hold-)/;
+/** These names are random or hashes. Others may come back after a deletion, with a new repository or a new copy. */
+const neverReused = /^(?:packs|keys|attachments|reports)\//;
+
+/** Whether a second version of this object must be somebody else's work. */
+export const isWrittenOnce = (name: string): boolean => !shared.test(name);
+
+/**
+ * Finds the version that Relight wrote, among those of one name, oldest first. Relight overwrites nothing, so that is the
+ * first one, or a later one with the same content. Returns undefined if the object is deleted. Pure.
+ */
+export function originalOf(versions: readonly ObjectVersion[]): ObjectVersion | undefined {
+  const last = versions.at(-1);
+  if (last === undefined || last.isDeletion) return undefined;
+  if (!isWrittenOnce(last.name)) return last;
+  const since = neverReused.test(last.name) ? 0 : versions.findLastIndex(({ isDeletion }) => isDeletion) + 1;
+  const [first = last, ...later] = versions.slice(since).filter(({ isDeletion }) => !isDeletion);
+  // A copy onto itself is the usual way to change an object's tier.
+  return later.findLast(({ tag, bytes }) => tag !== undefined && tag === first.tag && bytes === first.bytes) ?? first;
+}
+
+/** The prefix that lists an object with its neighbours: "packs/", or the name of an object in no folder. */
+export const folderOf = (name: string): string => name.slice(0, name.indexOf("/") + 1) || name;
+
+export interface OriginalObject extends StoredObject {
+  /** When somebody last put another version over it. */
+  readonly overwritten?: Date | undefined;
+}
+
+/** Replaces each listed object that was overwritten with its original. Throws the store's errors. */
+export async function withOriginals(
+  { history }: Pick<Store, "history">,
+  objects: readonly StoredObject[],
+): Promise<readonly OriginalObject[]> {
+  if (history === undefined) return objects;
+  const originals = new Map<string, OriginalObject>();
+  for (const folder of new Set(objects.flatMap(({ name }) => (isWrittenOnce(name) ? folderOf(name) : [])))) {
+    const listed = await history.list(folder);
+    if (listed === undefined) return objects;
+    for (const [name, versions] of Map.groupBy(listed, ({ name }) => name)) {
+      const [original, last] = [originalOf(versions), versions.at(-1)];
+      if (original && original !== last) originals.set(name, { ...original, overwritten: last?.modified });
+    }
+  }
+  return objects.map((object) => originals.get(object.name) ?? object);
+}
