@@ -1,30 +1,30 @@
-# Relight with a nats-server for its drills. Build it in the root of the repository:
+# Relight as one file, with a nats-server of every supported version for its drills. Build it in the root of the repository:
 #   docker build -f deploy/docker/Dockerfile -t relight .
-FROM node:24-slim AS build
+FROM node:24-bookworm-slim AS build
+RUN apt-get update && apt-get install --yes --no-install-recommends libatomic1
 WORKDIR /source
 COPY . .
-# Only what runs goes to /relight, with dependencies of the versions in package-lock.json.
 RUN npm ci --ignore-scripts --no-audit --no-fund \
   && node scripts/build-kernels.mjs \
-  && node scripts/build.ts \
-  && npm prune --omit=dev --ignore-scripts --no-audit --no-fund \
-  && mkdir /relight \
-  && mv LICENSE bin dist node_modules package.json /relight
+  && node scripts/build-binary.ts \
+  && RELIGHT_SERVER_SOURCES=release node scripts/build-image-files.ts /image
 
-FROM nats:2.15-alpine AS nats
-
-FROM node:24-alpine
-COPY --from=nats /usr/local/bin/nats-server /usr/local/bin/
-COPY --from=build /relight /usr/local/lib/relight
+# Not Alpine: the one file needs glibc.
+FROM debian:bookworm-slim
+RUN apt-get update \
+  && apt-get install --yes --no-install-recommends libatomic1 libstdc++6 \
+  && rm -rf /var/lib/apt/lists/* \
+  && useradd --uid 1000 --user-group --create-home --home-dir /var/lib/relight relight
+COPY --from=build /image/usr/local /usr/local
 # A stream that the page replaces is backed up in the home directory before.
 ENV HOME=/var/lib/relight
 # With this file, `docker exec relight relight undo ORDERS` needs no flags. Without it, commands use their flags.
 ENV RELIGHT_CONFIG=/etc/relight/relight.yaml
-RUN install -d -o node -g node "$HOME" \
-  && ln -s ../lib/relight/bin/relight.js /usr/local/bin/relight
+# Drills take these when they cannot download the very patch that a backup came from.
+ENV RELIGHT_SERVER_DIRECTORY=/usr/local/lib/relight/nats-server
 # All that is written, so the rest can be read-only. Drills and restores need space for a copy of the streams in /tmp.
 VOLUME ["/tmp", "/var/lib/relight"]
-# The user `node`, as a number: Kubernetes wants to see that it is not root.
+# The user `relight`, as a number: Kubernetes wants to see that it is not root.
 USER 1000:1000
 EXPOSE 8420
 ENTRYPOINT ["relight"]

@@ -34,6 +34,7 @@ import { registerExportDirectory, registerRepositoryRestore } from "./commands/r
 import { registerForget, registerPrune, registerShow, registerSnapshots } from "./commands/repository-snapshots.ts";
 import { registerRepositoryStats } from "./commands/repository-stats.ts";
 import { registerRepositoryVerify } from "./commands/repository-verify.ts";
+import { registerSchema } from "./commands/schema.ts";
 import { registerServerRaft } from "./commands/server-raft.ts";
 import { registerStatus } from "./commands/status.ts";
 import { registerStreamBackup } from "./commands/stream-backup.ts";
@@ -136,6 +137,7 @@ export function buildProgram(): Command {
 
   program.commandsGroup("Other:").helpCommand("help [command]", "show help for a command");
   registerCompletion(program);
+  registerSchema(program);
   acceptDefaults(program);
   return program;
 }

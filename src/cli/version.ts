@@ -1,7 +1,7 @@
-import { readFileSync } from "node:fs";
+import { readOwnFile } from "../system/own-files.ts";
 
 /** The version of this package. */
-export const version: string = JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8")).version;
+export const version: string = JSON.parse(readOwnFile("package.json").toString()).version;
 
 /** Relight's name in manifests. */
 export const tool = `relight ${version}`;

@@ -183,6 +183,19 @@ describe("findServer", () => {
       }
     }));
 
+  it("takes the newest server that fits from $RELIGHT_SERVER_DIRECTORY, and still downloads others", () =>
+    inTemporaryDirectory(async (scratch) => {
+      const env = { ...bare(scratch), RELIGHT_SERVER_DIRECTORY: join(scratch, "servers") };
+      for (const version of ["2.9.25", "2.10.26"]) {
+        await writeProgram(join(scratch, "servers", version, binaryName), versionTeller(version));
+      }
+      const find = (version?: string, ...sources: ServerSource[]): Promise<FoundServer> =>
+        findServer({ version, env, sources });
+      assert.deepEqual([(await find()).version, (await find("2.9")).version], ["2.10.26", "2.9.25"]);
+      await assert.rejects(find("2.10.27"), /servers has 2\.10\.26, 2\.9\.25/);
+      assert.equal((await find("2.10.27", source("2.10.27"))).from, "release");
+    }));
+
   it("uses the sources in the environment in their order, and refuses unknown names", () =>
     inTemporaryDirectory(async (scratch) => {
       const env = {

@@ -1,4 +1,7 @@
+import { posix } from "node:path";
+import { isSea } from "node:sea";
 import { Worker, type WorkerOptions } from "node:worker_threads";
+import { readOwnFile } from "../own-files.ts";
 import { type TaskError, taskError } from "./worker-task.ts";
 
 /** How many idle workers are kept. Starting one takes a tenth of a second, which matters for many small streams. */
@@ -9,24 +12,25 @@ const keptIdle = 4;
  * keep the process alive.
  */
 export class WorkerPool<Order, Answer> {
-  readonly #url: URL;
-  readonly #options: WorkerOptions;
+  readonly #start: () => Worker;
   readonly #idle: Worker[] = [];
 
   /** `file`: name without extension, in the directory of `base`, which is the caller's `import.meta.url`. */
   constructor(base: string, file: string, options: WorkerOptions = {}) {
-    this.#url = new URL(`${file}${base.endsWith(".ts") ? ".ts" : ".js"}`, base);
-    this.#options = options;
+    // In the one file, there is no path to start a thread from, so it gets its code as text.
+    this.#start = isSea()
+      ? () => new Worker(readOwnFile(posix.join("dist/program", `${file}.js`)).toString(), { ...options, eval: true })
+      : () => new Worker(new URL(`${file}${base.endsWith(".ts") ? ".ts" : ".js"}`, base), options);
   }
 
   /** Starts a worker in advance, while the caller does something else. */
   warm(): void {
-    if (this.#idle.length === 0) this.#rest(new Worker(this.#url, this.#options));
+    if (this.#idle.length === 0) this.#rest(this.#start());
   }
 
   /** Runs one task that gives one answer. Never rejects: a crash of the worker becomes an error of the task. */
   run(order: Order): Promise<Answer | TaskError> {
-    const worker = this.#idle.pop() ?? new Worker(this.#url, this.#options);
+    const worker = this.#idle.pop() ?? this.#start();
     worker.ref();
     worker.removeAllListeners();
     return new Promise((resolve) => {

@@ -78,7 +78,7 @@ export class WebPage implements AsyncDisposable {
     const method = request.method === "HEAD" ? "GET" : request.method;
     this.#door.check(request);
     if (!pathname.startsWith("/api/") && method === "GET") {
-      return await respond(request, response, await pageFile(pathname));
+      return await respond(request, response, pageFile(pathname));
     }
     if (pathname === "/api/session") return await this.#answerSession(request, response);
     const session = this.#door.sessionOf(this.#door.userOf(request));

@@ -44,7 +44,7 @@ export class StandInServer implements AsyncDisposable {
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const path = (request.url ?? "/").replace(/\?.*/, "");
-    if (!path.startsWith("/api/")) return await respond(request, response, await pageFile(path));
+    if (!path.startsWith("/api/")) return await respond(request, response, pageFile(path));
     if (path === "/api/events") return this.events.add(response);
     const to = `${request.method} ${path.slice("/api/".length)}`;
     if (request.method !== "GET") this.orders.push({ to, body: await readJson(request) });

@@ -1,0 +1,22 @@
+import type { Command } from "commander";
+import { RelightError } from "../../errors.ts";
+import { listOwnFiles, readOwnFile } from "../../system/own-files.ts";
+import { printText } from "../output/print-text.ts";
+
+export function registerSchema(program: Command): void {
+  program
+    .command("schema")
+    .summary("print the JSON Schema of an output")
+    .description("Prints the JSON Schema of an output or of the agent's configuration. Without a name, lists them.")
+    .argument("[name]", "such as status.json")
+    .addHelpText("after", "\nExamples:\n  relight schema\n  relight schema agent.json > agent.schema.json\n")
+    .action((wanted: string | undefined) => {
+      const names = listOwnFiles("schemas");
+      if (wanted === undefined) return printText(`${names.join("\n")}\n`);
+      const name = names.find((one) => [wanted, `${wanted}.json`].includes(one) || wanted === `schemas/${one}`);
+      if (name === undefined) {
+        throw new RelightError("USAGE", `there is no schema "${wanted}"`, { hint: "List them with: relight schema" });
+      }
+      process.stdout.write(readOwnFile(`schemas/${name}`));
+    });
+}

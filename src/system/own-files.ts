@@ -1,0 +1,18 @@
+// The files that come with Relight: in the package they lie on disk, in the one file they are assets under their paths.
+import { readdirSync, readFileSync } from "node:fs";
+import { getAsset, isSea } from "node:sea";
+
+/** The top of the package is two levels up, from src/system/ and from dist/program/. */
+const onDisk = (path: string): URL => new URL(`../../${path}`, import.meta.url);
+
+/** Reads a file by its path in the package: "schemas/status.json". Throws if there is none. */
+export const readOwnFile = (path: string): Buffer =>
+  isSea() ? Buffer.from(getAsset(path)) : readFileSync(onDisk(path));
+
+/** The names of the files in a directory of the package, sorted. */
+export function listOwnFiles(directory: string): readonly string[] {
+  if (!isSea()) return readdirSync(onDisk(directory)).sort();
+  // Node 22.15 has no such export, so it cannot be imported by name.
+  const paths = process.getBuiltinModule("node:sea").getAssetKeys();
+  return paths.flatMap((path) => (path.startsWith(`${directory}/`) ? [path.slice(directory.length + 1)] : [])).sort();
+}
