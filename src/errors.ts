@@ -186,6 +186,11 @@ export const catalogue = {
     meaning: "There is no repository at this address.",
     hint: "Check -r or RELIGHT_REPOSITORY. To make a new one: relight init.",
   },
+  PASSWORD_COMMAND_FAILED: {
+    exit: ExitCode.failed,
+    meaning: "The command that prints the repository's password has failed.",
+    hint: "Run that command by hand, as the same user, to see why.",
+  },
   REPOSITORY_EXISTS: {
     exit: ExitCode.failed,
     meaning: "There is a repository at this address already.",

@@ -1,5 +1,6 @@
 import { accountName } from "../backup/repository/account-name.ts";
 import { backupObstacles } from "../cluster/observe/backup-obstacles.ts";
+import { isRelightError } from "../errors.ts";
 import type { StreamList } from "../jetstream/jetstream-api.ts";
 import type { Session } from "../jetstream/session.ts";
 import { openAccount } from "./agent-host.ts";
@@ -38,7 +39,13 @@ export class AccountLine implements AsyncDisposable {
   /** Throws what connecting and listing the streams throw. */
   async probe(signal: AbortSignal): Promise<AccountProbe> {
     const session = await this.session(signal);
-    const list = await session.api.streams();
+    const list = await session.api.streams().catch(async (error: unknown) => {
+      // The client hides a dead server while it reconnects. A new connection fails with the real cause.
+      if (isRelightError(error, "TIMEOUT", "CONNECTION_LOST")) {
+        await using _fresh = await openAccount(this.settings, signal);
+      }
+      throw error;
+    });
     return { session, account: this.name ?? "", list, obstacles: backupObstacles(list) };
   }
 

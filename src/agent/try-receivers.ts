@@ -2,7 +2,7 @@ import { asRelightError, RelightError } from "../errors.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 import { channelsOf, publishOnce } from "./notifications/channels.ts";
 import { alarmOrigin, type SentAlarm } from "./notifications/messages.ts";
-import { request } from "./notifications/request.ts";
+import { knock } from "./notifications/request.ts";
 
 /** Something that the configuration names, and what came of trying it. */
 export interface Tried {
@@ -30,7 +30,7 @@ export async function tryAll(attempts: readonly Attempt[], signal: AbortSignal):
   return tried;
 }
 
-/** Only a real request shows whether a receiver takes it, so these send a message that lists no alarms. */
+/** Tries the way to each receiver, and alerts nobody. */
 export function receiverChecks(settings: AgentSettings, page: string, signal: AbortSignal): readonly Attempt[] {
   const { alarms, heartbeat } = settings;
   const channels = channelsOf(alarms, alarmOrigin(settings, page), publishOnce(settings, signal));
@@ -47,8 +47,8 @@ export function receiverChecks(settings: AgentSettings, page: string, signal: Ab
   if (heartbeat === undefined) return attempts;
   const { host } = new URL(heartbeat.url);
   const tryHeartbeat = async (): Promise<string> => {
-    // A GET would count as a heartbeat. A server that does not know OPTIONS has answered, too.
-    await request(heartbeat, { method: "OPTIONS", accepted: [400, 405, 501], signal }).catch(failureOf(host));
+    // A GET would count as a heartbeat.
+    await knock(heartbeat, { followsAll: true, signal }).catch(failureOf(host));
     return `${host} answers`;
   };
   return [...attempts, ["heartbeat", tryHeartbeat]];

@@ -78,7 +78,7 @@ describe("relight agent test-alarm", () => {
 it("relight agent --check refuses redirects and unknown addresses, and alerts nobody", async () => {
   await using hooks = await startHooks();
   const at = (...paths: readonly string[]): readonly string[] => paths.map((path) => `${hooks.url}/${path}`);
-  const alarms = { slack: at("400", "302"), alertmanager: at("good", "301"), webhook: at("good", "404", "400") };
+  const alarms = { slack: at("400", "302"), alertmanager: at("good", "301"), webhook: at("good", "404", "302") };
   const { stdout } = await agent({ alarms, heartbeat: at("404")[0], listen: "127.0.0.1:0" }, "--check");
   assert.deepEqual(stdout.match(/^\w+(?= +(?:alarms|heartbeat))/gm), [
     "ok",
@@ -90,6 +90,8 @@ it("relight agent --check refuses redirects and unknown addresses, and alerts no
     "FAILED",
     "FAILED",
   ]);
-  const [alerts, plain] = hooks.calls.map(({ body }) => JSON.parse(body));
-  assert.deepEqual([alerts, plain.began, plain.ended], [[], [], []]);
+  assert.deepEqual(
+    hooks.calls.map(({ method, path, body }) => `${method} ${path} ${body}`),
+    ["POST /good/api/v2/alerts []", "OPTIONS /good "],
+  );
 });

@@ -42,6 +42,8 @@ describe("what people type", () => {
     for (const line of inRepository) runs.push(await relight(...line.split(" "), "ODRERS"));
     for (const { code, stderr } of runs) assert.ok(code === 1 && stderr.includes("; did you mean ORDERS?"), stderr);
     assert.equal((await story.repository.snapshots()).length, 1);
+    const excluded = await relight("backup", "--exclude", "ODRERS", "--exclude", "LATER", "--dry-run");
+    assert.equal(excluded.stderr, 'warning: --exclude: no stream matches "ODRERS"; did you mean ORDERS?\n');
   });
 
   it("init takes the place as an argument, and warns of a lost key", async () => {

@@ -80,3 +80,14 @@ export async function selectStreams(
 /** `name`: "ORDERS", "APP/ORDERS", or a pattern such as "KV_*" or "APP/*". */
 export const isNamed = (entry: Pick<StreamEntry, "account" | "stream">, name: string): boolean =>
   entry.stream === name || keyOf(entry) === name || (name.includes("*") && streamMatcher([name])(entry));
+
+/** A sentence for each name that matches no stream, but nearly does. Other names may be meant for later streams. */
+export function nearMisses(
+  names: readonly string[],
+  streams: readonly Pick<StreamEntry, "account" | "stream">[],
+): readonly string[] {
+  return names.flatMap((name) => {
+    const meant = streams.some((one) => isNamed(one, name)) ? "" : didYouMean(name, streams);
+    return meant === "" ? [] : `no stream matches "${name}"${meant}`;
+  });
+}

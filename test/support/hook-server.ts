@@ -3,6 +3,7 @@ import { createServer, type IncomingHttpHeaders } from "node:http";
 import type { AddressInfo } from "node:net";
 
 export interface ReceivedCall {
+  readonly method: string;
   readonly path: string;
   readonly headers: IncomingHttpHeaders;
   readonly body: string;
@@ -25,7 +26,8 @@ export async function startHooks(): Promise<HookServer> {
     for await (const part of request) body += part;
     const { pathname, searchParams } = new URL(request.url ?? "", hooks.url);
     const status = Number(/^\/(\d{3})\b/.exec(pathname)?.[1] ?? hooks.status);
-    if (status === 200) calls.push({ path: request.url ?? "", headers: request.headers, body });
+    if (status === 200)
+      calls.push({ method: request.method ?? "", path: request.url ?? "", headers: request.headers, body });
     response.writeHead(status, { location: searchParams.get("to") ?? "/" }).end();
   });
   await once(server.listen(0, "127.0.0.1"), "listening");

@@ -26,8 +26,8 @@ function duration(wanted: string, { months, orNever = false }: DurationRule): Ki
   });
 }
 
-/** A target, or the time between two backups. */
-export const short = duration("a duration such as 5m or 1 hour", { months: 0 });
+/** A target, or the time between two backups. A stream that hardly changes may have a month. */
+export const short = duration("a duration such as 5m or 1 hour", { months: 1 });
 
 /** The time between other work. */
 export const long = duration("a duration such as 24h or 7 days", { months: 12 });

@@ -225,7 +225,11 @@ export const keys = {
   page: usual(
     section({
       "sign in": optional(of.path, "users", "The people who may see it: relight web user alice >> users"),
-      allow: optional(list(of.change), "[restore, recover]", "What they may do besides looking; default: nothing."),
+      allow: optional(
+        list(of.change),
+        "[backup, restore, recover]",
+        "What they may do besides looking; default: nothing. Each includes `backup`.",
+      ),
       certificate: optional(of.path, "tls.crt", "Turns on TLS, which access from other hosts requires."),
       "certificate key": optional(of.path, "tls.key", ""),
       "behind proxy": optional(

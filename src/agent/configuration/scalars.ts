@@ -105,7 +105,9 @@ export const subject = scalar(
 /** Where others can ask the agent. */
 export const address = scalar("an address such as 127.0.0.1:8420", { type: "string" }, parseListenAddress);
 
+const changes = ["backup", "restore", "recover"] as const;
+
 /** What people can do on the page. */
-export const change = scalar("restore or recover", { enum: ["restore", "recover"] }, (typed) =>
-  typed === "restore" || typed === "recover" ? typed : undefined,
+export const change = scalar("backup, restore or recover", { enum: changes }, (typed) =>
+  changes.find((one) => one === typed),
 );

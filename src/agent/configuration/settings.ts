@@ -36,7 +36,7 @@ export interface PageSettings {
   readonly certificate: string | undefined;
   readonly certificateKey: string | undefined;
   readonly behindProxy: string | undefined;
-  readonly allow: readonly ("restore" | "recover")[] | undefined;
+  readonly allow: Configuration["page"]["allow"];
 }
 
 /** As the command line names them. */

@@ -5,7 +5,7 @@ import type { AccountSettings } from "../configuration/accounts.ts";
 import type { Receiver } from "../configuration/receiver.ts";
 import type { AgentSettings } from "../configuration/settings.ts";
 import { alertmanagerAlerts, plainMessage, type SentNews, slackMessage } from "./messages.ts";
-import { publishAlarms, request } from "./request.ts";
+import { knock, publishAlarms, request } from "./request.ts";
 
 /** The way to one receiver of alarms. */
 export interface Channel {
@@ -51,14 +51,15 @@ export function channelsOf(
   };
   return [
     ...hooks("Slack", slack, (to, news) => {
-      if (news.began.length + news.ended.length > 0) return post(to, slackMessage(news, origin));
+      if (!isEmpty(news)) return post(to, slackMessage(news, origin));
       // Slack posts no message without text. It answers 400 to that only at a webhook that exists.
       return request(to, { method: "POST", content: {}, accepted: [400] });
     }),
     ...hooks("Alertmanager", alertmanager, (to, news) =>
       post(alertsOf(to), alertmanagerAlerts(news, origin, new Date())),
     ),
-    ...hooks("webhook", webhook, (to, news) => post(to, plainMessage(news, origin))),
+    // Many webhooks alert somebody at any POST, whatever it says.
+    ...hooks("webhook", webhook, (to, news) => (isEmpty(news) ? knock(to) : post(to, plainMessage(news, origin)))),
     ...(subject === undefined
       ? []
       : [
@@ -71,6 +72,8 @@ export function channelsOf(
         ]),
   ];
 }
+
+const isEmpty = ({ began, ended }: SentNews): boolean => began.length + ended.length === 0;
 
 function alertsOf(alertmanager: Receiver): Receiver {
   const url = new URL(alertmanager.url);

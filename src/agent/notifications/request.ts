@@ -15,11 +15,14 @@ export interface Call {
   readonly content?: object;
   /** Other statuses than 2xx that count as a success. */
   readonly accepted?: readonly number[];
+  /** Whether it may follow the redirects that lose a POST. Default: only a GET may. */
+  readonly followsAll?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
 /** Throws CONNECT_FAILED unless the request itself got a 2xx. The error shows no more of an address than its host. */
-export async function request(receiver: Receiver, { method, content, accepted = [], signal }: Call): Promise<void> {
+export async function request(receiver: Receiver, call: Call): Promise<void> {
+  const { method, content, accepted = [], followsAll = method === "GET", signal } = call;
   const limit = AbortSignal.any([AbortSignal.timeout(answerMs), ...(signal ? [signal] : [])]);
   let url = new URL(receiver.url);
   let { headers } = receiver;
@@ -40,7 +43,7 @@ export async function request(receiver: Receiver, { method, content, accepted = 
     const location = status >= 300 && status < 400 ? response.headers.get("location") : null;
     const next = location === null ? null : URL.parse(location, url.href);
     // The other redirects turn a POST into a GET without the alarm, which a login page or a home page then accepts.
-    const keepsRequest = method !== "POST" || status === 307 || status === 308;
+    const keepsRequest = followsAll || status === 307 || status === 308;
     if (!next || !keepsRequest || redirects === mostRedirects || next.username || next.password) {
       throw refusal(status, next);
     }
@@ -49,6 +52,10 @@ export async function request(receiver: Receiver, { method, content, accepted = 
     url = next;
   }
 }
+
+/** Tests an address without any effect there. A server that does not know OPTIONS has answered, too. */
+export const knock = (receiver: Receiver, call: Pick<Call, "followsAll" | "signal"> = {}): Promise<void> =>
+  request(receiver, { ...call, method: "OPTIONS", accepted: [400, 405, 501] });
 
 function refusal(status: number, redirect: URL | null): RelightError {
   const refused = (meaning: string, hint: string): RelightError =>

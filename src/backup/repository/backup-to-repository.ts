@@ -57,6 +57,8 @@ export interface RepositoryBackup {
   readonly blocked: readonly Pick<StreamEntry, "account" | "stream">[];
   /** Streams that a restore was changing. They keep their last backups, and have no result. */
   readonly postponed: readonly Pick<StreamEntry, "account" | "stream">[];
+  /** All streams of the accounts, selected or not. */
+  readonly present: AccountStreams["present"];
   /** What is wrong with the clocks, for people. */
   readonly clockWarning?: string | undefined;
 }
@@ -101,16 +103,17 @@ export async function backupToRepository(
   const vanished = await restores.reallyGone(done.flatMap((one) => one.vanished));
   if (done.some(({ blocked }) => blocked.length > 0)) await restores.look();
   const postponed = [...restores.postponed.values()];
+  const present = done.flatMap((one) => one.present);
   const nowhere = missingStreams(
     (options.streams ?? []).filter((name) => !postponed.some((one) => isNamed(one, name))),
     accounts,
-    done.flatMap(({ present }) => present),
+    present,
   );
   // A stream that the repository knows is no slip: the snapshot has to say that it is gone.
   const isSlip = ({ stream }: FailedStream): boolean => ![...run.known.values()].some((one) => isNamed(one, stream));
   const isAllSlips = nowhere.length === options.streams?.length && nowhere.every(isSlip) && failedAccounts.length === 0;
-  if (options.refuseUnknown && isAllSlips && nowhere[0]) throw nowhere[0].error;
   for (const result of nowhere) onResult?.(result);
+  if (options.refuseUnknown && isAllSlips && nowhere[0]) throw nowhere[0].error;
   const results = [...done.flatMap((one) => one.results), ...nowhere];
   const content = contentOf({
     results,
@@ -127,6 +130,7 @@ export async function backupToRepository(
     results,
     failedAccounts,
     postponed,
+    present,
     blocked: (blocked ?? []).filter((one) => stored.has(keyOf(one)) && !restores.isBusy(one)),
     clockWarning: run.clockWarning,
     losses: selectedLosses(content.streams, accounts, { ...options, restores: restores.records }),

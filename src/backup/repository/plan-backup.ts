@@ -9,7 +9,13 @@ import type { Repository } from "../../repository/repository.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshot.ts";
 import type { UnreleasedLoss } from "../../repository/unreleased-losses.ts";
 import { damagedPacks } from "../../repository/verify-repository.ts";
-import { accountStreams, type BackupSelection, type FailedStream, selectedLosses } from "./account-streams.ts";
+import {
+  type AccountStreams,
+  accountStreams,
+  type BackupSelection,
+  type FailedStream,
+  selectedLosses,
+} from "./account-streams.ts";
 import { compareWithBackup } from "./compare-with-backup.ts";
 import { otherStream } from "./continue-stream.ts";
 import type { Loss } from "./find-loss.ts";
@@ -48,6 +54,8 @@ export interface BackupPlan {
   readonly failedAccounts: readonly FailedAccount[];
   /** Earlier losses that are neither undone nor released. */
   readonly losses: readonly UnreleasedLoss[];
+  /** All streams of the accounts, selected or not. */
+  readonly present: AccountStreams["present"];
 }
 
 /** Streams that are looked at in parallel. */
@@ -86,13 +94,16 @@ export async function planBackup(
     });
     return { planned, present };
   });
-  const nowhere = missingStreams(
-    options.streams ?? [],
-    accounts,
-    done.flatMap(({ present }) => present),
-  );
+  const present = done.flatMap((one) => one.present);
+  const nowhere = missingStreams(options.streams ?? [], accounts, present);
   const losses = selectedLosses([...known.values()], accounts, { ...options, restores: restores.records });
-  return { results: [...done.flatMap(({ planned }) => planned), ...nowhere], unexpected, failedAccounts, losses };
+  return {
+    results: [...done.flatMap(({ planned }) => planned), ...nowhere],
+    unexpected,
+    failedAccounts,
+    losses,
+    present,
+  };
 }
 
 interface StreamPlan extends Pick<PlannedStream, "how" | "newMessages"> {

@@ -81,27 +81,26 @@ export function registerRepositoryBackup(parent: Command): void {
       if (flags.dryRun) {
         const { planBackup } = await import("../../backup/repository/plan-backup.ts");
         const plan = await planBackup(repository, sessions, selection);
+        await warnOfSlips(flags, plan);
         return printBackupPlan(plan, nameOf, { ...flags, connectionOf: await connectionsOf(accounts) });
       }
       using progress = showProgress(flags);
-      const { snapshot, results, failedAccounts, clockWarning, losses, postponed, blocked } = await backupToRepository(
-        repository,
-        sessions,
-        {
-          ...{ ...selection, tool, refuseUnknown: true, compareWithinMs: flags.compareWithin },
-          onRead: (done, total) => progress.update({ label: "streams", phase: "reading", done, total }),
-          onResult: (result) => {
-            progress.clear();
-            if (json) printJson({ type: "result", ...runResultJson(result) });
-            else if (result.status === "failed") printText(`FAILED  ${nameOf(result)}: ${result.error.message}\n`);
-            else if (result.how !== "unchanged") {
-              const word = result.unexpected.some(({ code }) => code === "incomplete") ? "PARTIAL" : "ok     ";
-              printText(`${word} ${nameOf(result)}: ${countText(result.entry.messages, "message")}\n`);
-            }
-          },
+      const backup = await backupToRepository(repository, sessions, {
+        ...{ ...selection, tool, refuseUnknown: true, compareWithinMs: flags.compareWithin },
+        onRead: (done, total) => progress.update({ label: "streams", phase: "reading", done, total }),
+        onResult: (result) => {
+          progress.clear();
+          if (json) printJson({ type: "result", ...runResultJson(result) });
+          else if (result.status === "failed") printText(`FAILED  ${nameOf(result)}: ${result.error.message}\n`);
+          else if (result.how !== "unchanged") {
+            const word = result.unexpected.some(({ code }) => code === "incomplete") ? "PARTIAL" : "ok     ";
+            printText(`${word} ${nameOf(result)}: ${countText(result.entry.messages, "message")}\n`);
+          }
         },
-      );
+      });
       progress.clear();
+      const { snapshot, results, failedAccounts, clockWarning, losses, postponed, blocked } = backup;
+      await warnOfSlips(flags, backup);
       for (const { account, error } of json ? [] : failedAccounts) printText(`FAILED  ${account}: ${error.message}\n`);
       if (clockWarning !== undefined) printMessage(`warning: ${clockWarning}\n`);
       const { id, addedBytes, unexpected } = snapshot;
@@ -141,6 +140,15 @@ export function registerRepositoryBackup(parent: Command): void {
       return exitCode;
     });
   });
+}
+
+async function warnOfSlips(
+  { exclude = [], expectPurges = [] }: Flags,
+  { present }: Pick<BackupPlan, "present">,
+): Promise<void> {
+  const { nearMisses } = await import("../../source/select-streams.ts");
+  for (const text of nearMisses(exclude, present)) printMessage(`warning: --exclude: ${text}\n`);
+  for (const text of nearMisses(expectPurges, present)) printMessage(`warning: --expect-purges: ${text}\n`);
 }
 
 /** The flags of each further account, by its name. */

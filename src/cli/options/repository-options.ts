@@ -167,9 +167,7 @@ async function outputOf(command: string): Promise<string> {
   } catch (error) {
     const { code, signal } = error as { readonly code?: number | string; readonly signal?: string };
     const how = code === 127 ? "its program was not found" : `it ended with ${signal ?? `exit code ${code}`}`;
-    throw new RelightError("CREDENTIALS_INVALID", `the password command failed: ${how}`, {
-      hint: "Run that command by hand, as the same user, to see why.",
-    });
+    throw new RelightError("PASSWORD_COMMAND_FAILED", `the password command failed: ${how}`);
   }
 }
 

@@ -30,7 +30,7 @@ export interface SessionDocument {
   /** null: nobody has signed in, and nobody needs to. */
   readonly user: string | null;
   /** What this page may do besides reading. */
-  readonly allow: readonly ("restore" | "recover")[];
+  readonly allow: readonly ("backup" | "restore" | "recover")[];
 }
 
 export interface OverviewDocument extends SessionDocument {
@@ -91,6 +91,8 @@ export interface ConsumerRow {
 export interface AgentDocument {
   /** False for `relight web`. */
   readonly isAgent: boolean;
+  /** Whether this person may ask for a backup. */
+  readonly mayBackUp: boolean;
   /** null: this process makes no backups. */
   readonly backups: BackupState | null;
 }

@@ -4,7 +4,7 @@ import { requireMoment } from "../../moment.ts";
 import type { Change } from "./access/access-settings.ts";
 import type { AgentDocument, ClusterDocument, JobDocument, RestorePlanDocument, RestoreRequest } from "./api.ts";
 import type { Route } from "./http/routes.ts";
-import { type Ask, agentDocument } from "./read-routes.ts";
+import { type Ask, agentDocument, mayBackUp } from "./read-routes.ts";
 
 /** What plans changes, begins them, and tells how they go on. */
 export const changeRoutes: readonly Route<(ask: Ask) => Promise<unknown>>[] = [
@@ -32,8 +32,8 @@ async function restore({ body, services, session }: Ask): Promise<JobDocument> {
   return await services.restore.begin({ plan: text(body, "plan"), confirm: text(body, "confirm") }, user);
 }
 
-/** The agent would make this backup anyway, so everybody who sees the page may ask. */
 function backUp(ask: Ask): Promise<AgentDocument> {
+  if (!mayBackUp(ask.session)) throw notAllowed("back up");
   const work = ask.work?.();
   if (!work) {
     throw new RelightError("NOT_ALLOWED", "only the page of the agent that works can make a backup", {
@@ -57,10 +57,13 @@ async function recover({ body, services, session }: Ask): Promise<JobDocument> {
 
 function permittedUser({ user, allow }: Ask["session"], change: Change): string {
   if (user !== null && allow.includes(change)) return user;
-  throw new RelightError("NOT_ALLOWED", `this page may not ${change} anything`, {
-    hint: `Use the command that it shows. Or permit it to people who sign in: see docs/web.md.`,
-  });
+  throw notAllowed(change);
 }
+
+const notAllowed = (verb: string): RelightError =>
+  new RelightError("NOT_ALLOWED", `this page may not ${verb} anything`, {
+    hint: "Use the command that it shows. Or permit it to people who sign in: see docs/web.md.",
+  });
 
 function restoreRequest(body: Ask["body"]): RestoreRequest {
   const at = body.at === null ? null : requireMoment(text(body, "at")).time.toISOString();

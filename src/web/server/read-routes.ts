@@ -90,8 +90,11 @@ async function backups({ query, view }: Ask): Promise<BackupsDocument> {
   return await view.backups.list(before === null ? undefined : requireMoment(before).time);
 }
 
-export async function agentDocument({ work }: Ask): Promise<AgentDocument> {
-  return { isAgent: work !== undefined, backups: work?.()?.backups ?? null };
+/** Whoever may change anything may make a backup first. */
+export const mayBackUp = ({ allow }: SessionDocument): boolean => allow.length > 0;
+
+export async function agentDocument({ work, session }: Ask): Promise<AgentDocument> {
+  return { isAgent: work !== undefined, mayBackUp: mayBackUp(session), backups: work?.()?.backups ?? null };
 }
 
 async function drills({ view }: Ask): Promise<DrillsDocument> {

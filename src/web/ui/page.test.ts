@@ -160,6 +160,7 @@ describe("the page in a browser", () => {
     const at = "2026-12-18T03:10:00.000Z";
     const agent = {
       isAgent: true,
+      mayBackUp: true,
       backups: { isRunning: false, isPaused: false, nextAt: null, last: { at, ok: true }, failure: null },
     };
     const backup = { id: "1", at, streams: 2, messages: 9, addedBytes: 1, isHeld: false, notes: [] };

@@ -17,7 +17,7 @@ export const shop: Answers = {
   "GET cluster?gone=n3": made.clusterWithoutServer,
   "POST recover": made.recoveryJob,
   "GET jobs/8": made.recoveryJob,
-  "GET agent": { isAgent: false, backups: null },
+  "GET agent": { isAgent: false, mayBackUp: false, backups: null },
   "GET drills": { drills: made.drills },
   ...Object.fromEntries(made.drills.map((drill) => [`GET drills/${drill.id}`, drill])),
 };

@@ -7,7 +7,7 @@ import { type LimitedFile, readLimited } from "../../../system/files/read-limite
 import { readUsers } from "./passwords.ts";
 
 /** What a person can do on the page besides reading. */
-export type Change = "restore" | "recover";
+export type Change = "backup" | "restore" | "recover";
 
 /** As the command line or the agent's configuration names it. */
 export interface AccessFiles {

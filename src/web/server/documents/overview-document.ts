@@ -65,7 +65,8 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     const fault = faults.get(key);
     // A backup that cannot be read is not safe, however new it is.
     const usual = trouble ? unreadable : { state: "safe" as const, note: stream.vanishedAt === null ? "" : "deleted" };
-    const { state, note } = fault ? kinds[fault] : usual;
+    const isDeleted = fault === "history" && stream.vanishedAt !== null;
+    const { state, note } = fault ? { ...kinds[fault], ...(isDeleted && { note: "deleted" }) } : usual;
     return { ...stream, state, note, bytes: histories.bytesOf(key), trend: trendOf(histories.pointsOf(key), times) };
   });
   const safe = streams.filter(({ state, vanishedAt }) => state === "safe" && vanishedAt === null).length;

@@ -34,17 +34,24 @@ export function NextBackup() {
     setLooks((last) => last + 1);
   };
   const { nextAt, last, isPaused } = backups;
+  const isOnList = place.value.path[0] === "backups";
   return (
     <div>
       <p class="actions">
-        <button type="button" disabled={isRunning || backups.isRunning} onClick={() => run(begin)}>
-          Back up now
-        </button>
+        {(document.mayBackUp || isOnList) && (
+          <button
+            type="button"
+            disabled={!document.mayBackUp || isRunning || backups.isRunning}
+            onClick={() => run(begin)}
+          >
+            Back up now
+          </button>
+        )}
         <span>
           {backups.isRunning && "A backup is running … "}
           {!backups.isRunning && isPaused && "Backups wait for the cluster. "}
           {!backups.isRunning && last?.ok === false && (
-            <>The last try failed. {place.value.path[0] !== "backups" && <a href={linkTo(["backups"])}>See why.</a>} </>
+            <>The last try failed. {!isOnList && <a href={linkTo(["backups"])}>See why.</a>} </>
           )}
           {!backups.isRunning && wasAsked && last?.ok && (
             <>
@@ -58,6 +65,11 @@ export function NextBackup() {
           )}
         </span>
       </p>
+      {isOnList && !document.mayBackUp && (
+        <p class="soft">
+          This page may change nothing. Run <code>relight backup</code>, or <code>allow</code> it in the agent's file.
+        </p>
+      )}
       <TroubleNote trouble={trouble} />
     </div>
   );
