@@ -15,6 +15,8 @@ import type { RepositoryView } from "./repository-view.ts";
 
 /** What the agent needs of the command line. */
 export interface AgentHost {
+  /** Sends no request. Throws USAGE. */
+  readonly openStore: (settings: RepositorySettings) => Promise<Store>;
   /**
    * Asks for a password where none is given and somebody is there to type it. `wrap` sees all requests to the store.
    */
@@ -36,6 +38,8 @@ export interface PreparedPage {
   readonly tls: { readonly cert: string; readonly key: string } | undefined;
   /** The caller disposes the page. `repository` and `view` must stay usable until then. */
   readonly open: (repository: Repository, view: RepositoryView, agent: PageAgent) => AgentPage;
+  /** A page that shows only why the repository cannot be opened. The caller disposes it. */
+  readonly openWaiting: (fault: () => RelightError, log: PageAgent["log"]) => Pick<AgentPage, "handle"> & Disposable;
 }
 
 /** What the page can ask of the agent that serves it. */

@@ -1,4 +1,4 @@
-import { asRelightError, RelightError } from "../errors.ts";
+import { asRelightError, type RelightError } from "../errors.ts";
 import { type Alarm, failureOf } from "../maintenance/overview/alarm.ts";
 import { alarmsOf } from "../maintenance/overview/alarms.ts";
 import { FactReader, noFacts, type RepositoryFacts, type WorkFailures } from "../maintenance/overview/facts.ts";
@@ -8,6 +8,7 @@ import type { Repository } from "../repository/repository.ts";
 import type { Snapshot } from "../repository/snapshot.ts";
 import { nowhere, type Whereabouts } from "../suggested-commands.ts";
 import { endsWithin } from "./ends-within.ts";
+import { silentStore } from "./store-faults.ts";
 
 /** The repository is read again after this time, because other processes may write to it. */
 const oldMs = 60_000;
@@ -102,9 +103,7 @@ export class RepositoryView {
     void reading.then(() => {
       this.#overdue = undefined;
     });
-    this.#trouble = new RelightError("TIMEOUT", `${this.#repository.store.address} does not answer`, {
-      hint: "Check that the store runs, and that this host can reach it.",
-    });
+    this.#trouble = silentStore(this.#repository.store);
   }
 
   get overview(): RepositoryOverview {

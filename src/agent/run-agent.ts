@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { jsonIn } from "../formats/json/server-json.ts";
+import type { AlarmOrigin } from "../maintenance/overview/alarm.ts";
 import { noFacts } from "../maintenance/overview/facts.ts";
 import { Lease, leasePrefix } from "../repository/lease.ts";
 import { guardedStore } from "../repository/store/guarded-store.ts";
@@ -18,8 +19,11 @@ import type { AgentEvent, JobContext, Report } from "./job-context.ts";
 import { channelsOf, publishOnce } from "./notifications/channels.ts";
 import { alarmOrigin } from "./notifications/messages.ts";
 import { StartAlarm } from "./notifications/start-alarm.ts";
+import { type AgentLease, optionalLease } from "./optional-lease.ts";
 import { RepositoryView } from "./repository-view.ts";
 import { Scheduler } from "./scheduler.ts";
+import { rememberPlace } from "./store-faults.ts";
+import { waitAtStart } from "./wait-at-start.ts";
 import { workUnderLease } from "./work-under-lease.ts";
 
 export interface RunOptions {
@@ -36,8 +40,8 @@ const startMs = 60_000;
 const hangingMs = 15 * 60_000;
 
 /**
- * Does the agent's work until the signal ends it. Of several agents on one repository one works. Throws what opening
- * the repository throws, and USAGE if the port is taken. Later errors are events.
+ * Does the agent's work until the signal ends it. Of several agents on one repository one works. It waits for a store
+ * that fails. Throws what else opening the repository throws, and USAGE if the port is taken. Later errors are events.
  */
 export async function runAgent(settings: AgentSettings, host: AgentHost, options: RunOptions): Promise<void> {
   const { signal, onEvent } = options;
@@ -47,8 +51,26 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
     onEvent({ kind, at: new Date().toISOString(), text, ...(hint === undefined ? {} : { hint }), ...outcome });
   };
   const confirm = async (): Promise<void> => await lease?.confirm();
-  let lease: Lease | undefined;
+  let lease: AgentLease | undefined;
   const prepared = await host.preparePage(settings);
+  const announce = (port: number): { readonly origin: AlarmOrigin; readonly startAlarm: StartAlarm } => {
+    report("page", `the page is at ${prepared.address(port)}`);
+    const origin = alarmOrigin(settings, prepared.address(port));
+    const channels = channelsOf(settings.alarms, origin, publishOnce(settings, signal));
+    return {
+      origin,
+      startAlarm: new StartAlarm(channels, report, Math.min(startMs, strictestLossMs(settings.targets))),
+    };
+  };
+  let announced: ReturnType<typeof announce> | undefined;
+  const usedPort = await waitAtStart(await host.openStore(settings.repository), {
+    ...{ listen: settings.listen, page: prepared, report, signal },
+    alarmAt: (port) => {
+      announced = announce(port);
+      return announced.startAlarm;
+    },
+  });
+  if (signal.aborted) return;
   let unguarded: Store | undefined;
   const repository = await openConfigured(host, settings.repository, (store) => {
     unguarded = store;
@@ -57,7 +79,14 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
     });
   });
   const self = { host: hostname(), process: process.pid, id: randomBytes(8).toString("hex") };
-  lease = new Lease(repository.store, Buffer.from(JSON.stringify(self)));
+  await rememberPlace(repository.store);
+  lease = optionalLease(new Lease(repository.store, Buffer.from(JSON.stringify(self))), repository.store, (error) =>
+    report(
+      "warning",
+      `the agent works without its lease, so a second agent would work too: ${error.message}`,
+      error.hint,
+    ),
+  );
   const view = new RepositoryView(repository, (facts, account) => agentWhereabouts(settings, facts, account));
   let scheduler: Scheduler | undefined;
   const metrics = new Metrics({
@@ -70,16 +99,14 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
     log: (text) => report("warning", text),
     work: () => scheduler,
   });
-  await using server = await serveStatus(settings.listen, {
+  const listen = { ...settings.listen, port: usedPort ?? settings.listen.port };
+  await using server = await serveStatus(listen, {
     ...{ tls: prepared.tls, others: page.handle },
     metrics: async () => ({ type: metrics.registry.contentType, text: await metrics.registry.metrics() }),
     health: () => (scheduler && performance.now() - scheduler.tickedAt > hangingMs ? "the agent hangs" : undefined),
     readiness: () => (view.isRead && !view.trouble ? undefined : "the repository has not been read, or cannot be read"),
   });
-  report("page", `the page is at ${prepared.address(server.port)}`);
-  const origin = alarmOrigin(settings, prepared.address(server.port));
-  const channels = channelsOf(settings.alarms, origin, publishOnce(settings, signal));
-  const startAlarm = new StartAlarm(channels, report, Math.min(startMs, strictestLossMs(settings.targets)));
+  const { origin, startAlarm } = announced ?? announce(server.port);
   const standBy = async (): Promise<void> => {
     while (!signal.aborted) {
       if (!scheduler) await view.refresh().catch(() => {});

@@ -1,6 +1,7 @@
 import { asRelightError, type RelightError } from "../errors.ts";
-import { askEveryMs, type Lease, renewEveryMs } from "../repository/lease.ts";
+import { askEveryMs, renewEveryMs } from "../repository/lease.ts";
 import { type Clock, systemClock } from "../system/clock.ts";
+import type { AgentLease } from "./optional-lease.ts";
 
 export interface LeaseOptions {
   /** Ends the work, and gives up the lease. */
@@ -19,7 +20,7 @@ export interface LeaseOptions {
  * signal of the work is aborted, and this process waits for its next turn. Throws what the work throws.
  */
 export async function workUnderLease(
-  lease: Lease,
+  lease: AgentLease,
   { signal, onTrouble, onAsked, onWait, clock = systemClock }: LeaseOptions,
   work: (signal: AbortSignal) => Promise<void>,
 ): Promise<void> {

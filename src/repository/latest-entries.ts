@@ -16,12 +16,30 @@ export async function latestEntries(
   return await retryIfForgotten(async () => {
     const names = (await repository.snapshots()).filter(({ time }) => time <= until);
     while (names.length > 0) {
-      const read = await Promise.all(names.splice(-newestRuns).map((name) => readUndamaged(repository, name)));
-      const snapshots = read.filter((one) => one !== undefined);
+      const snapshots = await readRuns(names.splice(-newestRuns), (name) => readUndamaged(repository, name));
       if (snapshots.length > 0) return mergeEntries(snapshots);
     }
     return new Map();
   });
+}
+
+/**
+ * Reads neighbouring snapshots. One that this user may not read is passed over like a damaged one, but only beside a
+ * readable one: a backup without any would forget the losses and the deleted streams.
+ */
+export async function readRuns(
+  names: readonly SnapshotName[],
+  read: (name: SnapshotName) => Promise<Snapshot | undefined>,
+): Promise<readonly Snapshot[]> {
+  let withheld: RelightError | undefined;
+  const passOver = (error: unknown): undefined => {
+    if (!isWithheld(error)) throw error;
+    withheld = error;
+  };
+  const found = await Promise.all(names.map((name) => read(name).catch(passOver)));
+  const snapshots = found.filter((one) => one !== undefined);
+  if (withheld && snapshots.length === 0) throw withheld;
+  return snapshots;
 }
 
 /** Like {@link latestEntries}, but throws REPOSITORY_DAMAGED: a restore must not silently use an older state. */
@@ -63,16 +81,20 @@ export function readUndamaged(catalogue: Catalogue, name: SnapshotName): Promise
   return catalogue.readSnapshot(name).catch(ignoring("REPOSITORY_DAMAGED"));
 }
 
-/** Reads snapshots in order. Skips those that are damaged, or were forgotten since they were listed. */
+/**
+ * Reads snapshots in order. Skips those that are damaged, or were forgotten since they were listed. What only shows
+ * snapshots may skip more, with `isSkipped`.
+ */
 export async function* readableSnapshots(
   catalogue: Catalogue,
   names: readonly SnapshotName[],
   onDamaged?: (name: SnapshotName, error: RelightError) => void,
+  isSkipped = isDamage,
 ): AsyncGenerator<Snapshot> {
   const read = (name: SnapshotName): Promise<Snapshot | undefined> =>
     catalogue.readSnapshot(name).catch((error: unknown) => {
-      if (!isDamage(error)) throw error;
-      if (error.code === "REPOSITORY_DAMAGED") onDamaged?.(name, error);
+      if (!isSkipped(error)) throw error;
+      if (error.code !== "OBJECT_MISSING") onDamaged?.(name, error);
       return undefined;
     });
   for await (const snapshot of readAhead(names, 4, read)) if (snapshot) yield snapshot;

@@ -92,10 +92,7 @@ export class Repository implements Catalogue {
   async checkPlace(): Promise<void> {
     const found = await readConfig(this.store).catch(ignoring("REPOSITORY_NOT_FOUND"));
     if (found?.id === this.config.id) return;
-    const what = found ? "another repository now" : "not a repository any more";
-    throw new RelightError("REPOSITORY_NOT_FOUND", `${this.store.address} is ${what}`, {
-      hint: "Is its volume still mounted? Was it moved or deleted?",
-    });
+    throw lostRepository(this.store, found && "another repository now");
   }
 
   /** The same repository, reached through another wrapper of its store. */
@@ -190,6 +187,11 @@ function encodeConfig(config: Config): Uint8Array {
   const checksum = createHash("sha256").update(JSON.stringify(config)).digest("hex");
   return new TextEncoder().encode(`${JSON.stringify({ ...config, checksum }, undefined, 2)}\n`);
 }
+
+export const lostRepository = ({ address }: Store, what = "not a repository any more"): RelightError =>
+  new RelightError("REPOSITORY_NOT_FOUND", `${address} is ${what}`, {
+    hint: "Is its volume still mounted? Was it moved or deleted?",
+  });
 
 async function readConfig(store: Store): Promise<Config> {
   try {

@@ -14,6 +14,15 @@ export interface MetricsSource {
   readonly isPaused: () => boolean;
 }
 
+const workingHelp = "1 for the agent that does the work, 0 for one that stands by";
+
+/** All that an agent can say before it has opened its repository. */
+export async function waitingMetrics(): Promise<{ readonly type: string; readonly text: string }> {
+  const registry = new Registry();
+  new Gauge({ name: "relight_agent_working", help: workingHelp, registers: [registry] }).set(0);
+  return { type: registry.contentType, text: await registry.metrics() };
+}
+
 /** The agent's numbers for Prometheus. Those of streams are computed when they are asked for. */
 export class Metrics {
   readonly registry = new Registry();
@@ -36,7 +45,7 @@ export class Metrics {
         },
       });
     collectDefaultMetrics({ register: this.registry });
-    gauge("agent_working", "1 for the agent that does the work, 0 for one that stands by", [], (one) => {
+    gauge("agent_working", workingHelp, [], (one) => {
       one.set(isWorking() ? 1 : 0);
     });
     gauge("backups_paused", "1 while backups wait for a cluster in trouble", [], (one) => one.set(isPaused() ? 1 : 0));

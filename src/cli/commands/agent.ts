@@ -6,7 +6,7 @@ import { ExitCode } from "../../errors.ts";
 import { errorJson } from "../../results/error-json.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
-import { openRepository } from "../options/repository-options.ts";
+import { openRepository, storeOf } from "../options/repository-options.ts";
 import { printJson, printSummary, printText } from "../output/print-text.ts";
 import { runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
@@ -78,6 +78,7 @@ export function registerAgent(parent: Command): void {
 
 const host: AgentHost = {
   tool,
+  openStore: storeOf,
   openRepository: (settings, wrap) => openRepository(settings, { wrap }),
   preparePage: async (settings) => {
     const { prepareAgentPage } = await import("../../web/server/agent-page.ts");

@@ -1,7 +1,7 @@
 import { readdir } from "node:fs/promises";
-import { homedir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { isRelightError } from "../../errors.ts";
+import { stateDirectory } from "../../system/state-directory.ts";
 import { readLedgerFile } from "./ledger-file.ts";
 
 /**
@@ -35,10 +35,9 @@ async function knows(path: string, cluster: string): Promise<boolean> {
  * There is always a default, because a recovery needs facts that were recorded before the loss.
  */
 function defaultLedgerPath(cluster: string, environment: NodeJS.ProcessEnv = process.env): string {
-  const home = environment.XDG_STATE_HOME || join(homedir(), ".local", "state");
   // A cluster's name may have any character. Those that a file name cannot have are written as codes.
   const name = cluster.replace(/[^A-Za-z0-9._-]|^\./g, (sign) => `%${sign.codePointAt(0)?.toString(16)}`);
-  return join(home, "relight", "clusters", `${name}.json`);
+  return join(stateDirectory(environment), "clusters", `${name}.json`);
 }
 
 /** The files beside a ledger that a recovery uses by default. */

@@ -1,4 +1,4 @@
-import { keyOf, mergeEntries, newestRuns, readUndamaged } from "../../repository/latest-entries.ts";
+import { keyOf, mergeEntries, newestRuns, readRuns, readUndamaged } from "../../repository/latest-entries.ts";
 import { type MergeNote, readMergeReports, unfinishedMerges } from "../../repository/merge-notes.ts";
 import { listReports, type ReportName, readIntactReport, writeReport } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -158,10 +158,10 @@ export class FactReader {
       return content as Content;
     };
     const names = (await repository.snapshots()).slice(-newestRuns);
-    const listed = names.map((name) =>
+    const snapshots = await readRuns(names, (name) =>
       once<Snapshot | undefined>(`${name.name} ${Number(name.time)}`, () => readUndamaged(repository, name)),
     );
-    const snapshots = (await Promise.all(listed)).filter((one) => one !== undefined);
+
     const streams = [...mergeEntries(snapshots).values()];
     const reports = await listReports(repository);
     const contentOf = <Content>(report: ReportName): Promise<Content | undefined> =>

@@ -1,6 +1,6 @@
 import { readdir, readFile, realpath } from "node:fs/promises";
-import { homedir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
+import { stateDirectory } from "../../system/state-directory.ts";
 import { type PendingRestore, parseNote } from "./pending-restore.ts";
 
 /** The suffix of a note, which lies next to its safety backup. */
@@ -10,7 +10,7 @@ export const notePath = (safetyBackup: string): string => `${safetyBackup}${note
 
 /** The second place for notes, for runs that do not see the directory: `$XDG_STATE_HOME/relight/owed`. */
 export function defaultNotesDirectory(environment: NodeJS.ProcessEnv = process.env): string {
-  return join(environment.XDG_STATE_HOME || join(homedir(), ".local", "state"), "relight", "owed");
+  return join(stateDirectory(environment), "owed");
 }
 
 /** A restore, and the files that contain its note. */

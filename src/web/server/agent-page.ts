@@ -2,6 +2,7 @@ import type { PreparedPage } from "../../agent/agent-host.ts";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import { readAccess, refuseOpenDoor } from "./access/access-settings.ts";
 import { agentServers } from "./agent-servers.ts";
+import { PageFront } from "./page-front.ts";
 import { addressOf, WebPage } from "./web-page.ts";
 
 /**
@@ -19,6 +20,13 @@ export async function prepareAgentPage(settings: AgentSettings, tool: string): P
       return {
         handle: (request, response) => void opened.handle(request, response),
         [Symbol.asyncDispose]: () => opened[Symbol.asyncDispose](),
+      };
+    },
+    openWaiting: (fault, log) => {
+      const front = new PageFront(access, log, () => Promise.reject(fault()));
+      return {
+        handle: (request, response) => void front.handle(request, response),
+        [Symbol.dispose]: () => front[Symbol.dispose](),
       };
     },
   };

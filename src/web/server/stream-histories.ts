@@ -1,6 +1,6 @@
 import { hourMs } from "../../duration.ts";
 import type { SnapshotName } from "../../repository/catalogue.ts";
-import { keyOf, readableSnapshots } from "../../repository/latest-entries.ts";
+import { isUnreadable, keyOf, readableSnapshots } from "../../repository/latest-entries.ts";
 import { byPlace, type PiecePlace } from "../../repository/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { isLoss, type Snapshot, type Unexpected } from "../../repository/snapshot.ts";
@@ -79,9 +79,8 @@ export class StreamHistories {
       this.since = "";
       return await this.update(signal);
     }
-    for await (const snapshot of readableSnapshots(this.#repository, unread, ({ id, time }) =>
-      this.#read.set(id, time.getTime()),
-    )) {
+    const skip = ({ id, time }: SnapshotName): void => void this.#read.set(id, time.getTime());
+    for await (const snapshot of readableSnapshots(this.#repository, unread, skip, isUnreadable)) {
       signal.throwIfAborted();
       this.#add(snapshot);
     }

@@ -1,6 +1,6 @@
 import type { SnapshotName } from "../../../repository/catalogue.ts";
 import { heldSnapshots } from "../../../repository/holds.ts";
-import { keyOf, readableSnapshots } from "../../../repository/latest-entries.ts";
+import { isUnreadable, keyOf, readableSnapshots } from "../../../repository/latest-entries.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import type { Snapshot } from "../../../repository/snapshot.ts";
 import type { BackupRow, BackupsDocument } from "../api.ts";
@@ -27,7 +27,8 @@ export class PastBackups {
     const names = older.slice(-atOnce).reverse();
     const known = new Map(this.#known);
     const unread = names.filter(({ id }) => !known.has(id));
-    for await (const snapshot of readableSnapshots(this.#repository, unread)) known.set(snapshot.id, rowOf(snapshot));
+    for await (const snapshot of readableSnapshots(this.#repository, unread, undefined, isUnreadable))
+      known.set(snapshot.id, rowOf(snapshot));
     this.#known = new Map([...known].slice(-4 * atOnce));
     const held = await heldSnapshots(this.#repository);
     return {

@@ -1,0 +1,58 @@
+import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
+import { mkdir, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { asRelightError, type ErrorCode, RelightError } from "../errors.ts";
+import { lostRepository, Repository } from "../repository/repository.ts";
+import type { Store } from "../repository/store/store.ts";
+import { systemClock } from "../system/clock.ts";
+import { stateDirectory } from "../system/state-directory.ts";
+import { endsWithin } from "./ends-within.ts";
+
+const answerMs = 10_000;
+const againMs = 5_000;
+
+/** Faults of the store, which may end without a change to the configuration. */
+const passing: readonly ErrorCode[] = ["STORE_FAILED", "STORE_DENIED", "FILE_SYSTEM", "TIMEOUT"];
+
+/**
+ * Yields the store's fault every few seconds, and ends when the store answers or the signal is aborted. A wrong address
+ * counts as an answer: opening the repository then throws the error for it.
+ */
+export async function* storeFaults(store: Store, signal: AbortSignal): AsyncGenerator<RelightError> {
+  let fault: RelightError | undefined;
+  while (!signal.aborted) {
+    const reading = Repository.readConfig(store).then(() => undefined, asRelightError);
+    while (!(await endsWithin(reading, answerMs))) {
+      if (signal.aborted) return;
+      yield fault ?? silentStore(store);
+    }
+    fault = lastingFault(store, await reading);
+    if (fault === undefined) return;
+    yield fault;
+    await systemClock.sleep(againMs, signal);
+  }
+}
+
+export const silentStore = ({ address }: Store): RelightError =>
+  new RelightError("TIMEOUT", `${address} does not answer`, {
+    hint: "Check that the store runs, and that this host can reach it.",
+  });
+
+function lastingFault(store: Store, error: RelightError | undefined): RelightError | undefined {
+  if (error?.code !== "REPOSITORY_NOT_FOUND") return error && passing.includes(error.code) ? error : undefined;
+  return existsSync(markOf(store)) ? lostRepository(store) : undefined;
+}
+
+/** Only this mark tells a volume that is not mounted from a mistyped address. Without it, the agent ends at both. */
+export async function rememberPlace(store: Store): Promise<void> {
+  try {
+    await mkdir(dirname(markOf(store)), { recursive: true });
+    await writeFile(markOf(store), "");
+  } catch {
+    // A host may have no home, or a read-only one.
+  }
+}
+
+const markOf = ({ address }: Store): string =>
+  join(stateDirectory(), "repositories", createHash("sha256").update(address).digest("hex"));

@@ -1,0 +1,48 @@
+import type { RelightError } from "../errors.ts";
+import type { Store } from "../repository/store/store.ts";
+import type { PreparedPage } from "./agent-host.ts";
+import type { AgentSettings } from "./configuration/settings.ts";
+import { waitingMetrics } from "./http/metrics.ts";
+import { serveStatus } from "./http/status-server.ts";
+import type { Report } from "./job-context.ts";
+import type { StartAlarm } from "./notifications/start-alarm.ts";
+import { storeFaults } from "./store-faults.ts";
+
+interface Start {
+  readonly listen: AgentSettings["listen"];
+  readonly page: PreparedPage;
+  readonly report: Report;
+  /** Called once the agent listens. */
+  readonly alarmAt: (port: number) => StartAlarm;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Waits while the store fails. An agent that ended instead would be restarted for ever, without a page or an alarm.
+ * Returns the port that it has used meanwhile, or undefined if it did not wait. Throws USAGE if the port is taken.
+ */
+export async function waitAtStart(store: Store, start: Start): Promise<number | undefined> {
+  const { listen, page, report, alarmAt, signal } = start;
+  const faults = storeFaults(store, signal);
+  const first = await faults.next();
+  if (first.done) return undefined;
+  let fault: RelightError = first.value;
+  using waiting = page.openWaiting(
+    () => fault,
+    (text) => report("warning", text),
+  );
+  await using server = await serveStatus(listen, {
+    ...{ tls: page.tls, others: waiting.handle, metrics: waitingMetrics },
+    ...{ health: () => undefined, readiness: () => "the repository cannot be read" },
+  });
+  const alarm = alarmAt(server.port);
+  const tell = (): void => report("trouble", `the agent waits for its repository: ${fault.message}`, fault.hint);
+  tell();
+  for await (const next of faults) {
+    const isNew = next.message !== fault.message;
+    fault = next;
+    if (isNew) tell();
+    alarm.see(fault);
+  }
+  return server.port;
+}

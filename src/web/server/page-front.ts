@@ -1,0 +1,101 @@
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { asRelightError, type ErrorCode, ExitCode, type RelightError } from "../../errors.ts";
+import { pageFile } from "../page-files.ts";
+import type { AccessSettings } from "./access/access-settings.ts";
+import { Door } from "./access/door.ts";
+import type { ErrorDocument, SessionDocument } from "./api.ts";
+import { EventHub } from "./http/event-hub.ts";
+import { type Answer, readJson, respond } from "./http/respond.ts";
+
+/** A request for a document, from somebody who may see the page. */
+export interface DocumentRequest {
+  readonly method: string | undefined;
+  readonly url: URL;
+  readonly session: SessionDocument;
+  readonly body: () => Promise<Readonly<Record<string, unknown>>>;
+  /** Aborted when the browser has left. */
+  readonly signal: AbortSignal;
+}
+
+/** Returns undefined for a path that it does not know. */
+type Documents = (request: DocumentRequest) => Promise<unknown>;
+
+/** The part of the page that needs no repository: its files, signing in, events, and errors as JSON. */
+export class PageFront implements Disposable {
+  readonly events = new EventHub();
+  readonly #door: Door;
+  readonly #documents: Documents;
+
+  /** `log` gets each failed sign-in. */
+  constructor(access: AccessSettings, log: (text: string) => void, documents: Documents) {
+    this.#door = new Door(access, log);
+    this.#documents = documents;
+  }
+
+  /** Answers a request. Never throws. */
+  async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    try {
+      await this.#answer(request, response);
+    } catch (thrown) {
+      const error = asRelightError(thrown);
+      if (response.headersSent) return void response.destroy();
+      const { code, message, hint } = error;
+      await this.#json(request, response, { code, message, hint } satisfies ErrorDocument, { status: statusOf(error) });
+    }
+  }
+
+  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const url = new URL(request.url ?? "/", "http://localhost");
+    const { pathname } = url;
+    const method = request.method === "HEAD" ? "GET" : request.method;
+    this.#door.check(request);
+    if (!pathname.startsWith("/api/") && method === "GET") {
+      return await respond(request, response, pageFile(pathname));
+    }
+    if (pathname === "/api/session") return await this.#answerSession(request, response);
+    const session = this.#door.sessionOf(this.#door.userOf(request));
+    if (method === "GET" && pathname === "/api/events") return this.events.add(response);
+    const left = new AbortController();
+    response.once("close", () => left.abort());
+    const body: DocumentRequest["body"] = async () => (method === "GET" ? {} : await readJson(request));
+    const document = await this.#documents({ method, url, session, body, signal: left.signal });
+    if (document !== undefined) return await this.#json(request, response, document);
+    const content: ErrorDocument = { code: "USAGE", message: `there is no ${method} ${pathname}`, hint: "" };
+    await this.#json(request, response, content, { status: 404 });
+  }
+
+  async #answerSession(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    if (request.method === "POST") {
+      const typed = await readJson(request);
+      const headers = { "set-cookie": await this.#door.signIn(request, typed) };
+      return await this.#json(request, response, this.#door.sessionOf(String(typed.user)), { headers });
+    }
+    const isEnd = request.method === "DELETE";
+    const headers = isEnd ? { "set-cookie": this.#door.signOut(request) } : {};
+    const user = isEnd ? null : this.#door.userOf(request);
+    await this.#json(request, response, this.#door.sessionOf(user), { headers });
+  }
+
+  #json(
+    request: IncomingMessage,
+    response: ServerResponse,
+    content: unknown,
+    more: Partial<Answer> = {},
+  ): Promise<void> {
+    return respond(request, response, { ...more, type: "application/json", content: JSON.stringify(content) });
+  }
+
+  [Symbol.dispose](): void {
+    this.events[Symbol.dispose]();
+  }
+}
+
+const statuses: Partial<Record<ErrorCode, number>> = {
+  ...{ STREAM_NOT_FOUND: 404, SNAPSHOT_NOT_FOUND: 404, MESSAGE_NOT_FOUND: 404, OBJECT_MISSING: 404 },
+  ...{ NOT_SIGNED_IN: 401, WRONG_KEY: 403, NOT_ALLOWED: 403, LOCKED: 409, PLAN_OUTDATED: 409 },
+};
+
+function statusOf({ code, exitCode }: RelightError): number {
+  if (exitCode === ExitCode.usage) return 400;
+  return statuses[code] ?? (exitCode === ExitCode.unreachable ? 502 : 500);
+}
