@@ -9,6 +9,7 @@ import { resolveConnectionSettings } from "../jetstream/connection/resolve-conne
 import { didYouMean } from "../nearest-name.ts";
 import type { Repository } from "../repository/repository.ts";
 import { coverage, streamMatcher } from "../repository/targets.ts";
+import { nearMisses } from "../source/select-streams.ts";
 import { countText } from "../text.ts";
 import { type AgentHost, openAccount, openConfigured } from "./agent-host.ts";
 import { accountEnvironment } from "./configuration/accounts.ts";
@@ -27,6 +28,7 @@ export async function trySettings(
   let source: Repository | undefined;
   const found: Found[] = [];
   const patterns = [...(settings.targets.streams ?? []), ...settings.targets.exceptions.map(({ match }) => match)];
+  const { exclude } = settings.targets;
   const preparing = host.preparePage(settings);
   const attempts: readonly Attempt[] = [
     [
@@ -44,6 +46,7 @@ export async function trySettings(
       return [account.label, () => tryAccount(settings, account, found, signal)] as const;
     }),
     ...(patterns.length === 0 ? [] : [["stream names", async () => tryNames(patterns, found)] as const]),
+    ...(exclude.length === 0 ? [] : [["exclude", async () => tryExclusions(exclude, found)] as const]),
     ...(systemContext === undefined ? [] : [["system context", () => trySystem(systemContext, signal)] as const]),
     ...receiverChecks(settings, (await preparing.catch(() => undefined))?.address(listen.port) ?? "", signal),
     ["listen", () => tryPort(listen)],
@@ -79,6 +82,12 @@ function tryNames(patterns: readonly string[], found: readonly Found[]): string 
     message + didYouMean(unused.find((one) => !one.includes("*")) ?? "", found),
     { hint: "Correct the names in `streams` and `targets`." },
   );
+}
+
+/** Never fails, because a stream that is left out may not exist yet. */
+function tryExclusions(patterns: readonly string[], found: readonly Found[]): string {
+  const leftOut = `leaves out ${countText(found.filter(streamMatcher(patterns)).length, "stream")}`;
+  return [leftOut, ...nearMisses(patterns, found)].join("; ");
 }
 
 /** Adds the streams of the account to `found`. */

@@ -81,6 +81,27 @@ describe("a repository", () => {
     await assert.rejects(run.commit({ tool: "", server: "", unexpected: [], streams }), { code: "PACKS_PRUNED" });
   });
 
+  it("is backed up beside a snapshot that cannot be read, but not without any", async () => {
+    await using story = await startStory();
+    const withheld = new Set<string>();
+    const other = await story.open(
+      watchedStore(story.store, async ({ kind, name }, work) => {
+        if (kind === "get" && withheld.has(name)) throw new RelightError("STORE_DENIED", `${name}: denied`);
+        return await work();
+      }),
+    );
+    withheld.add(`snapshots/${(await story.backUp()).snapshot.id}`);
+    await assert.rejects(story.backUp(other), { code: "STORE_DENIED" });
+    withheld.clear();
+    await story.publish("ORDERS", 5);
+    withheld.add(`snapshots/${(await story.backUp()).snapshot.id}`);
+    assert.equal((await new FactReader(other).read()).streams[0]?.messages, 5);
+    await assert.rejects(story.restored({}, other), { code: "STORE_DENIED" });
+    await story.backUp(other);
+    assert.equal((await story.restored({}, other)).messages.length, 10);
+    await assert.rejects(pruneRepository(other, { graceMs: 0 }), { code: "STORE_DENIED" });
+  });
+
   it("RP-73 gives new files and folders its owner and mode", { skip: process.platform === "win32" }, async () => {
     const owner = process.getuid?.() || 65_534;
     const cases = [

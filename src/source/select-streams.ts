@@ -33,7 +33,10 @@ export async function findStreams(
       states.map(({ entry }) => entry),
     );
     throw new RelightError("STREAM_NOT_FOUND", `the repository has no stream ${name} at that time${meant}`, {
-      hint: "List its streams with: relight show latest",
+      hint:
+        states.length === 0
+          ? "It has no backup of any stream by then. See when its backups begin: relight snapshots"
+          : "List its streams with: relight show latest",
     });
   }
   const isMeant = (entry: StreamEntry, name: string): boolean =>

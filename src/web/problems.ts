@@ -70,12 +70,19 @@ export function problemsOf(alarms: readonly AlarmRow[], trouble?: ErrorDocument 
   return [unreadable, ...problems.filter((one) => one !== caused)];
 }
 
+/** "APP/ORDERS: it lost ..." becomes "APP/ORDERS lost ...". The account $G says nothing: it is a server's only one. */
+const detailOf = ({ text, cause }: AlarmRow): string =>
+  text
+    .replace(`. Cause: ${cause}`, "")
+    .replace(/^(\S+): it /, "$1 ")
+    .replace(/^\$G\//, "");
+
 function problemOf(id: string, worst: AlarmRow, group: readonly AlarmRow[]): Problem {
   const { state, kind, cause, cure, account, stream } = worst;
   const isOne = group.every((one) => one.account === account && one.stream === stream);
   return {
     ...{ id, state, kind, cause, cure, title: titleOf(worst, group) },
-    details: [...new Set(group.map(({ text }) => text.replace(`. Cause: ${cause}`, "")))],
+    details: [...new Set(group.map(detailOf))],
     since: group.map(({ since }) => since).sort()[0],
     about: isOne && account !== null && stream !== null ? { account, stream } : undefined,
   };

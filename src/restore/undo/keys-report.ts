@@ -1,6 +1,6 @@
 import { formatSeconds } from "../../duration.ts";
 import { entryWord, isWrite, type KeysOutcome, type KeysPlan, type PlannedKey } from "../../restore/plan/keys-plan.ts";
-import { countText, formatBytes, groupDigits, nameList, timeText } from "../../text.ts";
+import { countText, formatBytes, groupDigits, nameList, shortNameList, timeText } from "../../text.ts";
 import { visibleText } from "../../visible-text.ts";
 import type { ExecutedRestore } from "../execute-restore.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
@@ -24,13 +24,16 @@ const said = ({ kind }: KeysPlan, count: number, [one, many]: readonly [string, 
 
 const nameOf = ({ kind, stream }: KeysPlan): string => `${kind === "objects" ? "Object store" : "Bucket"} "${stream}"`;
 
-/** What would be written into a bucket. */
-export function keysPlanText({ changes, warnings }: RestorePlan, plan: KeysPlan): string {
+/** What would be written into a bucket. `isShort`: the keys that are written get no lines of their own. */
+export function keysPlanText({ changes, warnings }: RestorePlan, plan: KeysPlan, isShort = false): string {
   const { to, keys, unchanged, newer } = plan;
   const hasWrites = keys.some(isWrite);
   const groups = Object.entries(headings).flatMap(([action, heading]) => {
     const some = keys.filter((one) => one.action === action);
-    return some.length > 0 ? [`${said(plan, some.length, heading)}:`, ...keyLines(some, detailOf)] : [];
+    if (some.length === 0) return [];
+    const title = `${said(plan, some.length, heading)}:`;
+    if (!isShort || action === "impossible") return [title, ...keyLines(some, detailOf)];
+    return [`${title} ${shortNameList(some.map(({ key }) => visibleText(key)))}.`];
   });
   const head = hasWrites ? (to ? ` goes back to ${timeText(to)}:` : ":") : " is left as it is.";
   return block(nameOf(plan) + head, [

@@ -1,4 +1,5 @@
 import { randomBytes } from "node:crypto";
+import type { Dirent } from "node:fs";
 import { link, open, readdir, rm, stat } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
 import { getSystemErrorMap } from "node:util";
@@ -35,7 +36,7 @@ export class DiskStore implements Store {
     // Names have one slash at most.
     const folder = prefix.includes("/") ? dirname(`${prefix}x`) : "";
     try {
-      const entries = await readdir(join(this.address, folder), { withFileTypes: true, recursive: folder === "" });
+      const entries = await entriesIn(join(this.address, folder), folder === "");
       const names = entries
         .filter((entry) => entry.isFile() && !entry.name.endsWith(partial))
         .map((entry) => relative(this.address, join(entry.parentPath, entry.name)).replaceAll("\\", "/"))
@@ -146,4 +147,11 @@ export class DiskStore implements Store {
       throw error;
     }
   }
+}
+
+/** The root of a volume has a "lost+found", which only the superuser may read. */
+async function entriesIn(directory: string, isDeep: boolean): Promise<readonly Dirent[]> {
+  const entries = await readdir(directory, { withFileTypes: true });
+  const folders = entries.filter((entry) => isDeep && entry.isDirectory() && entry.name !== "lost+found");
+  return [entries, ...(await Promise.all(folders.map(({ name }) => entriesIn(join(directory, name), true))))].flat();
 }

@@ -5,12 +5,15 @@ import { mergePlanText, mergeResultText } from "../../../restore/undo/merge-repo
 import { countText } from "../../../text.ts";
 import type { RunningJob } from "./jobs.ts";
 
-const linesOf = (text: string): readonly string[] => text.trim().split(/\n */);
+const linesOf = (text: string): readonly string[] => text.replaceAll(", which --json lists", "").trim().split(/\n */);
 
 /** What will happen, a line each. Pure. */
 export function planSteps(plan: RestorePlan, account: string): readonly string[] {
   const { stream, action, config, expected, merge, keys } = plan;
-  if (keys) return linesOf(keysPlanText({ ...plan, changes: [], warnings: [] }, keys));
+  if (keys)
+    return linesOf(keysPlanText({ ...plan, changes: [], warnings: [] }, keys, true)).filter(
+      (line) => line !== `Bucket "${stream}":`,
+    );
   if (merge) {
     // The page shows changes and warnings apart from the steps, and has the stream's name in its title.
     const [head = "", ...lines] = linesOf(mergePlanText({ ...plan, changes: [], warnings: [] }, merge));

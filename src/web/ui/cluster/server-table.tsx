@@ -23,7 +23,8 @@ export function ServerTable({ servers, gone, onGone }: Props) {
           <tr key={name}>
             <th scope="row">
               <Mark state={state} />
-              {name}
+              {/* A server without a name gives its id. */}
+              {/^N[A-Z2-7]{55}$/.test(name) ? <span title={name}>{name.slice(0, 8)} …</span> : name}
             </th>
             <td>{version}</td>
             <td>

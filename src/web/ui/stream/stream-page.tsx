@@ -33,6 +33,8 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
   // Without a chosen moment, the page follows the newest backup.
   const chosen = query.get("at");
   const at = chosen ?? row.safeUntil;
+  // The list of messages holds still while somebody reads it, but not once a backup has what a restore brought back.
+  const restored = events.filter((event) => event.kind === "restored" && event.at <= row.safeUntil).length;
   const job = query.get("job");
   const isUndoing = query.has("undo");
   const pick = (time: string | null): void => choose({ at: time });
@@ -65,7 +67,7 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
       </section>
       <ConsumerTable consumers={consumers} />
       <div class="sides">
-        <MessageList key={`${path} ${chosen}`} {...{ path, kind, at }} isNewest={chosen === null} />
+        <MessageList key={`${path} ${chosen} ${restored}`} {...{ path, kind, at }} isNewest={chosen === null} />
         <RestoreForm key={`${path} ${chosen}`} {...{ row, at, mayRestore }} isNewest={chosen === null} />
       </div>
     </>
