@@ -23,6 +23,8 @@ describe("relight agent", () => {
     const settings = [
       ...[`server: ${server.server.url}`, "repository: repository", `listen: ${port}`, "lose at most: 20s"],
       ...[`heartbeat: ${hooks.url}/beat`, "drill: {every: never}"],
+      // The test's own restores come and go, which would count as a loss.
+      "streams: ORDERS",
       ...["alarms:", `  slack: ${hooks.url}/slack`, `  alertmanager: ${hooks.url}/am`, "  subject: told"],
     ];
     const told = server.nc.subscribe("told", { max: 1 });
