@@ -1,4 +1,5 @@
 import { dirname, join } from "node:path";
+import { pipeline } from "node:stream/promises";
 import { run } from "node:test";
 import { spec } from "node:test/reporters";
 import { fileURLToPath } from "node:url";
@@ -27,5 +28,5 @@ export async function runOnServers(versions: readonly string[], files: readonly 
   tests.on("test:fail", () => {
     process.exitCode = 1;
   });
-  tests.compose(new spec()).pipe(process.stdout);
+  await pipeline(tests.compose(new spec()), process.stdout, { end: false });
 }

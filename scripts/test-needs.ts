@@ -13,10 +13,18 @@ const startsCommands = "test/support/relight-process.ts";
 /** Code that names a part of the built program, or a script that starts it. */
 const namesBuild = /["/]dist["/]|bin\/relight|"bin"|demo-agent\.ts/;
 
-/** Works out the needs of a test file from what it imports. Paths are relative to the project. */
-export function needsOf(file: string): TestNeeds {
+function reachedFrom(file: string): ReadonlySet<string> {
   const reached = new Set([file.replaceAll(sep, "/")]);
   for (const one of reached) for (const imported of sourceOf(one).imports) reached.add(imported);
+  return reached;
+}
+
+/** Whether a test file can start the command line. */
+export const startsRelight = (file: string): boolean => reachedFrom(file).has(startsCommands);
+
+/** Works out the needs of a test file from what it imports. Paths are relative to the project. */
+export function needsOf(file: string): TestNeeds {
+  const reached = reachedFrom(file);
   const build = reached.has(startsCommands) || [...reached].some((one) => sourceOf(one).namesBuild);
   // A command may start a server of its own, as a drill does.
   return { build, servers: build || reached.has(findsServers) };

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { relightEntry } from "../../test/support/relight-process.ts";
+import { relightCommand } from "../../test/support/relight-process.ts";
 import { serversIn } from "../../test/support/servers-in.ts";
 import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
 
@@ -36,11 +36,8 @@ describe("relight drill cluster", () => {
 
   function start(...args: string[]): { readonly child: ChildProcess; readonly output: { text: string } } {
     const env = { ...process.env, TMPDIR: scratch };
-    const child = spawn(
-      process.execPath,
-      ["--disable-warning=ExperimentalWarning", relightEntry(), "drill", "cluster", ...args],
-      { env },
-    );
+    const [program, ...first] = relightCommand();
+    const child = spawn(program, [...first, "drill", "cluster", ...args], { env });
     running = child;
     const output = { text: "" };
     for (const name of ["stdout", "stderr"] as const) {

@@ -3,7 +3,7 @@ import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
-import { relightEntry } from "../../test/support/relight-process.ts";
+import { relightCommand } from "../../test/support/relight-process.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
 import { writeBackup } from "../../test/support/write-backup.ts";
 import { runProgram } from "../drill/servers/run-program.ts";
@@ -51,21 +51,19 @@ async function writeLargeBackup(path: string): Promise<string> {
   return path;
 }
 
-/** Runs Node with little heap; rejects where that is not enough. */
-const withLittleHeap = (...args: readonly string[]): Promise<string> =>
-  runProgram(
-    process.execPath,
-    ["--disable-warning=ExperimentalWarning", `--max-old-space-size=${heapLimit}`, ...args],
-    { timeoutMs: 300_000 },
-  );
+/** Runs a program of Node with little heap; rejects where that is not enough. */
+function withLittleHeap(...[program = "", ...args]: readonly string[]): Promise<string> {
+  const NODE_OPTIONS = `--disable-warning=ExperimentalWarning --max-old-space-size=${heapLimit}`;
+  return runProgram(program, args, { timeoutMs: 300_000, env: { ...process.env, NODE_OPTIONS } });
+}
 
 describe("an archive with very many keys, and a consumer that waits for all of them", () => {
   it("is listed, described and checked in little memory", () =>
     inTemporaryDirectory(async (directory) => {
       const path = await writeLargeBackup(join(directory, "large"));
-      const relight = relightEntry();
+      const relight = relightCommand();
 
-      const first = await withLittleHeap(relight, "archive", "ls", path, "--limit", "2", "--json");
+      const first = await withLittleHeap(...relight, "archive", "ls", path, "--limit", "2", "--json");
       const listed = first
         .trim()
         .split("\n")
@@ -74,10 +72,10 @@ describe("an archive with very many keys, and a consumer that waits for all of t
         listed.map(({ key }) => key),
         ["key1", "key10"],
       );
-      const table = (await withLittleHeap(relight, "archive", "ls", path)).trim().split("\n");
+      const table = (await withLittleHeap(...relight, "archive", "ls", path)).trim().split("\n");
       assert.equal(table.length, keys + 2);
       assert.match(table.at(-1) ?? "", /^key99999 +99999 /);
-      const info = await withLittleHeap(relight, "archive", "info", path);
+      const info = await withLittleHeap(...relight, "archive", "info", path);
       assert.match(info, /Subjects: 300,000\n[\s\S]*acknowledged up to 0, 300,000 unacknowledged/);
 
       // In a backup, a worker does this, whose heap has a limit of its own.
@@ -87,6 +85,6 @@ describe("an archive with very many keys, and a consumer that waits for all of t
         const inspector = new ArchiveInspector();
         for await (const piece of createReadStream(${JSON.stringify(join(path, archiveName("v2")))})) inspector.push(piece);
         console.log(inspector.end().consumers[0].state.pending.length);`;
-      assert.equal(await withLittleHeap("--input-type=module", "--eval", program), `${keys}\n`);
+      assert.equal(await withLittleHeap(process.execPath, "--input-type=module", "--eval", program), `${keys}\n`);
     }));
 });

@@ -12,7 +12,7 @@ import { readStream, type StreamContents } from "../support/read-stream.ts";
 import {
   type RelightProcess,
   type RelightRun,
-  relightEntry,
+  relightInShell,
   runRelight,
   startRelight,
 } from "../support/relight-process.ts";
@@ -74,7 +74,7 @@ describe("a restore that replaces a stream and is killed halfway", () => {
   async function typed(text: string): Promise<number | null> {
     const command = text.match(/^ {2}(relight .*)$/m)?.[1];
     assert.ok(command, text);
-    const shell = `relight() { "${process.execPath}" "${relightEntry()}" "$@"; }; ${command}`;
+    const shell = `relight() { ${relightInShell()} "$@"; }; ${command}`;
     const kept = Object.entries(process.env).filter(([name]) => !/^(NATS_|NODE_TEST|XDG_)/.test(name));
     const env = { ...Object.fromEntries(kept), HOME: story.directory, XDG_CONFIG_HOME: story.directory };
     const child = spawn("sh", ["-c", shell], { env, cwd: "/", stdio: "ignore" });

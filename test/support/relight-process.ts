@@ -24,18 +24,31 @@ export const builtRelight = fileURLToPath(new URL("../../bin/relight.js", import
 const fromSource = fileURLToPath(new URL("relight-from-source.ts", import.meta.url));
 /** `npm test` has just built the program. It takes a third less processor time than the sources. */
 const isBuilt = (): boolean => process.env.RELIGHT_IS_BUILT === "1";
-/** The script that starts `relight`, for tests that start Node themselves. */
-export const relightEntry = (): string => (isBuilt() ? builtRelight : fromSource);
+const relightEntry = (): string => (isBuilt() ? builtRelight : fromSource);
 
 /** Commands that start servers find those of the tests, although they have another home directory. */
 const cache = dirname(await serverCache(process.env));
 
 const quiet = "--disable-warning=ExperimentalWarning";
 
+/** The path of the one file, which `npm run test:binary` tests in place of the scripts. */
+export const testedBinary = process.env.RELIGHT_TEST_BINARY;
+
+/** The program and its first arguments, for tests that start `relight` themselves. */
+export const relightCommand = (entry = relightEntry()): readonly [program: string, ...args: string[]] =>
+  testedBinary === undefined ? [process.execPath, quiet, entry] : [testedBinary];
+
 /** Starts `relight` with arguments. `home` is a temporary directory, so that only contexts in there are found. */
 export function startRelight(home: string, args: readonly string[], entry = relightEntry()): RelightProcess {
-  return start(home, process.execPath, [quiet, entry, ...args]);
+  const [program, ...first] = relightCommand(entry);
+  return start(home, program, [...first, ...args]);
 }
+
+/** `relightCommand` as words of a shell. */
+export const relightInShell = (entry?: string): string =>
+  relightCommand(entry)
+    .map((word) => `'${word.replaceAll("'", "'\\''")}'`)
+    .join(" ");
 
 /** Runs a command line in `/bin/sh`, as somebody does who pastes it. `home` is also its working directory. */
 export function pasteIntoShell(
@@ -43,8 +56,8 @@ export function pasteIntoShell(
   line: string,
   variables: Readonly<Record<string, string>>,
 ): Promise<RelightRun> {
-  const script = `node=$0 entry=$1; relight() { "$node" ${quiet} "$entry" "$@"; }; cd "$HOME"\n${line}`;
-  return start(home, "/bin/sh", ["-c", script, process.execPath, relightEntry()], variables).ended;
+  const script = `relight() { ${relightInShell()} "$@"; }; cd "$HOME"\n${line}`;
+  return start(home, "/bin/sh", ["-c", script], variables).ended;
 }
 
 function environment(): NodeJS.ProcessEnv {
@@ -72,9 +85,9 @@ function start(home: string, program: string, args: readonly string[], variables
   return { child, ended };
 }
 
-/** Runs `relight` to its end. Commands share processes, except in `npm run test:long`. */
+/** Runs `relight` to its end. Commands share processes, except in `npm run test:long` and `test:binary`. */
 export function runRelight(home: string, args: readonly string[]): Promise<RelightRun> {
-  if (isLong) return startRelight(home, args).ended;
+  if (isLong || testedBinary !== undefined) return startRelight(home, args).ended;
   const module = new URL(isBuilt() ? "../../dist/program/main.js" : "../../src/cli/main.ts", import.meta.url);
   return runInSharedProcess(module, environment(), { home, args });
 }

@@ -6,13 +6,11 @@ import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { fileURLToPath } from "node:url";
 import { eventually } from "../../../test/support/eventually.ts";
 import { openTestSession } from "../../../test/support/open-test-session.ts";
+import { builtRelight, relightInShell } from "../../../test/support/relight-process.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
 import { LocalServer } from "../../drill/servers/local-server.ts";
-
-const program = fileURLToPath(new URL("../../../bin/relight.js", import.meta.url));
 
 describe("completion in a shell", () => {
   const resources = new AsyncDisposableStack();
@@ -35,7 +33,7 @@ describe("completion in a shell", () => {
     writeFileSync(join(home, "nats/context/dead.json"), JSON.stringify({ url: dead }));
     writeFileSync(join(home, "nats/context.txt"), "here");
     writeFileSync(join(home, "all/ORDERS/backup.json"), "{}");
-    writeFileSync(join(home, "bin/relight"), `#!/bin/sh\nexec '${process.execPath}' '${program}' "$@"\n`);
+    writeFileSync(join(home, "bin/relight"), `#!/bin/sh\nexec ${relightInShell(builtRelight)} "$@"\n`);
     chmodSync(join(home, "bin/relight"), 0o755);
   });
   after(() => resources.disposeAsync());
