@@ -11,7 +11,7 @@ export interface TestNeeds {
 const findsServers = "src/drill/servers/find-server.ts";
 const startsCommands = "test/support/relight-process.ts";
 /** Code that names a part of the built program, or a script that starts it. */
-const namesBuild = /["/]dist["/]|bin\/relight|"bin"|demo-agent\.ts/;
+const namesBuild = /["/]dist["/]|`dist\/ui|bin\/relight|"bin"|demo-agent\.ts/;
 
 function reachedFrom(file: string): ReadonlySet<string> {
   const reached = new Set([file.replaceAll(sep, "/")]);

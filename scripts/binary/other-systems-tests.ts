@@ -70,6 +70,8 @@ describe("the files for all systems", () => {
     const program = await read("relight-win-x64.exe");
     const header = program.readUInt32LE(0x3c);
     assert.deepEqual([program.readUInt16LE(header + 4), program.readBigUInt64LE(header + 168)], [0x8664, 0n]);
+    const lastSection = header + 264 + 40 * (program.readUInt16LE(header + 6) - 1);
+    assert.equal(program.readUInt32LE(lastSection + 16) + program.readUInt32LE(lastSection + 20), program.length);
   });
 
   const [qemu, libraries] = [onPath("qemu-aarch64"), "/usr/aarch64-linux-gnu"];

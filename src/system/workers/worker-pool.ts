@@ -1,4 +1,4 @@
-import { posix } from "node:path";
+import { basename } from "node:path";
 import { isSea } from "node:sea";
 import { Worker, type WorkerOptions } from "node:worker_threads";
 import { readOwnFile } from "../own-files.ts";
@@ -19,7 +19,7 @@ export class WorkerPool<Order, Answer> {
   constructor(base: string, file: string, options: WorkerOptions = {}) {
     // In the one file, there is no path to start a thread from, so it gets its code as text.
     this.#start = isSea()
-      ? () => new Worker(readOwnFile(posix.join("dist/program", `${file}.js`)).toString(), { ...options, eval: true })
+      ? () => new Worker(readOwnFile(`dist/program/${basename(file)}.js`).toString(), { ...options, eval: true })
       : () => new Worker(new URL(`${file}${base.endsWith(".ts") ? ".ts" : ".js"}`, base), options);
   }
 
