@@ -6,7 +6,7 @@ import type { StreamConfig } from "./api-types.ts";
  * left. `id` is unique to one restore.
  */
 export const interimNames = {
-  /** The temporary stream in files that the restored one copies. */
+  /** A temporary stream: the one in files that the restored one copies, or the one that keeps its subjects. */
   origin: (stream: string, id: string): string => `${stemOf(stream)}_relight_${id}`,
   originSubject: (id: string): string => `_RELIGHT.ORIGIN.${id}`,
   /** The stream's description until the restore is complete. */

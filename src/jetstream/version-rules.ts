@@ -47,6 +47,10 @@ export interface VersionRules {
   readonly reservesArchive: boolean;
   /** Creates a stream although a minority of its servers is offline (2.12). */
   readonly placesOnOfflineServers: boolean;
+  /** A cluster accepts both a restore and a creation of one stream if they come at the same moment (before 2.12.5). */
+  readonly restoresCollide: boolean;
+  /** Deleting that stream blocks the meta group on its servers until they restart (before 2.11.9). */
+  readonly hangsAfterCollision: boolean;
 }
 
 export function versionRules(version: ServerVersion): VersionRules {
@@ -68,6 +72,8 @@ export function versionRules(version: ServerVersion): VersionRules {
     limitsWaitForSnapshot: !isAtLeast(version, 2, 10),
     reservesArchive: isAtLeast(version, 2, 11, 1) || (is210 && version.patch >= 27),
     placesOnOfflineServers: isAtLeast(version, 2, 12),
+    restoresCollide: !isAtLeast(version, 2, 12, 5),
+    hangsAfterCollision: !isAtLeast(version, 2, 11, 9),
     snapshotBlocksDeletes:
       version.minor <= 10 ||
       (version.minor === 11 && version.patch < 12) ||

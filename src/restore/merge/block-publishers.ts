@@ -2,8 +2,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { headers } from "@nats-io/nats-core";
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
-import { setAside, withoutAside } from "../../jetstream/aside.ts";
+import { asideStage, setAside, withoutAside } from "../../jetstream/aside.ts";
 import type { Session } from "../../jetstream/session.ts";
+import type { History } from "../../source/merge/history.ts";
 import { onceKnown } from "../send/read-back.ts";
 import { findLed } from "./live-history.ts";
 
@@ -31,6 +32,16 @@ export async function blockPublishers(session: Session, { config }: StreamInfo):
     before = last;
   }
   throw stillChanging(config.name);
+}
+
+/** Call this last before a deletion. Throws SOURCE_CHANGED unless the stream is still blocked, and `saved` has it all. */
+export async function requireSaved(session: Session, blocked: StreamInfo, saved: History): Promise<void> {
+  const { name } = blocked.config;
+  const now = await findLed(session, name);
+  if (now?.created !== blocked.created) throw stillChanging(name);
+  const isBlocked = !isBlockable(now.config) || asideStage(now.config) === "blocked";
+  const isSaved = now.state.last_seq <= saved.lastSequence && now.state.messages <= saved.sequences.count;
+  if (!now.config.mirror && !(isBlocked && isSaved)) throw stillChanging(name);
 }
 
 /** Gives a stream its real configuration, so that it takes messages. Throws what the API throws. */

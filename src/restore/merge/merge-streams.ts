@@ -1,6 +1,6 @@
 import { asRelightError, RelightError } from "../../errors.ts";
 import { inParallel } from "../../in-parallel.ts";
-import { originOf } from "../../jetstream/restore-leftovers.ts";
+import { leftoversOf, originOf } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { verifyMerge } from "../../source/merge/merge-histories.ts";
@@ -67,7 +67,12 @@ export async function mergeStreams(session: Session, options: MergeStreamsOption
     (repository
       ? await SnapshotSafety.open(repository, session, { tool, signal })
       : new DirectorySafety(session, { tool, pending, place: options.safety ?? new SafetyPlace(options) }));
-  const related = new RelatedMerges(session, options.target, { ...options, safety });
+  // A killed merge can leave temporary streams, which may hold the subjects.
+  const leftOf = (stream: string): readonly string[] =>
+    leftoversOf(options.target.streams, stream).flatMap(({ kind, name }) => (kind === "origin" ? [name] : []));
+  const left = new Set([...byStream.keys()].flatMap(leftOf));
+  const streams = options.target.streams.filter(({ config }) => !left.has(config.name));
+  const related = new RelatedMerges(session, { ...options.target, streams }, { ...options, safety });
   const planned = await related.planAll(byStream, atOnce.planned, (stream, error) => {
     if (signal?.aborted) throw known(error, signal);
     fail(stream, error);
@@ -91,6 +96,9 @@ export async function mergeStreams(session: Session, options: MergeStreamsOption
     throw new RelightError("CANCELLED", "nothing was changed");
   }
   try {
+    for (const { config } of planned.filter(({ prepared }) => prepared.plan.action !== "refuse")) {
+      for (const name of leftOf(config.name)) await session.api.deleteStream(name);
+    }
     const restored = options.restored ?? new Map<string, number>();
     for (const one of planned.filter(({ work }) => work === "none")) {
       const { action, merge, stream } = one.prepared.plan;

@@ -1,30 +1,30 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { archivedConsumers } from "../../archive/captured-state.ts";
 import type { ErrorCode } from "../../errors.ts";
 import { asRelightError, isRelightError, type RelightError } from "../../errors.ts";
-import type { ConsumerInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
-import { asideStage, setAside, withoutAside } from "../../jetstream/aside.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { asideStage, withoutAside } from "../../jetstream/aside.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { History } from "../../source/merge/history.ts";
 import type { Merged } from "../../source/merge/merge-histories.ts";
 import { applyMerge, findMerge, mergeHistories } from "../../source/merge/merge-histories.ts";
 import type { ExecutedRestore, ExecuteOptions } from "../execute-restore.ts";
 import { executeRestore, replicaNotes } from "../execute-restore.ts";
-import { limitsFor } from "../plan/account-limits.ts";
 import { prepareRestore, refusal } from "../plan/prepare-restore.ts";
 import { verifyRestore } from "../plan/read-content.ts";
 import { awaitQuorum, replicaWait } from "../plan/replicas-behind.ts";
 import { placeFields } from "../replace/safety-backup.ts";
-import { isStub } from "../send/remove-half-made.ts";
 import { verifiesWhileSending } from "../send/send-backup.ts";
-import { blockPublishers, isBlockable, openStream, stillChanging } from "./block-publishers.ts";
+import { blockPublishers, openStream, requireSaved } from "./block-publishers.ts";
+import { findOrFree } from "./contested-name.ts";
 import type { Latecomer } from "./latecomers.ts";
 import { withLatecomers } from "./latecomers.ts";
 import { findLed, noHistory, reportedConsumers } from "./live-history.ts";
 import type { MergeSafety } from "./merge-safety.ts";
 import { MergedCopies } from "./merged-copies.ts";
+import { NameKeeper } from "./name-keeper.ts";
 import type { PlannedMerge } from "./plan-merge.ts";
 import { againHint, isAsPlanned, isUnopened, planOutdated, told } from "./swap-checks.ts";
+import { closedConfig, withConsumers, withoutLimits } from "./swap-inputs.ts";
 import type { Deleted, Taken } from "./swap-summary.ts";
 import { swapSummary } from "./swap-summary.ts";
 
@@ -55,8 +55,10 @@ export class Swap {
   #first: Merged;
   readonly #deleted: Deleted[] = [];
   #blockedAt: number | undefined;
-  #refusals = 0;
+  #hasFailed = false;
+  readonly #overtaken = new Set<string>();
   readonly #copies: MergedCopies;
+  readonly #keeper: NameKeeper;
 
   constructor(session: Session, planned: PlannedMerge, options: SwapOptions) {
     this.#session = session;
@@ -67,6 +69,7 @@ export class Swap {
     this.#first = planned.merged;
     this.#blockedAt = options.blockedAt;
     this.#copies = new MergedCopies(session.api, planned);
+    this.#keeper = new NameKeeper(session.api, planned.config);
   }
 
   /**
@@ -76,12 +79,12 @@ export class Swap {
   async run(): Promise<ExecutedRestore> {
     const started = Date.now();
     const done = await this.#restore().catch(async (error: unknown) => {
-      throw await this.#giveUp(error);
+      throw isRelightError(error) && error.context.isCollision ? error : await this.#giveUp(error);
     });
     const info = await this.#open(done.info);
     const refusedSeconds = this.#blockedAt === undefined ? undefined : (Date.now() - this.#blockedAt) / 1000;
     this.#options.onEvent?.({ kind: "opened", stream: this.#stream });
-    const { merge, notes } = swapSummary(this.#planned, this.#first, this.#deleted);
+    const { merge, notes } = swapSummary(this.#planned, this.#first, this.#deleted, [...this.#overtaken]);
     notes.push(...(await replicaNotes(this.#session, info, { ...this.#options, wait: replicaWait() })));
     notes.push(...(await this.#copies.wake()));
     const place = this.#deleted[0]?.saved.place;
@@ -94,14 +97,22 @@ export class Swap {
   }
 
   async #restore(): Promise<ExecutedRestore> {
-    for (let [attempt, failed] = [1, 0]; ; attempt++) {
+    for (let [attempt, failed, redone] = [1, 0, 0]; ; attempt++) {
+      const deleted = this.#deleted.length;
       try {
-        return await this.#attempt();
+        const done = await this.#attempt();
+        // A consumer that a controller created first would repeat or skip messages. The stream is still closed.
+        if (!done.outcome.overtaken || ++redone > failures || attempt >= attempts - failures) return done;
+        for (const name of done.outcome.overtaken) this.#overtaken.add(name);
       } catch (error) {
+        const collision = this.#keeper.collision(error);
+        if (collision) throw collision;
         const isPassing = passing.some((code) => isRelightError(error, code));
+        // A cluster has many ways to fail a restore that meets a creation, so a new rival starts the count again.
+        if (this.#deleted.length > deleted) failed = 0;
         const mayFail = !isPassing && (this.#deleted.length === 0 || ++failed === failures);
         if (mayFail || attempt === attempts) throw error;
-        this.#refusals = isRelightError(error, "STREAM_EXISTS") ? this.#refusals + 1 : 0;
+        this.#hasFailed = true;
         await sleep(isPassing ? pauseMs * (attempt - 1) : 1_000);
       }
     }
@@ -109,22 +120,21 @@ export class Swap {
 
   async #attempt(): Promise<ExecutedRestore> {
     const [session, stream] = [this.#session, this.#stream];
-    const found = await findLed(session, stream);
+    const found = await this.#find();
     const isOurs = found !== undefined && this.#merged !== undefined && isUnopened(found.config);
     const taken = isOurs || (!found && this.#merged) ? undefined : await this.#take(found);
     let isFree = false;
     const free = async (): Promise<void> => {
       if (taken) await this.#delete(taken);
-      // An interrupted restore can leave a name without a stream in a cluster.
-      else if (isOurs || (this.#refusals > 3 && (await isStub(session, stream))))
-        await session.api.deleteStream(stream);
+      else if (isOurs) await session.api.deleteStream(stream);
+      if (taken || isOurs) await this.#keeper.letRivalGoFirst();
       await this.#copies.setStarts(prepared.plan, this.#deleted[0]?.saved.history.lastSequence);
       isFree = true;
     };
     const merged = taken?.merged ?? (this.#merged as History);
     const source = withLatecomers(merged, async () => (isFree && isStreamed ? await this.#latecomer() : undefined));
     const { target, options } = this.#planned.prepared;
-    const config = this.#closedConfig(taken !== undefined);
+    const config = closedConfig(this.#planned, taken !== undefined || this.#deleted.length > 0);
     let prepared = prepareRestore(
       source,
       { ...merged.description, config: withoutLimits(config), created: this.#copies.createdOf(merged) },
@@ -142,6 +152,12 @@ export class Swap {
       ...{ ...this.#options, signal: mayCancel ? this.#options.signal : undefined, safety: undefined },
       ...{ pending: undefined, wait: replicaWait(), beforeRequest: isStreamed ? free : undefined },
     });
+  }
+
+  #find(): Promise<StreamInfo | undefined> {
+    const { api } = this.#session;
+    const isContested = this.#hasFailed && this.#merged !== undefined && api.connection.info?.cluster !== undefined;
+    return isContested ? findOrFree(api, this.#planned.config) : findLed(this.#session, this.#stream);
   }
 
   async #take(found: StreamInfo | undefined): Promise<Taken> {
@@ -169,15 +185,9 @@ export class Swap {
 
   /** Deletes a stream, if all that it has is saved. */
   async #delete(taken: Taken): Promise<void> {
-    const { sequences, lastSequence } = taken.saved.history;
-    const [now, consumers] = await Promise.all([
-      findLed(this.#session, this.#stream),
-      reportedConsumers(this.#session, taken.info),
-    ]);
-    if (now?.created !== taken.info.created) throw stillChanging(this.#stream);
-    const isBlocked = !isBlockable(now.config) || asideStage(now.config) === "blocked";
-    const isSaved = now.state.last_seq <= lastSequence && now.state.messages <= sequences.count;
-    if (!now.config.mirror && !(isBlocked && isSaved)) throw stillChanging(this.#stream);
+    if (this.#merged) await this.#keeper.meetRival();
+    const consumers = await reportedConsumers(this.#session, taken.info);
+    await requireSaved(this.#session, taken.info, taken.saved.history);
     if (this.#deleted.length === 0) this.#options.signal?.throwIfAborted();
     if (!this.#merged) this.#first = taken.merged;
     this.#merged = taken.merged;
@@ -193,20 +203,6 @@ export class Swap {
     return { merged: taken.merged, remove: () => this.#delete(taken) };
   }
 
-  /** A server needs room for `max_bytes` and the archive together. The note of the merge has the real limit. */
-  #closedConfig(isSaved: boolean): StreamConfig {
-    const { config, prepared } = this.#planned;
-    const isLifted =
-      (isSaved || this.#deleted.length > 0) &&
-      !config.mirror &&
-      !limitsFor(prepared.target.account, config).max_bytes_required;
-    return {
-      ...setAside(config, "restored"),
-      ...(config.sealed && { sealed: false }),
-      ...(isLifted && { max_bytes: -1 }),
-    };
-  }
-
   async #open(restored: StreamInfo): Promise<StreamInfo> {
     const { config } = this.#planned;
     const isQueue = (config.retention ?? "limits") !== "limits";
@@ -216,6 +212,7 @@ export class Swap {
       isQueue && this.#options.safety.complete?.(restored, this.#planned),
     ]);
     try {
+      await this.#keeper.release();
       return await openStream(this.#session, config);
     } catch (error) {
       throw told(error, `"${this.#stream}" is complete, but takes no messages yet`, againHint);
@@ -228,7 +225,7 @@ export class Swap {
     const { safety, onEvent } = this.#options;
     const stream = this.#stream;
     try {
-      const found = await findLed(this.#session, stream);
+      const found = await this.#find();
       const [first, ...later] = this.#deleted.filter(
         ({ info }) => !found || isUnopened(found.config) || info.created !== found.created,
       );
@@ -237,8 +234,10 @@ export class Swap {
         this.#merged = await mergeHistories([first.saved.history, ...later.map(({ saved }) => saved.history)]);
         this.#copies.putBack();
         await this.#restore();
-        await openStream(this.#session, live && !unfinished ? withoutAside(live.info.config) : config);
-      } else if (found && asideStage(found.config) === "blocked")
+      }
+      await this.#keeper.release();
+      if (first) await openStream(this.#session, live && !unfinished ? withoutAside(live.info.config) : config);
+      else if (found && asideStage(found.config) === "blocked")
         await openStream(this.#session, withoutAside(found.config));
       else if (found && !live && isUnopened(found.config)) await this.#session.api.deleteStream(stream);
       if (unfinished) return told(error, "the earlier merge is not finished either");
@@ -249,19 +248,4 @@ export class Swap {
       return told(error, state, againHint);
     }
   }
-}
-
-/** Newer messages may push returning ones out, and the restore must allow for that. */
-const withoutLimits = (config: StreamConfig): StreamConfig => ({ ...config, max_bytes: -1, max_msgs_per_subject: -1 });
-
-/** The latest positions. Only a backup knows which messages are unacknowledged, so it counts where there are some. */
-function withConsumers(saved: History, reported: readonly ConsumerInfo[]): History {
-  const exact = new Map(
-    saved.consumers.filter(({ state }) => state?.pending.length).map((one) => [one.name, one.state]),
-  );
-  const consumers = archivedConsumers(reported, saved.lastSequence).map((one, at) => {
-    const state = exact.get(one.name);
-    return state && (reported[at]?.num_ack_pending ?? 0) > 0 ? { ...one, state } : one;
-  });
-  return { ...saved, consumers };
 }

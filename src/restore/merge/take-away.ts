@@ -3,7 +3,7 @@ import { withoutAside } from "../../jetstream/aside.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { unlessCancelled } from "../plan/live-copies.ts";
 import type { SavedPlace } from "../replace/safety-backup.ts";
-import { blockPublishers, openStream, stillChanging } from "./block-publishers.ts";
+import { blockPublishers, openStream, requireSaved, stillChanging } from "./block-publishers.ts";
 import { findLed } from "./live-history.ts";
 import type { MergeSafety, UnfinishedMerge } from "./merge-safety.ts";
 import type { PlannedMerge } from "./plan-merge.ts";
@@ -23,14 +23,14 @@ export interface TakenAway {
  */
 export async function takeAway(session: Session, planned: PlannedMerge, safety: MergeSafety): Promise<TakenAway> {
   const { config, backups, live, unfinished: earlier } = planned;
-  const { name, mirror } = config;
+  const { name } = config;
   const since = Date.now();
   const found = await findLed(session, name);
   if (!found || found.created !== live?.info.created) throw stillChanging(name);
   try {
-    const { history, place } = await safety.save(await blockPublishers(session, found), planned);
-    const now = await findLed(session, name);
-    if (!mirror && (now?.state.last_seq ?? 0) > history.lastSequence) throw stillChanging(name);
+    const blocked = await blockPublishers(session, found);
+    const { history, place } = await safety.save(blocked, planned);
+    await requireSaved(session, blocked, history);
     await session.api.deleteStream(name);
     const saved = [...(earlier?.saved ?? []), history.source];
     return {

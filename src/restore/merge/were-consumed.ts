@@ -1,7 +1,7 @@
 import type { ConsumerFacts } from "../../formats/directory/archive-facts.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
-import { filtersOf } from "../../source/merge/unacknowledged.ts";
+import { subjectsOf } from "../../jetstream/consumer-filters.ts";
 
 /** A work queue or an interest stream at two moments. */
 export interface Consumption {
@@ -48,7 +48,7 @@ export function wereConsumed({
   // An interest stream drops what nobody wants, but a consumer without a filter wants everything.
   const hasHadAll = (one: ConsumerInfo): boolean => {
     const state = states.get(one.name);
-    if (!state || filtersOf(one).length > 0) return true;
+    if (!state || !subjectsOf(one.config).includes(">")) return true;
     return gone.above(state.delivered.stream_seq).count + unseen <= deliveredSince(one);
   };
   return gone.count <= acknowledged && after.every(hasHadAll);

@@ -2,6 +2,7 @@
 // consumers that make its whole restore fail. Source: nats-server server/consumer.go (`addConsumerWithAssignment`).
 import { SubjectPattern, subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { filtersOf, subjectsOf } from "../../jetstream/consumer-filters.ts";
 import { isAtLeast } from "../../jetstream/server-version.ts";
 import { limitsFor } from "./account-limits.ts";
 import type { RestoreTarget } from "./restore-plan.ts";
@@ -13,8 +14,6 @@ type Fields = { readonly [key: string]: unknown };
 const defaultMostConsumers = 1_000;
 const unlimited = 2 ** 31 - 1;
 
-const filtersOf = ({ filter_subject: one, filter_subjects: several }: Fields): string[] =>
-  (one ? [one] : Array.isArray(several) ? several : []).map(String);
 const isWild = (filter: string): boolean => /[*>]/.test(filter);
 const covers = (wide: string, narrow: string): boolean =>
   SubjectPattern.isValid(wide) && new SubjectPattern(wide).covers(narrow);
@@ -76,8 +75,7 @@ export class ConsumerFit {
     }
     // Older servers allow two filters that overlap in part.
     const isStrict = isAtLeast(this.#target.version, 2, 10, 26);
-    const filters = filtersOf(config);
-    if (filters.length === 0) filters.push(">");
+    const filters = subjectsOf(config);
     for (const filter of filters) {
       const rivals = isWild(filter) ? [...this.#taken.keys()] : this.#wild;
       const theirs = rivals.find((one) => (isStrict ? subjectsOverlap(filter, one) : [filter, one].includes(">")));

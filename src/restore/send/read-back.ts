@@ -79,7 +79,7 @@ const listMs = 4_000;
 const mostAsked = 16;
 
 /** Waits for the leaders of new consumers, which is quicker than a list that waits for them. Never throws. */
-async function awaitLeaders(api: JetStreamApi, stream: string, names: readonly string[]): Promise<void> {
+export async function awaitLeaders(api: JetStreamApi, stream: string, names: readonly string[]): Promise<void> {
   const until = Date.now() + listMs;
   const isLed = (name: string, timeoutMs: number): Promise<boolean> =>
     api.request<ConsumerInfo>(`CONSUMER.INFO.${stream}.${name}`, undefined, { timeoutMs }).then(

@@ -11,6 +11,8 @@ export interface RestoreOutcome {
   readonly consumers: readonly ConsumerOutcome[];
   /** New messages that arrived after the restore. */
   readonly arrived: number;
+  /** Consumers that have delivered less than the archive says: somebody else was quicker to create them. */
+  readonly overtaken?: readonly string[];
 }
 
 /** Compares the restored stream with the plan and the archive. Pure. */
@@ -56,7 +58,15 @@ export function verifyRestored(
     else if (outcome.outcome !== "exact" && (outcome.outcome !== "ahead" || plan.action !== "merge"))
       notes.push(outcome.text);
   }
-  return { mismatches, notes, consumers: outcomes, arrived };
+  const archived = new Map(facts.consumers.map(({ name, state }) => [name, state?.delivered]));
+  const inexact = new Set(outcomes.filter(({ outcome }) => outcome !== "exact").map(({ name }) => name));
+  const overtaken = consumers
+    .filter(({ name, delivered: { consumer_seq, stream_seq } }) => {
+      const was = !anew && inexact.has(name) && archived.get(name);
+      return was && (consumer_seq < was.consumer_seq || stream_seq < was.stream_seq);
+    })
+    .map(({ name }) => name);
+  return { mismatches, notes, consumers: outcomes, arrived, ...(overtaken.length > 0 && { overtaken }) };
 }
 
 /** Clients that are connected take messages from a queue as soon as it is there. Each needs a delivery. */

@@ -1,5 +1,6 @@
 import { SubjectPattern, subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import type { ConsumerConfig, StreamConfig } from "../../jetstream/api-types.ts";
+import { subjectsOf } from "../../jetstream/consumer-filters.ts";
 import { shellCommand } from "../../shell-command.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import type { ConsumerUpdate, LiveStream } from "./update-plan.ts";
@@ -30,9 +31,9 @@ export function consumerConflicts(
   }
   for (const [index, one] of stream.retention === "workqueue" ? updates.entries() : []) {
     const others = all.filter(({ name }) => !updates.slice(0, index + 1).some((seen) => seen.name === name));
-    const filters = filtersOf(one.config);
+    const filters = subjectsOf(one.config);
     const clash = others.find(({ config }) =>
-      filtersOf(config).some((theirs) => filters.some((own) => subjectsOverlap(own, theirs))),
+      subjectsOf(config).some((theirs) => filters.some((own) => subjectsOverlap(own, theirs))),
     );
     if (clash === undefined) continue;
     const text = `consumers "${one.name}" and "${clash.name}" would get the same messages, which a work queue does not allow`;
@@ -52,13 +53,6 @@ export function consumerConflicts(
     });
   }
   return refusals;
-}
-
-/** The filter subjects of a consumer, or ">" if it has none. Pure. */
-export function filtersOf(config: { readonly [key: string]: unknown }): readonly string[] {
-  const { filter_subject: one, filter_subjects: several } = config;
-  if (Array.isArray(several) && several.length > 0) return several;
-  return [typeof one === "string" && one !== "" ? one : ">"];
 }
 
 /** The `subjects` that are not completely covered by the others. Pure. */

@@ -1,11 +1,12 @@
 import { adaptConsumer, withFields } from "../../jetstream/adapt-consumer.ts";
 import type { ConsumerConfig, ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import { comparedConsumer, describeFields, differingFields } from "../../jetstream/compared-config.ts";
+import { subjectsOf } from "../../jetstream/consumer-filters.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { shellCommand } from "../../shell-command.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import { startNote, startWithin, withExistingStart } from "../publish/start-within.ts";
-import { filtersOf, uncovered } from "./consumer-conflicts.ts";
+import { uncovered } from "./consumer-conflicts.ts";
 import { fixedConsumerFields } from "./fixed-settings.ts";
 import type { ConsumerUpdate, LiveStream, Loss, WantedStream } from "./update-plan.ts";
 
@@ -108,7 +109,7 @@ function consumerLosses(info: ConsumerInfo, before: Fields, after: Fields): Loss
   const by = `consumer ${info.name}`;
   const add = (text: string): void =>
     void losses.push({ by, messages: null, text: `consumer "${info.name}": ${text}` });
-  const gone = uncovered(filtersOf(before), filtersOf(after));
+  const gone = uncovered(subjectsOf(before), subjectsOf(after));
   if (gone.length > 0) {
     add(
       `it no longer receives all messages of ${gone.join(", ")}; messages that no other consumer waits for are deleted`,

@@ -141,10 +141,12 @@ function stateAt(state: ConsumerState, position: number, waiting: SequenceRanges
   };
 }
 
-/** A server takes a state of zeros for none, and then starts the consumer by its deliver policy. */
+/**
+ * A server takes a state of zeros for none, and then starts the consumer by its deliver policy. One delivery also tells
+ * the restored consumer from one that a controller has created.
+ */
 function withPosition(state: ConsumerState, config: ArchivedConsumer["config"]): ConsumerState {
-  if (state.delivered.consumer > 0 || state.delivered.stream > 0 || (config.deliver_policy ?? "all") === "all")
-    return state;
-  const begun = { consumer: 1, stream: 0 };
+  if (state.delivered.consumer > 0 || (config.deliver_policy ?? "all") === "all") return state;
+  const begun = { consumer: 1, stream: state.delivered.stream };
   return { ...state, delivered: begun, ackFloor: begun };
 }

@@ -4,6 +4,7 @@ import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
 import { subjectText } from "../../formats/subjects/subject-text.ts";
+import { filtersOf } from "../../jetstream/consumer-filters.ts";
 import { drain } from "../read-edited.ts";
 import type { History } from "./history.ts";
 import { readOnly } from "./history.ts";
@@ -38,7 +39,9 @@ export async function unacknowledged(
   const before = new Map(messages.older.consumers.map((one) => [one.name, one]));
   const all = consumers.map((consumer) => ({
     name: consumer.name,
-    filters: filtersOf(consumer).map((text) => new SubjectPattern(text)),
+    filters: filtersOf(consumer.config)
+      .filter((text) => text !== ">")
+      .map((text) => new SubjectPattern(text)),
     found: new SequenceRanges(),
     ...candidatesOf(consumer, before.get(consumer.name), messages),
   }));
@@ -61,13 +64,6 @@ export async function unacknowledged(
   await drain(readOnly(messages.older.source, only, take, { signal: messages.signal }));
   return new Map(
     all.map((one) => [one.name, open.includes(one) ? one.sequences.intersection(one.found) : one.sequences]),
-  );
-}
-
-export function filtersOf({ config }: Pick<ArchivedConsumer, "config">): readonly string[] {
-  const { filter_subject: one, filter_subjects: several } = config;
-  return (Array.isArray(several) && several.length > 0 ? several : [one]).filter(
-    (filter): filter is string => typeof filter === "string" && filter !== "" && filter !== ">",
   );
 }
 

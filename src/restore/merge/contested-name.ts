@@ -1,0 +1,62 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { ignoring } from "../../errors.ts";
+import { silentStream } from "../../jetstream/api-error.ts";
+import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
+import type { ApiErrorBody, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { awaitLeaders } from "../send/read-back.ts";
+import { isUnopened } from "./swap-checks.ts";
+
+type Refusal = { readonly error: ApiErrorBody };
+type Answer = StreamInfo | Refusal;
+
+const isRefusal = (answer: Answer): answer is Refusal => "error" in answer;
+
+/** A new stream gets its first leader in this time. */
+const electionMs = 3_000;
+const longestMs = 20_000;
+const answerMs = 1_500;
+
+/**
+ * The stream that has a name in a cluster after a restore failed, or undefined if the name is free.
+ *
+ * A restore that is cut off can leave a name without a stream. Before 2.12.5, a restore and a creation at the same moment
+ * can leave a stream that never gets a leader. Both are deleted, if no server has a message that was published to them.
+ * Throws STREAM_OFFLINE if that cannot be shown, and what the API throws.
+ */
+export async function findOrFree(api: JetStreamApi, config: StreamConfig): Promise<StreamInfo | undefined> {
+  const { name, num_replicas = 1 } = config;
+  for (const began = Date.now(); Date.now() - began < longestMs; await sleep(100)) {
+    if (!(await api.streamNames()).includes(name)) return undefined;
+    const isLate = Date.now() - began > electionMs;
+    const first = isLate ? undefined : await api.findStream(name).catch(ignoring("TIMEOUT"));
+    const answers = isLate ? await askReplicas(api, name) : first ? [first] : [];
+    const led = answers.find((one): one is StreamInfo => !isRefusal(one) && Boolean(one.cluster?.leader));
+    if (led) {
+      // A controller goes on to create consumers, and a list of them would wait for seconds.
+      await awaitLeaders(api, name, await api.consumerNames(name));
+      return led;
+    }
+    if (isLate && holdsNothing(answers, num_replicas)) {
+      await api.deleteStream(name);
+      return undefined;
+    }
+  }
+  throw silentStream(name, "it has no leader");
+}
+
+/** Whether the answers show that no publisher got an acknowledgement from a stream without a leader. Pure. */
+export function holdsNothing(answers: readonly Answer[], replicas: number): boolean {
+  const isMissing = (one: Answer): boolean => isRefusal(one) && one.error.err_code === ApiErrorCode.streamNotFound;
+  const isEmpty = (one: Answer): boolean => !isRefusal(one) && (one.state.last_seq === 0 || isUnopened(one.config));
+  if (answers.length > 0 && answers.every(isMissing)) return true;
+  const expected = Math.max(replicas, ...answers.map((one) => (isRefusal(one) ? 1 : (one.config.num_replicas ?? 1))));
+  return answers.length >= expected && answers.every((one) => isMissing(one) || isEmpty(one));
+}
+
+/** Without a leader, every replica answers with what it has. */
+async function askReplicas({ connection, prefix }: JetStreamApi, stream: string): Promise<readonly Answer[]> {
+  const options = { strategy: "timer", maxWait: answerMs } as const;
+  const replies = await connection.requestMany(`${prefix}.STREAM.INFO.${stream}`, "", options);
+  return await Array.fromAsync(replies, (reply) => reply.json<Answer>());
+}

@@ -1,0 +1,86 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { nuid } from "@nats-io/nats-core";
+import { ignoring, isRelightError, RelightError } from "../../errors.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { interimNames } from "../../jetstream/restore-leftovers.ts";
+import { versionRules } from "../../jetstream/version-rules.ts";
+
+/** A controller that is quick enough to meet the restore shows itself in this time. */
+const headStartMs = 400;
+/** Where a restore cannot collide with a creation, it is simply tried again so often. */
+const harmlessRivals = 3;
+
+/**
+ * Keeps a controller from creating a stream at the moment of its restore. Once one has taken the name, a temporary
+ * stream overlaps the subjects, so that the server refuses further creations. That is not done from the start, because
+ * after a kill the applications could not create their stream.
+ */
+export class NameKeeper {
+  readonly #api: JetStreamApi;
+  readonly #config: StreamConfig;
+  #placeholder: string | undefined;
+  #rivals = 0;
+
+  constructor(api: JetStreamApi, config: StreamConfig) {
+    this.#api = api;
+    this.#config = config;
+  }
+
+  /** Call this before a rival is deleted. Without the permission or room for another stream, it does nothing. */
+  async meetRival(): Promise<void> {
+    if (++this.#rivals < harmlessRivals && !this.#mayCollide) return;
+    const id = nuid.next();
+    const config = placeholderOf(this.#config, id);
+    if (!config || this.#placeholder) return;
+    this.#placeholder = config.name;
+    await this.#api.createStream(config).catch((error: unknown) => {
+      if (!isRelightError(error, "TIMEOUT")) this.#placeholder = undefined;
+    });
+  }
+
+  /** Call this between the deletion and the restore. */
+  async letRivalGoFirst(): Promise<void> {
+    if (this.#mayCollide) await sleep(headStartMs);
+  }
+
+  /** Throws what the API throws. */
+  async release(): Promise<void> {
+    if (this.#placeholder) await this.#api.deleteStream(this.#placeholder).catch(ignoring("PERMISSION_DENIED"));
+    this.#placeholder = undefined;
+  }
+
+  /** The error to end with, if the restore may have met a creation and deleting the result could hang the cluster. */
+  collision(error: unknown): RelightError | undefined {
+    const { name } = this.#config;
+    const isUnanswered = isRelightError(error, "TIMEOUT") && String(error.context.subject).endsWith(`.RESTORE.${name}`);
+    if (!isUnanswered || !this.#mayCollide || !versionRules(this.#api.serverVersion).hangsAfterCollision)
+      return undefined;
+    const cause = "Another program may have created it at the same moment";
+    return new RelightError("TIMEOUT", `the restore of "${name}" was not answered. ${cause}. No message is lost`, {
+      cause: error,
+      context: { stream: name, isCollision: true },
+      hint:
+        "Do not delete the stream: that can hang servers before 2.11.9. Pause your controller, restart the servers " +
+        "one at a time, and run the same command again.",
+    });
+  }
+
+  get #mayCollide(): boolean {
+    const isCluster = this.#api.connection.info?.cluster !== undefined;
+    return isCluster && !this.#placeholder && versionRules(this.#api.serverVersion).restoresCollide;
+  }
+}
+
+/** It never acknowledges a message. Where a subject has a wildcard, it does not even get one. Pure. */
+export function placeholderOf({ name, subjects = [], placement }: StreamConfig, id: string): StreamConfig | undefined {
+  const wildcard = /(?<=^|\.)[*>](?=\.|$)/g;
+  const subject = subjects.find((one) => one.search(wildcard) >= 0) ?? subjects[0];
+  if (subject === undefined) return undefined;
+  return {
+    name: interimNames.origin(name, id),
+    subjects: [interimNames.originSubject(id), subject.replace(wildcard, id)],
+    ...{ storage: "file", num_replicas: 1, no_ack: true, max_msgs: 1, max_bytes: 1_024 },
+    ...(placement && { placement }),
+  };
+}
