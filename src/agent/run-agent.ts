@@ -3,7 +3,7 @@ import { hostname } from "node:os";
 import { jsonIn } from "../formats/json/server-json.ts";
 import type { AlarmOrigin } from "../maintenance/overview/alarm.ts";
 import { noFacts } from "../maintenance/overview/facts.ts";
-import { Lease, leasePrefix } from "../repository/lease.ts";
+import { Lease } from "../repository/lease.ts";
 import { guardedStore } from "../repository/store/guarded-store.ts";
 import type { Store } from "../repository/store/store.ts";
 import { strictestLossMs } from "../repository/targets.ts";
@@ -74,13 +74,13 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
   let unguarded: Store | undefined;
   const repository = await openConfigured(host, settings.repository, (store) => {
     unguarded = store;
-    return guardedStore(store, async (name) => {
-      if (!name.startsWith(leasePrefix)) await confirm();
-    });
+    return guardedStore(store, confirm);
   });
   const self = { host: hostname(), process: process.pid, id: randomBytes(8).toString("hex") };
   await rememberPlace(repository.store);
-  lease = optionalLease(new Lease(repository.store, Buffer.from(JSON.stringify(self))), repository.store, (error) =>
+  // Unlike all other writes, those of the lease cannot wait for it.
+  const store = unguarded ?? repository.store;
+  lease = optionalLease(new Lease(store, Buffer.from(JSON.stringify(self))), repository.store, (error) =>
     report(
       "warning",
       `the agent works without its lease, so a second agent would work too: ${error.message}`,

@@ -1,5 +1,5 @@
 import { asRelightError, type RelightError } from "../errors.ts";
-import { askEveryMs, renewEveryMs } from "../repository/lease.ts";
+import { renewEveryMs } from "../repository/lease.ts";
 import { type Clock, systemClock } from "../system/clock.ts";
 import type { AgentLease } from "./optional-lease.ts";
 
@@ -38,7 +38,7 @@ export async function workUnderLease(
       if (!isHeld) tenure = undefined;
       if (answer === false && !isWaiting) onWait?.(await lease.holder().catch(() => undefined));
       if (!error) isWaiting = !isHeld;
-      const pause = clock.sleep(isHeld ? renewEveryMs : askEveryMs, signal);
+      const pause = clock.sleep(isHeld ? renewEveryMs : lease.waitMs, signal);
       await (tenure ? tenure.unlessFailed(pause) : pause);
     }
   } finally {

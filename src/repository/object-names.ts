@@ -1,3 +1,4 @@
+import { claimSuffix } from "./claims.ts";
 import type { Store, StoredObject } from "./store/store.ts";
 
 const time = String.raw`\d{8}T\d{6}\.\d+Z`;
@@ -14,6 +15,7 @@ const ownNames = new RegExp(
     String.raw`snapshots/clock-\d{8}-[0-9a-f]{8}`,
     `reports/${snapshot}-[a-z][a-z0-9-]*`,
     String.raw`leases/\d{12}`,
+    String.raw`(?:claims/\d{12}|init)-${claimSuffix}`,
   ].join("|")})$`,
 );
 
@@ -21,6 +23,10 @@ const ownNames = new RegExp(
  * Lists Relight's objects. File managers, editors and programs that synchronise leave files of their own, such as
  * Thumbs.db, which are neither read nor deleted. Throws the store's errors.
  */
-export async function listOwn(store: Pick<Store, "list">, prefix: string): Promise<readonly StoredObject[]> {
-  return (await store.list(prefix)).filter(({ name }) => ownNames.test(name));
+export async function listOwn(
+  store: Pick<Store, "list">,
+  prefix: string,
+  after?: string,
+): Promise<readonly StoredObject[]> {
+  return (await store.list(prefix, after)).filter(({ name }) => ownNames.test(name));
 }

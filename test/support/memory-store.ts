@@ -44,3 +44,11 @@ export class MemoryStore implements Store {
     return new Date();
   }
 }
+
+/** A store without conditional writes. */
+export class OverwritingStore extends MemoryStore {
+  override async put(name: string, bytes: Uint8Array): Promise<void> {
+    // Both take effect at once, so nobody sees the name missing.
+    await Promise.all([this.delete(name), super.put(name, bytes)]);
+  }
+}

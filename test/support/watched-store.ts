@@ -15,7 +15,7 @@ export type Watch = <Result>(request: StoreRequest, work: () => Promise<Result>)
 export function watchedStore(store: Store, watch: Watch): Store {
   return {
     address: store.address,
-    list: (prefix) => watch({ kind: "list", name: prefix }, () => store.list(prefix)),
+    list: (prefix, after) => watch({ kind: "list", name: prefix }, () => store.list(prefix, after)),
     get: (name, range) => watch({ kind: "get", name }, () => store.get(name, range)),
     put: (name, bytes) => watch({ kind: "put", name, bytes }, () => store.put(name, bytes)),
     delete: (name) => watch({ kind: "delete", name }, () => store.delete(name)),

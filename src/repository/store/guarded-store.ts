@@ -1,14 +1,15 @@
 import { RelightError } from "../../errors.ts";
-import type { Store } from "./store.ts";
+import { putBrief, type Store } from "./store.ts";
 
 /** Wraps a store and overrides the given methods. */
 export function changedStore(store: Store, methods: Partial<Store>): Store {
   const { renewLocks } = store;
   return {
     address: store.address,
-    list: (prefix) => store.list(prefix),
+    list: (prefix, after) => store.list(prefix, after),
     get: (name, range, pace) => store.get(name, range, pace),
     put: (name, bytes, pace) => store.put(name, bytes, pace),
+    putBrief: (name, bytes) => putBrief(store, name, bytes),
     delete: (name) => store.delete(name),
     ...(renewLocks && { renewLocks: (isNeeded, now) => renewLocks.call(store, isNeeded, now) }),
     now: () => store.now(),
@@ -24,6 +25,10 @@ export function guardedStore(store: Store, permit: (name: string) => Promise<voi
     put: async (name, bytes, pace) => {
       await permit(name);
       await store.put(name, bytes, pace);
+    },
+    putBrief: async (name, bytes) => {
+      await permit(name);
+      await putBrief(store, name, bytes);
     },
     delete: async (name) => {
       await permit(name);

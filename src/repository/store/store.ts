@@ -63,8 +63,8 @@ export interface ByteRange {
 export interface Store {
   /** The address for messages: a path, or "s3://bucket/prefix". It must not contain a secret. */
   readonly address: string;
-  /** Lists all objects whose names begin with `prefix`, sorted by name. */
-  list(prefix: string): Promise<readonly StoredObject[]>;
+  /** Lists all objects whose names begin with `prefix`, sorted by name. It may leave out the names up to `after`. */
+  list(prefix: string, after?: string): Promise<readonly StoredObject[]>;
   /**
    * Reads an object or a range of it. A range past the end returns fewer bytes. If somebody has put another version over
    * the object, it reads the original, as long as the store has that. Throws OBJECT_MISSING, OBJECT_ARCHIVED.
@@ -72,6 +72,8 @@ export interface Store {
   get(name: string, range?: ByteRange, pace?: Pace): Promise<Uint8Array>;
   /** Writes an object whole and durably, or not at all. Of several writers of one name, all but one get OBJECT_EXISTS. */
   put(name: string, bytes: Uint8Array, pace?: Pace): Promise<void>;
+  /** Like `put`, for an object that is deleted within a minute. A store that keeps versions or locks tries not to keep it. */
+  putBrief?(name: string, bytes: Uint8Array): Promise<void>;
   /** Deletes an object. A missing or locked object causes no error, so list again to see whether it is gone. */
   delete(name: string): Promise<void>;
   /**
@@ -86,6 +88,9 @@ export interface Store {
   /** Only for kinds of store that have archive tiers. */
   readonly archive?: StoreArchive | undefined;
 }
+
+export const putBrief = (store: Pick<Store, "put" | "putBrief">, name: string, bytes: Uint8Array): Promise<void> =>
+  store.putBrief?.(name, bytes) ?? store.put(name, bytes);
 
 export const objectMissing = ({ address }: Pick<Store, "address">, name: string): RelightError =>
   new RelightError("OBJECT_MISSING", `${address} has no object ${name}`, { context: { name } });
