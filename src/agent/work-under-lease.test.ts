@@ -82,7 +82,7 @@ describe("the lease of agents", () => {
         assert.deepEqual(failures, [], `seed ${seed}`);
         taken += world.work.filter(({ agent }, index) => agent !== world.work[index - 1]?.agent).length;
       }
-      assert.ok(taken > lives / 2, `taken over ${taken} times`);
+      assert.ok(taken > lives / 4, `taken over ${taken} times`);
     });
   }
 

@@ -12,6 +12,7 @@ import { comparedStream, differingFields } from "../jetstream/compared-config.ts
 import { shellCommand } from "../shell-command.ts";
 import { GarbageNudge } from "../system/files/garbage-nudge.ts";
 import { fileSystemError, findReplaced, replacedTarget } from "../system/files/staged-directory.ts";
+import { isSystemEntry } from "../system/files/system-entries.ts";
 import { isSafetyName } from "./safety-name.ts";
 import { readStore } from "./store-directory.ts";
 import type { StoredStream } from "./stored-stream.ts";
@@ -80,7 +81,11 @@ export async function readAccountBackup(path: string, options: ReadBackupOptions
     garbage.used(1);
     const child = join(path, name);
     if (!statSync(child).isDirectory()) continue;
-    const inside = await readdir(child);
+    const inside = await readdir(child).catch((error: unknown): string[] => {
+      // A volume's own folders, such as lost+found, are often closed to us.
+      if (isSystemEntry(name)) return [];
+      throw error;
+    });
     try {
       if (inside.includes(backupJsonName)) streams.push(await readStreamDirectory(child, inside, options));
       else if (inside.some((file) => (archiveNames as readonly string[]).includes(file))) {

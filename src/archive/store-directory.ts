@@ -3,6 +3,7 @@ import { basename, join } from "node:path";
 import { RelightError } from "../errors.ts";
 import { shellCommand } from "../shell-command.ts";
 import { isDirectory } from "../system/files/make-directory.ts";
+import { isSystemEntry } from "../system/files/system-entries.ts";
 import type { KeptFile } from "./pack-snapshot.ts";
 import type { StoredStream } from "./stored-stream.ts";
 
@@ -18,7 +19,7 @@ const isStreamStore = (names: readonly string[]): boolean => names.includes("met
  * several accounts.
  */
 export async function readStore(path: string): Promise<readonly StoredStream[]> {
-  const names = await readdir(path);
+  const names = (await readdir(path)).filter((name) => !isSystemEntry(name));
   if (isStreamStore(names)) return [await readStreamStore(path, names)];
   if (names.includes("jetstream")) return await readStore(join(path, "jetstream"));
   if (names.includes("streams")) return await readStore(join(path, "streams"));

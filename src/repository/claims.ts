@@ -1,4 +1,4 @@
-import { randomBytes } from "node:crypto";
+import { createHash } from "node:crypto";
 import type { Clock } from "../system/clock.ts";
 import { putBrief, type Store, type StoredObject } from "./store/store.ts";
 
@@ -9,7 +9,9 @@ export const claimSuffix = "[0-9a-f]{16}(?:-withdrawn)?";
 const looks = 8;
 const pauseMs = 250;
 
-export const newClaimName = (prefix: string): string => prefix + randomBytes(8).toString("hex");
+/** `unique` must differ for every claim of every process. Pure. */
+export const claimName = (prefix: string, unique: Uint8Array): string =>
+  prefix + createHash("sha256").update(unique).digest("hex").slice(0, 16);
 
 /** A claim is withdrawn with a second object, because the store may not let us delete the first. */
 export const withdrawalOf = (claim: string): string => `${claim}-withdrawn`;
@@ -21,7 +23,7 @@ export function openClaims(objects: readonly StoredObject[]): readonly StoredObj
 }
 
 export interface Claim {
-  /** From `newClaimName`. */
+  /** From `claimName`. */
   readonly name: string;
   readonly content: Uint8Array;
   /** Lists the store, and returns the open claims of others. Returns undefined if there is nothing left to win. */

@@ -47,7 +47,7 @@ async function backUp(
 }
 
 describe("a repository with concurrent writers", () => {
-  it(`RP-51, RP-53: loses nothing that a snapshot names, in ${interleavings} interleavings of backups, prunes and forgets`, async () => {
+  it(`RP-51, RP-53, RP-79: loses nothing that a snapshot names, in ${interleavings} interleavings of backups, prunes and forgets on a store that overwrites`, async () => {
     let deleted = 0;
     for (let seed = 0; seed < interleavings; seed++) {
       const roll = dice(seed);
@@ -70,6 +70,7 @@ describe("a repository with concurrent writers", () => {
         }
       };
       await world.play(["a", "b", "c"].map(actor));
+      assert.deepEqual(world.overwritten, [], `seed ${seed}`);
       for (const snapshot of committed) {
         if (!world.objects.has(`snapshots/${snapshot.id}`)) continue;
         const lost = [...packsOf(snapshot)].filter((pack) => !world.objects.has(`packs/${pack}`));

@@ -1,4 +1,4 @@
-import { newClaimName, openClaims } from "./claims.ts";
+import { claimName, openClaims } from "./claims.ts";
 import { listOwn } from "./object-names.ts";
 import type { Store, StoredObject } from "./store/store.ts";
 
@@ -21,7 +21,8 @@ const numberOf = ({ name }: StoredObject): number => Number.parseInt(name.slice(
 export const leaseName = (number: number): string => leasePrefix + digitsOf(number);
 
 /** `number`: that of the lease which the writer wants to succeed. */
-export const newLeaseClaim = (number: number): string => newClaimName(`${claimPrefix}${digitsOf(number)}-`);
+export const leaseClaimName = (number: number, unique: Uint8Array): string =>
+  claimName(`${claimPrefix}${digitsOf(number)}-`, unique);
 
 export interface LeaseListing {
   /** The highest number, or 0. */

@@ -1,7 +1,7 @@
 import { ignoring, RelightError } from "../errors.ts";
 import { type Clock, systemClock } from "../system/clock.ts";
 import { winClaim, withdrawClaim } from "./claims.ts";
-import { type LeaseListing, LeaseObjects, lastsMs, leaseName, newLeaseClaim } from "./lease-objects.ts";
+import { type LeaseListing, LeaseObjects, lastsMs, leaseClaimName, leaseName } from "./lease-objects.ts";
 import { putBrief, type Store, type StoredObject } from "./store/store.ts";
 
 /** The holder trusts the lease for a shorter time, because clocks drift. */
@@ -35,8 +35,9 @@ export class Lease {
   #tried = 0;
   /** A moment before the write of `#number`. Undefined if this process does not hold the lease. */
   #since: Moment | undefined;
-  /** Its last claim. */
+  /** Its last claim, and how many it has made. */
   #claim = "";
+  #claims = 0;
   /** The last listing: when it began, the highest number, and a moment before that number was written, if known. */
   #seen: { readonly at: Moment; readonly number: number; readonly before: Moment | undefined } | undefined;
   #asking: Promise<boolean> | undefined;
@@ -123,7 +124,7 @@ export class Lease {
     if (!(await this.#isFree(listing))) return "taken";
     const { number } = listing;
     const began = this.#clocks();
-    const name = newLeaseClaim(number);
+    const name = leaseClaimName(number, Buffer.concat([this.#holder, Buffer.from(` ${this.#claims++}`)]));
     const own = [name, this.#claim];
     this.#claim = name;
     const rivals = async (): Promise<readonly StoredObject[] | undefined> => {

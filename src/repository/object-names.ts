@@ -15,7 +15,7 @@ const ownNames = new RegExp(
     String.raw`snapshots/clock-\d{8}-[0-9a-f]{8}`,
     `reports/${snapshot}-[a-z][a-z0-9-]*`,
     String.raw`leases/\d{12}`,
-    String.raw`(?:claims/\d{12}|init)-${claimSuffix}`,
+    String.raw`claims/\d{12}-${claimSuffix}`,
   ].join("|")})$`,
 );
 

@@ -2,6 +2,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { ignoring, isRelightError, RelightError } from "../errors.ts";
 import { shellCommand } from "../shell-command.ts";
 import type { Catalogue, PackObject, SnapshotName } from "./catalogue.ts";
+import { claimPlace, refuseUsedPlace } from "./claim-place.ts";
 import { compress } from "./compress.ts";
 import { KeyRing } from "./key-ring.ts";
 import { KeyedHash } from "./keyed-hash.ts";
@@ -47,9 +48,13 @@ export class Repository implements Catalogue {
     this.hash = new KeyedHash(keys.catalogue.at(-1)?.identity ?? "");
   }
 
-  /** Creates a repository. Without a holder, anybody can read it. Throws REPOSITORY_EXISTS and the store's errors. */
-  static async init(store: Store, holder: KeyHolder | undefined): Promise<Repository> {
-    await Repository.refuseUsed(store);
+  /**
+   * Creates a repository. Without a holder, anybody can read it. `onOverwrites` is called if the store has no
+   * conditional writes. Throws REPOSITORY_EXISTS and the store's errors.
+   */
+  static async init(store: Store, holder: KeyHolder | undefined, onOverwrites?: () => void): Promise<Repository> {
+    await using place = await claimPlace(store);
+    if (place.overwrites) onOverwrites?.();
     const config: Config = {
       format: "relight-repository",
       formatVersion: 1,
@@ -64,10 +69,8 @@ export class Repository implements Catalogue {
   }
 
   /** Throws REPOSITORY_EXISTS if the store is already in use, and the store's errors. */
-  static async refuseUsed(store: Store): Promise<void> {
-    if ((await store.list("")).length > 0) {
-      throw new RelightError("REPOSITORY_EXISTS", `${store.address} is not empty`);
-    }
+  static refuseUsed(store: Store): Promise<void> {
+    return refuseUsedPlace(store);
   }
 
   /** Reads the configuration, which needs no key. Throws REPOSITORY_NOT_FOUND, REPOSITORY_DAMAGED. */

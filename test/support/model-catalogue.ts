@@ -8,6 +8,8 @@ export class ModelWorld {
   readonly objects = new Map<string, { readonly content: unknown; readonly modified: Date }>();
   readonly #roll: (below: number) => number;
   readonly #waiting: (() => void)[] = [];
+  /** The store has no conditional writes. These are the names that it has overwritten. */
+  readonly overwritten: string[] = [];
   time = Date.parse("2026-01-01T00:00:00Z");
 
   constructor(roll: (below: number) => number) {
@@ -115,6 +117,7 @@ export class ModelCatalogue implements Catalogue {
 
   async #put(name: string, content: unknown): Promise<void> {
     await this.#world.turn();
+    if (this.#world.objects.has(name)) this.#world.overwritten.push(name);
     this.#world.objects.set(name, { content, modified: new Date(this.#world.time) });
     await this.#world.turn();
   }

@@ -104,7 +104,7 @@ export class UnrulyS3 implements AsyncDisposable {
   }
 
   #list(query: URLSearchParams): Answer {
-    const after = query.get("continuation-token") ?? "";
+    const after = query.get("continuation-token") ?? query.get("start-after") ?? "";
     const keys = [...this.#listed.keys()].filter((key) => key.startsWith(query.get("prefix") ?? "") && key > after);
     const page = keys.sort().slice(0, keysInPage);
     const contents = page.map((key) => {

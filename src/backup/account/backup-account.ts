@@ -9,10 +9,11 @@ import { inParallel } from "../../in-parallel.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { fileNameOf } from "../../system/files/file-name-of.ts";
 import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { makeDirectory } from "../../system/files/make-directory.ts";
+import { namesOnVolume } from "../../system/files/names-on-volume.ts";
 import { fileSystemError, tidyDirectory } from "../../system/files/staged-directory.ts";
+import { isSystemEntry } from "../../system/files/system-entries.ts";
 import { backupStream, type StreamBackupResult } from "../stream/backup-stream.ts";
 import { backupSmall } from "./backup-small.ts";
 import { noStreams } from "./no-streams.ts";
@@ -74,12 +75,15 @@ export async function backupEachStream(
   for (const stream of missing) {
     onResult({ stream, status: "failed", error: silentStream(stream, offline[stream]) });
   }
+  const streams = [...answering.map((info) => info.config.name), ...missing];
+  const nameOf = await namesOnVolume(options.directory, streams);
   const large: StreamInfo[] = [];
   const small: StreamInfo[] = [];
   for (const info of answering) (isSmall(session, info) ? small : large).push(info);
   if (large.length > 0) ArchiveCheck.prepare();
   const left = await backupSmall(session, small, {
     ...options,
+    nameOf,
     onBackup: (stream, result) => onResult({ stream, status: "backed-up", result }),
   });
   if (options.signal?.aborted) throw cancelled(options.signal);
@@ -92,7 +96,7 @@ export async function backupEachStream(
       const result = await backupStream(session, {
         ...options,
         stream,
-        directory: join(options.directory, fileNameOf(stream)),
+        directory: join(options.directory, nameOf(stream)),
       });
       onResult({ stream, status: "backed-up", result });
     } catch (error) {
@@ -100,13 +104,13 @@ export async function backupEachStream(
       onResult({ stream, status: "failed", error: asRelightError(error) });
     }
   });
-  const present = new Set([...answering.map((info) => info.config.name), ...missing].map((name) => fileNameOf(name)));
+  const present = new Set(streams.map(nameOf));
   return existing.filter((name) => !name.startsWith(".") && !isSafetyName(name) && !present.has(name));
 }
 
 async function existingNames(directory: string): Promise<string[]> {
   try {
-    return await readdir(directory);
+    return (await readdir(directory)).filter((name) => !isSystemEntry(name));
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
     throw fileSystemError(`cannot read ${directory}`, error);

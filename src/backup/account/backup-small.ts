@@ -4,7 +4,6 @@ import { formatManifest, manifestName } from "../../formats/directory/manifest.t
 import { inParallel } from "../../in-parallel.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { fileNameOf } from "../../system/files/file-name-of.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { WorkerPool } from "../../system/workers/worker-pool.ts";
 import type { StreamBackupResult } from "../stream/backup-stream.ts";
@@ -19,6 +18,8 @@ const pool = new WorkerPool<PlaceOrder, PlaceAnswer>(import.meta.url, "./place-w
 export interface BackupSmallOptions extends TakeSmallOptions {
   /** The directory of the account. It must exist. */
   readonly directory: string;
+  /** The name of a stream's directory in it. */
+  readonly nameOf: (stream: string) => string;
   readonly force?: boolean | undefined;
   /** Streams to back up in parallel. Default 16. */
   readonly parallel?: number | undefined;
@@ -92,7 +93,7 @@ async function backupBatch(
   const described = new Map<string, BackupDescription>();
   const directories = taken.map((one) => {
     const { first, taken, started, archive } = one;
-    const name = fileNameOf(first.config.name);
+    const name = options.nameOf(first.config.name);
     const consumersRequested = options.consumers ?? true;
     const description = describeBackup(session, {
       ...{ first, taken, started, origins, consumersRequested },

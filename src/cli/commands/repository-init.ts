@@ -59,7 +59,13 @@ export function registerInit(parent: Command): void {
           `warning: if the ${secret} is lost, every backup is lost. Keep a copy that survives a disaster.\n`,
         );
       }
-      const { config } = await Repository.init(store, flags.encryption ? await holderOf(command, flags) : undefined);
+      const holder = flags.encryption ? await holderOf(command, flags) : undefined;
+      const { config } = await Repository.init(store, holder, () => {
+        printMessage(
+          "note: this store has no conditional writes. Relight works without them, but the agents of earlier releases do\n" +
+            "not: two of those could work at once.\n",
+        );
+      });
       if (flags.json) printSummary("init", ExitCode.ok, { dry_run: false, repository: store.address, id: config.id });
       else printText(suggest(`Made repository ${store.address}\nBack up with: relight backup\n`));
       return ExitCode.ok;

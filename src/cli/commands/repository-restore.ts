@@ -9,7 +9,7 @@ import { restoreResultJson } from "../../results/restore-result-json.ts";
 import type { LostJson, StreamWarning } from "../../results/summary-json.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
-import { fileNameOf } from "../../system/files/file-name-of.ts";
+
 import { countText, nameList } from "../../text.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
@@ -156,9 +156,11 @@ export function registerExportDirectory(parent: Command): void {
       const warnings: StreamWarning[] = [];
       const { exportStream, refuseExport } = await import("../../source/export-stream.ts");
       const { repositorySources } = await import("../../source/repository-source.ts");
+      const { namesOnVolume } = await import("../../system/files/names-on-volume.ts");
+      const nameOf = await namesOnVolume(directory, names);
       using progress = showProgress(flags);
       for (const source of repositorySources(repository, states, flags.salvage ? (one) => lost.push(one) : undefined)) {
-        const path = join(directory, fileNameOf(source.stream));
+        const path = join(directory, nameOf(source.stream));
         const { storedBytes: total, warnings: described } = await source.describe();
         const onRead = (done: number): void => progress.update({ label: source.stream, phase: "reading", done, total });
         if (dryRun) await refuseExport(path, { force });

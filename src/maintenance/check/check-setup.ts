@@ -63,9 +63,11 @@ export async function* checkSetup(setup: Setup): AsyncGenerator<SetupCheck> {
   if (repository) {
     const { store } = repository;
     yield await attempt("store", async () => {
-      const { deletes } = await probeStore(store);
+      const { deletes, overwrites } = await probeStore(store);
       clocks.push(await readClock("that of the repository's store", () => store.now()));
-      return deletes ? "writes, reads and deletes, and never overwrites" : "writes and reads, and deletes nothing yet";
+      const does = deletes ? "writes, reads and deletes" : "writes and reads, and deletes nothing yet";
+      if (overwrites) return `${does}; it has no conditional writes, so Relight checks each name before it writes`;
+      return deletes ? `${does}, and never overwrites` : does;
     });
   }
 

@@ -70,9 +70,15 @@ export interface Store {
    * the object, it reads the original, as long as the store has that. Throws OBJECT_MISSING, OBJECT_ARCHIVED.
    */
   get(name: string, range?: ByteRange, pace?: Pace): Promise<Uint8Array>;
-  /** Writes an object whole and durably, or not at all. Of several writers of one name, all but one get OBJECT_EXISTS. */
+  /**
+   * Writes an object whole and durably, or not at all. Throws OBJECT_EXISTS if the name is taken. Two writers of one
+   * name at the same moment may both succeed if the store has no conditional writes, so no caller may rely on that.
+   */
   put(name: string, bytes: Uint8Array, pace?: Pace): Promise<void>;
-  /** Like `put`, for an object that is deleted within a minute. A store that keeps versions or locks tries not to keep it. */
+  /**
+   * Like `put`, for an object that is deleted within a minute. A store with versions or locks tries not to keep it. A
+   * store without conditional writes replaces an object of the same name.
+   */
   putBrief?(name: string, bytes: Uint8Array): Promise<void>;
   /** Deletes an object. A missing or locked object causes no error, so list again to see whether it is gone. */
   delete(name: string): Promise<void>;

@@ -1,11 +1,12 @@
 import { randomBytes } from "node:crypto";
-import { link, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { readFile, rename, rm, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RelightError } from "../../errors.ts";
 import { hostMark, isAlive } from "./dead-leftovers.ts";
 import { fileSystemError } from "./file-system-error.ts";
 import { makeDirectory } from "./make-directory.ts";
+import { placeNewFile } from "./place-new-file.ts";
 
 export interface FileLockOptions {
   /** How long to wait for the current holder, in milliseconds. */
@@ -34,13 +35,8 @@ export class FileLock implements AsyncDisposable {
       await makeDirectory(dirname(path));
       await writeFile(own, `${mark} ${process.pid}\n`, { mode: 0o600 });
       for (;;) {
-        try {
-          // A hard link has its content at once, so nobody reads an empty lock.
-          await link(own, path);
-          return new FileLock(path);
-        } catch (error) {
-          if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
-        }
+        // The lock has its content at once, so nobody reads an empty one.
+        if (await placeNewFile(own, path)) return new FileLock(path);
         const held = await readFile(path, "utf8").catch(() => "");
         const [host, pid] = held.trim().split(" ");
         if (host === mark && !isAlive(Number(pid))) await takeOver(path, held, own);
@@ -71,6 +67,6 @@ async function takeOver(path: string, held: string, own: string): Promise<void> 
   } catch {
     return;
   }
-  if ((await readFile(aside, "utf8").catch(() => held)) !== held) await link(aside, path).catch(() => {});
+  if ((await readFile(aside, "utf8").catch(() => held)) !== held) await placeNewFile(aside, path).catch(() => {});
   await rm(aside, { force: true });
 }

@@ -8,9 +8,13 @@ const usualMaxBytes = 203;
  * it is cut, and ends with a hash after a dot, which no stream's name has. Pure.
  */
 export function fileNameOf(stream: string, maxBytes = usualMaxBytes): string {
-  if (Buffer.byteLength(stream) <= maxBytes && !stream.includes("\0")) return stream;
+  return Buffer.byteLength(stream) <= maxBytes && !stream.includes("\0") ? stream : markedName(stream);
+}
+
+/** The beginning of `shown`, a dot, and a hash of the stream's name. Pure. */
+export function markedName(stream: string, shown = stream): string {
   const hash = createHash("sha256").update(stream).digest("hex").slice(0, 16);
   // A character has up to 4 bytes.
-  const begin = [...stream.replaceAll("\0", "_")].slice(0, 32).join("");
+  const begin = [...shown.replaceAll("\0", "_")].slice(0, 32).join("");
   return `${begin}.${hash}`;
 }

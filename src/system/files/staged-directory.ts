@@ -173,12 +173,13 @@ async function namesIn(path: string): Promise<string[] | undefined> {
 
 /** Makes the entries of a directory durable. Throws the errors of the file system. */
 export async function syncDirectory(path: string): Promise<void> {
-  // Some platforms cannot open directories; their renames are durable enough.
+  // Some platforms cannot open directories, and some volumes cannot flush them. Their renames are all that we can get.
+  const unable = ["EISDIR", "EPERM", "EACCES", "EINVAL", "ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EBADF"];
   try {
     await using directory = await open(path, "r");
     await directory.sync();
   } catch (error) {
-    if (!["EISDIR", "EPERM", "EACCES", "EINVAL"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
+    if (!unable.includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
   }
 }
 

@@ -1,11 +1,12 @@
 import { randomBytes } from "node:crypto";
-import type { Dirent } from "node:fs";
-import { link, open, readdir, rm, stat } from "node:fs/promises";
-import { dirname, join, relative } from "node:path";
+import { open, readdir, rm, stat } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import { getSystemErrorMap } from "node:util";
 import { RelightError } from "../../../errors.ts";
 import { isDirectory, makeDirectory } from "../../../system/files/make-directory.ts";
+import { placeNewFile } from "../../../system/files/place-new-file.ts";
 import { syncDirectory, writeDurably } from "../../../system/files/staged-directory.ts";
+import { isSystemEntry } from "../../../system/files/system-entries.ts";
 import {
   type ByteRange,
   gatherPaced,
@@ -32,21 +33,14 @@ export class DiskStore implements Store {
     this.address = directory;
   }
 
-  async list(prefix: string): Promise<readonly StoredObject[]> {
-    // Names have one slash at most.
-    const folder = prefix.includes("/") ? dirname(`${prefix}x`) : "";
+  async list(prefix: string, after = ""): Promise<readonly StoredObject[]> {
+    const folder = prefix.slice(0, prefix.lastIndexOf("/") + 1);
     try {
-      const entries = await entriesIn(join(this.address, folder), folder === "");
-      const names = entries
-        .filter((entry) => entry.isFile() && !entry.name.endsWith(partial))
-        .map((entry) => relative(this.address, join(entry.parentPath, entry.name)).replaceAll("\\", "/"))
-        .filter((name) => name.startsWith(prefix))
-        .sort();
+      const names = (await this.#names(folder, prefix)).filter((name) => name > after).sort();
       const found = await Promise.all(names.map((name) => this.#stat(name)));
       return found.filter((one) => one !== undefined);
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
-      throw this.#error(`cannot list ${join(this.address, folder)}`, error);
+      throw this.#error(`cannot list ${join(this.address, folder.slice(0, -1))}`, error);
     }
   }
 
@@ -77,12 +71,9 @@ export class DiskStore implements Store {
       // Best effort: what is left only takes space.
       await this.#tidy(dirname(path)).catch(() => {});
       await writeDurably(staged, pace ? pacedParts(bytes, pace) : bytes, (file) => giveAccess(file, access));
-      // Unlike a rename, a link never replaces an existing file.
-      await link(staged, path);
+      if (!(await placeNewFile(staged, path))) throw objectExists(this, name);
       await syncDirectory(dirname(path));
     } catch (error) {
-      const { code, syscall } = error as NodeJS.ErrnoException;
-      if (code === "EEXIST" && syscall === "link") throw objectExists(this, name);
       throw this.#error(`cannot write to ${dirname(path)}`, error);
     } finally {
       await rm(staged, { force: true }).catch(() => {});
@@ -133,8 +124,22 @@ export class DiskStore implements Store {
         ({ mtimeMs }) => Date.now() - mtimeMs,
         () => 0,
       );
-      if (age > abandonedMs) await rm(path, { force: true });
+      if (age > abandonedMs) await rm(path, { recursive: true, force: true });
     }
+  }
+
+  /** The names of the files in a folder and below it that begin with `prefix`. `folder` is empty or ends with a slash. */
+  async #names(folder: string, prefix: string): Promise<readonly string[]> {
+    const entries = await readdir(join(this.address, folder), { withFileTypes: true }).catch((error: unknown) => {
+      if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
+      throw error;
+    });
+    const wanted = entries.filter(({ name }) => (folder + name).startsWith(prefix) && !name.endsWith(partial));
+    // The folders of a volume's own, such as lost+found, are often closed to us.
+    const folders = wanted.filter((entry) => entry.isDirectory() && !isSystemEntry(entry.name));
+    const below = prefix.includes("/") ? [] : folders.map(({ name }) => this.#names(`${folder}${name}/`, prefix));
+    const files = wanted.filter((entry) => entry.isFile()).map(({ name }) => folder + name);
+    return files.concat(...(await Promise.all(below)));
   }
 
   async #stat(name: string): Promise<StoredObject | undefined> {
@@ -147,11 +152,4 @@ export class DiskStore implements Store {
       throw error;
     }
   }
-}
-
-/** The root of a volume has a "lost+found", which only the superuser may read. */
-async function entriesIn(directory: string, isDeep: boolean): Promise<readonly Dirent[]> {
-  const entries = await readdir(directory, { withFileTypes: true });
-  const folders = entries.filter((entry) => isDeep && entry.isDirectory() && entry.name !== "lost+found");
-  return [entries, ...(await Promise.all(folders.map(({ name }) => entriesIn(join(directory, name), true))))].flat();
 }

@@ -61,7 +61,7 @@ describe("an S3 store that cannot be used", () => {
     const store = new S3Store(address, { endpoint: server.endpoint, retryTimeoutMs: 500 }, new SleeplessClock());
     await store.put("config", Buffer.from("here"));
     assert.equal(Buffer.from(await store.get("config")).toString(), "here");
-    assert.equal(server.requests.length, 3);
+    assert.equal(server.requests.length, 4);
   });
 
   it("gives a hint if the network or the credentials are missing", () => {

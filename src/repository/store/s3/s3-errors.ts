@@ -158,8 +158,7 @@ export function storeError(cause: unknown, address: string, server = "Amazon S3"
     return denied(`the credentials do not permit this (${name}: ${message})`, hint);
   }
   if (name === "NotImplemented") {
-    const hint = "Use a server that supports conditional writes (If-None-Match).";
-    return failed(`the server lacks something that a repository needs: ${message}`, { hint });
+    return failed(`the server lacks something that a repository needs: ${message}`);
   }
   if (connection.test(code) || name === "TimeoutError") {
     const hint = "Check the network, and the address in --s3-endpoint or AWS_ENDPOINT_URL.";

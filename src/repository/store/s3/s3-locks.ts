@@ -65,7 +65,7 @@ export async function renewLocks(
 }
 
 /** The lock that an object written at `now` would get. Undefined if the bucket has no default retention. */
-async function retentionFrom(connection: S3Connection, now: Date): Promise<ObjectLockRetention | undefined> {
+export async function retentionFrom(connection: S3Connection, now: Date): Promise<ObjectLockRetention | undefined> {
   const answer = await connection.run((sdk, client) =>
     client.send(new sdk.GetObjectLockConfigurationCommand({ Bucket: connection.bucket })).catch((error: unknown) => {
       if (!isUnsupported(error)) throw error;

@@ -1,15 +1,14 @@
 import { randomBytes } from "node:crypto";
-import { Readable } from "node:stream";
-import type { S3ServiceException } from "@aws-sdk/client-s3";
-import { isRelightError, RelightError } from "../../../errors.ts";
+import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
 import { type Clock, systemClock } from "../../../system/clock.ts";
-import { type ByteRange, type Pace, pacedParts, type Store, type StoredObject } from "../store.ts";
+import type { ByteRange, Pace, Store, StoredObject } from "../store.ts";
 import { S3Archive } from "./s3-archive.ts";
-import { md5Of } from "./s3-client.ts";
+import { S3BriefObjects } from "./s3-brief-objects.ts";
 import { S3Connection, type S3Options } from "./s3-connection.ts";
 import { S3History } from "./s3-history.ts";
 import { renewLocks } from "./s3-locks.ts";
 import { headObject, listedObject } from "./s3-objects.ts";
+import { S3Writer } from "./s3-writer.ts";
 
 /** The prefix of objects that are written only to read the store's clock. */
 const clockPrefix = "clock-";
@@ -25,6 +24,8 @@ export class S3Store implements Store {
   readonly history: S3History;
   readonly archive: S3Archive;
   readonly #connection: S3Connection;
+  readonly #writer: S3Writer;
+  readonly #brief: S3BriefObjects;
   readonly #clock: Clock;
   /** Names that this store wrote or deleted a short while ago, with the time. */
   readonly #changed = new Map<string, { readonly at: number; readonly deleted: boolean }>();
@@ -37,14 +38,17 @@ export class S3Store implements Store {
     this.#connection = new S3Connection(address, options, clock);
     this.history = new S3History(this.#connection);
     this.archive = new S3Archive(this.#connection);
+    this.#writer = new S3Writer(this.#connection);
+    this.#brief = new S3BriefObjects(this.#connection, this.#writer, clock);
     this.#clock = clock;
   }
 
-  async list(prefix: string): Promise<readonly StoredObject[]> {
+  async list(prefix: string, after?: string): Promise<readonly StoredObject[]> {
     const connection = this.#connection;
     const found = await connection.run(async (sdk, client) => {
       const listed = new Map<string, StoredObject>();
-      const input = { Bucket: connection.bucket, Prefix: connection.prefix + prefix };
+      const StartAfter = after && connection.prefix + after;
+      const input = { Bucket: connection.bucket, Prefix: connection.prefix + prefix, StartAfter };
       for await (const { Contents = [] } of sdk.paginateListObjectsV2({ client }, input)) {
         for (const object of Contents.map((entry) => listedObject(connection, entry))) listed.set(object.name, object);
       }
@@ -53,7 +57,7 @@ export class S3Store implements Store {
     for (const [name, { at, deleted }] of this.#changed) {
       if (this.#clock.now() - at > listedAfterMs) this.#changed.delete(name);
       else if (deleted) found.delete(name);
-      else if (name.startsWith(prefix) && !found.has(name)) {
+      else if (name.startsWith(prefix) && name > (after ?? "") && !found.has(name)) {
         const object = await this.#stat(name);
         if (object) found.set(name, object);
       }
@@ -65,36 +69,19 @@ export class S3Store implements Store {
     return this.history.getOriginal(name, range, pace);
   }
 
-  async put(name: string, bytes: Uint8Array, pace?: Pace): Promise<void> {
-    // Amazon demands a checksum in a bucket with a default retention. MD5 is the one that every server knows.
-    const checked = { ContentLength: bytes.length, ContentMD5: md5Of(bytes) };
-    const input = { ...this.#connection.at(name), ...checked, IfNoneMatch: "*" };
-    const body = (): Uint8Array | Readable =>
-      pace ? Readable.from(pacedParts(bytes, pace), { objectMode: false }) : bytes;
-    try {
-      await this.#connection.run((sdk, client) => {
-        return client.send(new sdk.PutObjectCommand({ ...input, Body: body() }));
-      }, name);
-    } catch (error) {
-      // If the first response was lost, the retry finds the object that the first attempt wrote.
-      if (!isRelightError(error, "OBJECT_EXISTS") || !Buffer.from(await this.get(name)).equals(bytes)) throw error;
-    }
-    this.#note(name, false);
+  put(name: string, bytes: Uint8Array, pace?: Pace): Promise<void> {
+    return this.#put(name, bytes, async () => {
+      await this.#writer.refuseExisting(name);
+      await this.#writer.write(name, bytes, { pace });
+    });
+  }
+
+  putBrief(name: string, bytes: Uint8Array): Promise<void> {
+    return this.#put(name, bytes, () => this.#brief.put(name, bytes));
   }
 
   async delete(name: string): Promise<void> {
-    const isDeleted = await this.#connection.run(async (sdk, client) => {
-      const request = client.send(new sdk.DeleteObjectCommand(this.#connection.at(name)));
-      return await request.then(
-        () => true,
-        (error: S3ServiceException) => {
-          // The object is locked, or we lack the permission to delete it.
-          if (error.name === "AccessDenied" || error.name === "InvalidRequest") return false;
-          throw error;
-        },
-      );
-    });
-    if (isDeleted) this.#note(name, true);
+    if (await this.#brief.delete(name)) this.#note(name, true);
   }
 
   renewLocks(isNeeded: (object: StoredObject) => boolean, now: Date): Promise<number> {
@@ -109,7 +96,10 @@ export class S3Store implements Store {
   /** Writes an object to read the store's clock, because stores report only the times of objects. */
   async now(): Promise<Date> {
     const name = `${clockPrefix}${randomBytes(8).toString("hex")}`;
-    await this.put(name, Buffer.from("Deleted at once."));
+    const content = Buffer.from("Deleted at once.");
+    await this.putBrief(name, content);
+    // Every run reads the clock before it writes, so this costs one request and no further object.
+    await this.#writer.learn(() => this.#brief.put(name, content).catch(ignoring("OBJECT_EXISTS")));
     const here = this.#clock.now();
     const found = await this.#stat(name);
     await this.delete(name);
@@ -120,6 +110,16 @@ export class S3Store implements Store {
     const second = found.modified.getTime();
     this.#lastNow = Math.min(Math.max(here, this.#lastNow, second), second + 999);
     return new Date(this.#lastNow);
+  }
+
+  async #put(name: string, bytes: Uint8Array, write: () => Promise<void>): Promise<void> {
+    try {
+      await write();
+    } catch (error) {
+      // If the first response was lost, the retry finds the object that the first attempt wrote.
+      if (!isRelightError(error, "OBJECT_EXISTS") || !Buffer.from(await this.get(name)).equals(bytes)) throw error;
+    }
+    this.#note(name, false);
   }
 
   #note(name: string, deleted: boolean): void {

@@ -1,0 +1,67 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { s3Error } from "../../../../test/support/amazon-bucket.ts";
+import { TestClock } from "../../../../test/support/test-clock.ts";
+import { UnrulyS3 } from "../../../../test/support/unruly-s3.ts";
+import { Lease, renewEveryMs } from "../../lease.ts";
+import { S3Store } from "./s3-store.ts";
+
+describe("writing to S3", () => {
+  for (const kind of ["honours", "ignores", "refuses"]) {
+    it(`RP-79: replaces no object on a server that ${kind} If-None-Match`, async () => {
+      await using server = await UnrulyS3.start();
+      server.fault = ({ headers }) => {
+        if (kind === "refuses" && headers["if-none-match"]) return s3Error(501, "NotImplemented");
+        if (kind === "ignores") delete headers["if-none-match"];
+        return undefined;
+      };
+      const open = (): S3Store => new S3Store(`s3://${server.bucket}`, { endpoint: server.endpoint });
+      const store = open();
+      await store.put("config", Buffer.from("first"));
+      await store.now();
+      for (const one of [store, open()])
+        await assert.rejects(one.put("config", Buffer.from("second")), { code: "OBJECT_EXISTS" });
+      assert.deepEqual(
+        [...server.objects].map(([name, { bytes }]) => `${name} ${bytes}`),
+        ["config first"],
+      );
+      server.requests.length = 0;
+      await store.put("packs/1", Buffer.from("1"));
+      assert.deepEqual(
+        server.requests.map(({ method }) => method),
+        kind === "honours" ? ["PUT"] : ["HEAD", "PUT"],
+      );
+    });
+  }
+
+  const buckets = [
+    { kind: "with versions", lockedDays: undefined, denied: "", leavesMarkers: false },
+    { kind: "with locks", lockedDays: 30, denied: "", leavesMarkers: false },
+    {
+      kind: "whose versions may not be deleted",
+      lockedDays: 30,
+      denied: "s3:DeleteObjectVersion",
+      leavesMarkers: true,
+    },
+  ];
+  for (const { kind, lockedDays, denied, leavesMarkers } of buckets) {
+    it(`RP-75: keeps a lease with three requests, and lists no old delete markers, in a bucket ${kind}`, async () => {
+      await using server = await UnrulyS3.start();
+      const clock = new TestClock();
+      clock.time = Date.now();
+      server.clock = () => new Date(clock.now());
+      Object.assign(server.amazon, { isVersioned: true, lockedDays }).denied.add(denied);
+      const store = new S3Store(`s3://${server.bucket}`, { endpoint: server.endpoint }, clock);
+      const lease = new Lease(store, Buffer.from("one"), clock);
+      const renew = async (times: number): Promise<number> => {
+        for (let done = 0; done < times; done++, clock.time += renewEveryMs) assert.ok(await lease.ask());
+        return [...server.amazon.versions.values()].flat().length;
+      };
+      const before = await renew(22);
+      server.requests.length = 0;
+      assert.equal((await renew(3)) - before, leavesMarkers ? 6 : 0);
+      assert.equal(server.requests.length, 9);
+      assert.equal(server.requests[0]?.query.get("start-after"), "leases/000000000012");
+    });
+  }
+});
