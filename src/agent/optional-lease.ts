@@ -2,7 +2,7 @@ import type { RelightError } from "../errors.ts";
 import type { Lease } from "../repository/lease.ts";
 import { isWithheld, type Store } from "../repository/store/store.ts";
 
-export type AgentLease = Pick<Lease, "ask" | "confirm" | "holder" | "release">;
+export type AgentLease = Pick<Lease, "ask" | "confirm" | "holder" | "release" | "waitMs">;
 
 /**
  * Lets the agent work without the lease while only the folder of leases is closed to it. The lease saves double work,
@@ -29,6 +29,9 @@ export function optionalLease(
         return isHeld;
       }, waive),
     confirm: async () => void (isWaived || (await lease.confirm().catch(waive))),
+    get waitMs(): number {
+      return lease.waitMs;
+    },
     holder: () => lease.holder(),
     release: () => lease.release(),
   };

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { ignoring, RelightError } from "../errors.ts";
 import { systemClock } from "../system/clock.ts";
 import { isSystemEntry } from "../system/files/system-entries.ts";
-import { claimName, claimSuffix, openClaims, winClaim, withdrawalOf, withdrawClaim } from "./claims.ts";
+import { claimName, claimSuffix, openClaims, winClaim, withdrawClaim } from "./claims.ts";
 import { putBrief, type Store, type StoredObject } from "./store/store.ts";
 
 const prefix = "init-";
@@ -31,15 +31,8 @@ export async function refuseUsedPlace(store: Store): Promise<void> {
 export async function claimPlace(store: Store): Promise<ClaimedPlace> {
   await refuseUsedPlace(store);
   const name = claimName(prefix, randomBytes(16));
-  const remove = async (): Promise<void> => {
-    await store.delete(name);
-    if ((await store.list(name)).some((one) => one.name === name)) {
-      // A claim that the store keeps must not stand in the way of the next attempt.
-      await withdrawClaim(store, name).catch(ignoring("OBJECT_EXISTS"));
-    } else await store.delete(withdrawalOf(name));
-  };
   // Best effort: a claim beside a repository does no harm.
-  const dispose = (): Promise<void> => remove().catch(() => {});
+  const dispose = (): Promise<void> => withdrawClaim(store, name).catch(() => {});
   try {
     let other = "";
     const rivals = async (): Promise<readonly StoredObject[]> => {

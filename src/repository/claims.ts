@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { ignoring } from "../errors.ts";
 import type { Clock } from "../system/clock.ts";
 import { putBrief, type Store, type StoredObject } from "./store/store.ts";
 
@@ -13,14 +14,16 @@ const pauseMs = 250;
 export const claimName = (prefix: string, unique: Uint8Array): string =>
   prefix + createHash("sha256").update(unique).digest("hex").slice(0, 16);
 
-/** A claim is withdrawn with a second object, because the store may not let us delete the first. */
-export const withdrawalOf = (claim: string): string => `${claim}-withdrawn`;
+/** The object that ends a claim which the store does not delete. */
+const withdrawalOf = (claim: string): string => `${claim}-withdrawn`;
 
 /** Leaves out withdrawals, and the claims that they end. Pure. */
 export function openClaims(objects: readonly StoredObject[]): readonly StoredObject[] {
   const withdrawals = new Set(objects.map(({ name }) => name).filter((name) => name.endsWith(withdrawalOf(""))));
   return objects.filter(({ name }) => !withdrawals.has(name) && !withdrawals.has(withdrawalOf(name)));
 }
+
+type ClaimStore = Pick<Store, "list" | "put" | "putBrief" | "delete">;
 
 export interface Claim {
   /** From `claimName`. */
@@ -37,7 +40,7 @@ export interface Claim {
  * Returns whether the claim has won, and withdraws it otherwise. Throws the store's errors.
  */
 export async function winClaim(
-  store: Pick<Store, "put" | "putBrief">,
+  store: ClaimStore,
   { name, content, rivals }: Claim,
   clock: Pick<Clock, "sleep">,
 ): Promise<boolean> {
@@ -59,6 +62,8 @@ export async function winClaim(
 }
 
 /** Promises that nothing is done under this claim any more. Throws the store's errors. */
-export async function withdrawClaim(store: Pick<Store, "put" | "putBrief">, name: string): Promise<void> {
-  await putBrief(store, withdrawalOf(name), new Uint8Array());
+export async function withdrawClaim(store: ClaimStore, name: string): Promise<void> {
+  await store.delete(name).catch(ignoring("FILE_SYSTEM", "STORE_DENIED"));
+  const left = await store.list(name);
+  if (openClaims(left).length > 0) await putBrief(store, withdrawalOf(name), new Uint8Array());
 }

@@ -9,7 +9,8 @@ export function changedStore(store: Store, methods: Partial<Store>): Store {
     list: (prefix, after) => store.list(prefix, after),
     get: (name, range, pace) => store.get(name, range, pace),
     put: (name, bytes, pace) => store.put(name, bytes, pace),
-    putBrief: (name, bytes) => putBrief(store, name, bytes),
+    // No write may pass by a changed `put`.
+    putBrief: (name, bytes) => methods.put?.(name, bytes) ?? putBrief(store, name, bytes),
     delete: (name) => store.delete(name),
     ...(renewLocks && { renewLocks: (isNeeded, now) => renewLocks.call(store, isNeeded, now) }),
     now: () => store.now(),

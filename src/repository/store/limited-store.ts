@@ -1,6 +1,6 @@
 import { type Clock, systemClock } from "../../system/clock.ts";
 import { changedStore } from "./guarded-store.ts";
-import type { Pace, Store } from "./store.ts";
+import { type Pace, putBrief, type Store } from "./store.ts";
 
 /** In bytes per second. */
 export interface StoreLimits {
@@ -18,6 +18,7 @@ export function limitedStore(store: Store, { upload, download }: StoreLimits, cl
   return changedStore(store, {
     get: (name, range) => store.get(name, range, down),
     put: (name, bytes) => store.put(name, bytes, up),
+    putBrief: (name, bytes) => putBrief(store, name, bytes),
   });
 }
 
