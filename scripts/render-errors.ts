@@ -10,7 +10,8 @@ const exitMeanings: Readonly<Record<keyof typeof ExitCode, string>> = {
   locked: "another run of Relight is working on the same cluster or file",
   wrongKey: "the key does not fit the repository",
   damaged: "a backup is truncated, damaged or contradictory",
-  unreachable: "the server, JetStream or the stream cannot be reached, or the user has no permission",
+  unreachable:
+    "the server, JetStream, the stream or the store cannot be reached, the user has no permission, or backups are archived",
   drillFailed: "a drill did not recover everything",
   diverged: "the source has another history than the backups",
   cancelled: "cancelled by Ctrl-C, SIGTERM or an AbortSignal",

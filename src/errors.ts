@@ -257,6 +257,12 @@ export const catalogue = {
       "The store has moved an object to an archive tier, such as Glacier. It is not damaged, but must be thawed.",
     hint: "Thaw what is archived, which takes hours, and then try again: relight thaw",
   },
+  OBJECT_OVERWRITTEN: {
+    exit: ExitCode.damaged,
+    meaning:
+      "Somebody has put another version over an object. Relight reads and locks the original while the store has it.",
+    hint: "Find out who can write to the store. Then delete the newer version, or copy the original over it.",
+  },
   LOCKS_NOT_RENEWED: {
     exit: ExitCode.incomplete,
     meaning: "A prune has done its other work, but could not renew the locks that keep backups from being deleted.",

@@ -4,15 +4,25 @@ import { shellCommand } from "./shell-command.ts";
 export interface Whereabouts {
   readonly repository: readonly string[];
   readonly connection: readonly string[];
+  /** The value of `--as-of`. */
+  readonly asOf?: string | undefined;
 }
+
+type FlagKind = "repository" | "connection";
+
+/** These need a repository that they can change, so they have no `--as-of`. */
+export const writingCommands: readonly string[] = [
+  ...["init", "backup", "import", "check", "forget", "prune", "hold", "release"],
+  ...["key add", "key remove", "key rotate"],
+];
 
 export const nowhere: Whereabouts = { repository: [], connection: [] };
 
 /** The commands that {@link withWhereabouts} completes, by the flags that they take. */
-export const completed: Readonly<Record<keyof Whereabouts, readonly string[]>> = {
+export const completed: Readonly<Record<FlagKind, readonly string[]>> = {
   repository: [
     ...["backup", "restore", "undo", "check", "snapshots", "show", "ls", "find", "diff", "verify", "forget", "prune"],
-    ...["hold", "release", "key list", "key add", "drill restore"],
+    ...["hold", "release", "key list", "key add", "drill restore", "thaw"],
   ],
   connection: [
     ...["backup", "restore", "undo", "check", "stream ls", "stream info", "stream backup", "stream restore"],
@@ -34,14 +44,17 @@ export const commandsIn = (text: string): readonly string[] => text.match(sugges
 /** Adds the flags that they lack to the commands in a text, so that each one works when it is pasted. Pure. */
 export function withWhereabouts(text: string, whereabouts: Whereabouts): string {
   return text.replace(suggestion, (command: string, at: number) => {
-    const takes = (kind: keyof Whereabouts): boolean =>
-      completed[kind].some((name) => `${command} `.startsWith(`relight ${name} `));
+    const isOneOf = (names: readonly string[]): boolean =>
+      names.some((name) => `${command} `.startsWith(`relight ${name} `));
+    const takes = (kind: FlagKind): boolean => isOneOf(completed[kind]);
     // A name in backticks, without more, is spoken of and not suggested.
     if (text[at - 1] === "`" && Object.values(completed).flat().includes(command.slice("relight ".length))) {
       return command;
     }
-    const { repository, connection } = whereabouts;
+    const { repository, connection, asOf } = whereabouts;
+    const takesTime = takes("repository") && !isOneOf(writingCommands) && !command.includes(" --as-of ");
     const typed = [
+      ...(asOf && takesTime ? ["--as-of", asOf] : []),
       ...(takes("repository") && !/ (?:-r|--repository) /.test(command) ? repository : []),
       ...(takes("connection") && !/ (?:-s|--server|--context|--creds) /.test(command) ? connection : []),
     ];

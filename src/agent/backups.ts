@@ -27,6 +27,9 @@ export class Backups {
   readonly #first = new Set<string>();
   /** The log says that once, and not after every backup. */
   #isClockWrong = false;
+  #hasMetArchive = false;
+  /** A backup has met archived packs. Only a verification raises the alarm, so it should not wait for its time. */
+  wantsVerification = false;
   /** No backup should begin before that, by `performance.now()`. */
   restsUntil = 0;
 
@@ -70,11 +73,23 @@ export class Backups {
     }
   }
 
-  async #say({ snapshot, results, failedAccounts, clockWarning, postponed }: RepositoryBackup): Promise<boolean> {
+  async #say({
+    snapshot,
+    results,
+    failedAccounts,
+    clockWarning,
+    archiveWarning,
+    postponed,
+  }: RepositoryBackup): Promise<boolean> {
     const { report, settings, view } = this.#context;
     view.learn(snapshot);
     if (clockWarning !== undefined && !this.#isClockWrong) report("trouble", clockWarning);
     this.#isClockWrong = clockWarning !== undefined;
+    if (archiveWarning !== undefined && !this.#hasMetArchive) {
+      report("trouble", archiveWarning);
+      this.wantsVerification = true;
+    }
+    this.#hasMetArchive = archiveWarning !== undefined;
     const changed = results.filter((one) => one.status === "stored" && one.how !== "unchanged").length;
     const failures = [
       ...failedAccounts.map(({ account, error }) => `${account}: ${error.message}`),

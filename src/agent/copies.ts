@@ -53,6 +53,7 @@ export class Copies {
         ...{ place, copied, damaged, doneAt: now, failure: null },
         newestAt: newest?.time.toISOString() ?? last.newestAt,
         retainedAt: thinned ? now : last.retainedAt,
+        lockFailure: thinned ? thinned.lockFailure : last.lockFailure,
       });
       const deleted = thinned?.forgotten ? `, and deleted ${thinned.forgotten} there` : "";
       const left = damaged.length > 0 ? `; ${damaged.length} could not be copied` : "";

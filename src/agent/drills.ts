@@ -27,7 +27,11 @@ export async function inPartsIfNeeded(
     await work(streams);
   } catch (error) {
     const { code } = asRelightError(error);
-    if (streams.length < 2 || !["FILE_SYSTEM", "REPOSITORY_DAMAGED", "OBJECT_MISSING"].includes(code)) throw error;
+    if (
+      streams.length < 2 ||
+      !["FILE_SYSTEM", "REPOSITORY_DAMAGED", "OBJECT_MISSING", "OBJECT_ARCHIVED"].includes(code)
+    )
+      throw error;
     const half = Math.ceil(streams.length / 2);
     const [first] = await Promise.allSettled([inPartsIfNeeded(streams.slice(0, half), work)]);
     await inPartsIfNeeded(streams.slice(half), work);

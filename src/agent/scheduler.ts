@@ -137,7 +137,12 @@ export class Scheduler implements AgentWork {
     const isFree = (): boolean => !["verification", "retention", "drill"].some((job) => this.#running.has(job));
     const upkeep = { ...this.#context, signal: this.#signal };
     if (isFree() && due.retention) this.#begin("retention", () => this.#upkeep("retention", retain(upkeep)));
-    if (isFree() && due.verification) this.#begin("verification", () => this.#upkeep("verification", verify(upkeep)));
+    if (isFree() && (due.verification || this.#backups.wantsVerification)) {
+      this.#begin("verification", () => {
+        this.#backups.wantsVerification = false;
+        return this.#upkeep("verification", verify(upkeep));
+      });
+    }
     if (isFree() && due.drills.length > 0 && repository.readsMessages) {
       this.#begin("drill", () => drill(upkeep, due.drills));
     }

@@ -1,5 +1,7 @@
 import { dayMs } from "../duration.ts";
+import { failureOf } from "../maintenance/overview/alarm.ts";
 import { type AgentReports, reportOf } from "../maintenance/overview/facts.ts";
+import { findingsText } from "../repository/findings.ts";
 import { type ForgetPolicy, forgetSnapshots } from "../repository/forget.ts";
 import { defaultGraceMs, pruneRepository } from "../repository/prune.ts";
 import { listReports } from "../repository/reports.ts";
@@ -26,10 +28,11 @@ export interface UpkeepResult {
 export async function verify({ repository, settings, signal }: UpkeepContext): Promise<UpkeepResult> {
   const share = repository.readsMessages ? settings.verify.share : 0;
   // Without its report, the verification would be due again at once.
-  const { snapshots, packs, read, damages } = await verifyAndReport(repository, { share, signal, mustReport: true });
-  const found = damages.length === 0 ? "nothing is wrong" : `${countText(damages.length, "object")} damaged`;
-  const text = `verified ${countText(snapshots, "snapshot")} and ${countText(packs, "pack")}, read ${read} of them: ${found}`;
-  return { text, failed: damages.length > 0 };
+  const verified = await verifyAndReport(repository, { share, signal, mustReport: true });
+  const { snapshots, packs, read } = verified;
+  const found = findingsText(verified);
+  const text = `verified ${countText(snapshots, "snapshot")} and ${countText(packs, "pack")}, read ${read} of them: ${found || "nothing is wrong"}`;
+  return { text, failed: found !== "" };
 }
 
 /** Does the same as `thinOut`, and writes that down. */
@@ -37,9 +40,9 @@ export async function retain({ repository, settings, signal }: UpkeepContext): P
   const retention = await thinOut(repository, settings.retention.policy, signal);
   await deleteOldReports(repository);
   await reportOf(repository, "retention", retention);
-  const { forgotten, kept, freedBytes } = retention;
+  const { forgotten, kept, freedBytes, lockFailure } = retention;
   const text = `deleted ${countText(forgotten, "snapshot")} and kept ${kept}; freed ${(freedBytes / 2 ** 20).toFixed(1)} MiB`;
-  return { text, failed: false };
+  return lockFailure ? { text: `${text}; ${lockFailure.text}`, failed: true } : { text, failed: false };
 }
 
 /** Deletes what the policy does not keep, and frees its space. */
@@ -50,10 +53,15 @@ export async function thinOut(
 ): Promise<AgentReports["retention"]> {
   const decisions = await forgetSnapshots(repository, policy);
   signal.throwIfAborted();
-  const { deleted } = await pruneRepository(repository, { graceMs: defaultGraceMs });
+  const { deleted, lockFailure } = await pruneRepository(repository, { graceMs: defaultGraceMs });
   signal.throwIfAborted();
   const forgotten = decisions.filter(({ reasons }) => reasons.length === 0).length;
-  return { forgotten, kept: decisions.length - forgotten, freedBytes: deleted.bytes };
+  return {
+    forgotten,
+    kept: decisions.length - forgotten,
+    freedBytes: deleted.bytes,
+    lockFailure: lockFailure && failureOf(lockFailure),
+  };
 }
 
 async function deleteOldReports(repository: Repository): Promise<void> {

@@ -33,6 +33,7 @@ import {
 import { registerExportDirectory, registerRepositoryRestore } from "./commands/repository-restore.ts";
 import { registerForget, registerPrune, registerShow, registerSnapshots } from "./commands/repository-snapshots.ts";
 import { registerRepositoryStats } from "./commands/repository-stats.ts";
+import { registerThaw } from "./commands/repository-thaw.ts";
 import { registerRepositoryVerify } from "./commands/repository-verify.ts";
 import { registerSchema } from "./commands/schema.ts";
 import { registerServerRaft } from "./commands/server-raft.ts";
@@ -91,6 +92,7 @@ export function buildProgram(): Command {
   ]);
   registerAll("Manage a repository:", [
     ...[registerKey, registerCopy, registerImport, registerExportDirectory, registerHold, registerRelease],
+    registerThaw,
   ]);
   registerAll("Always on:", [registerAgent, registerStatus, registerWeb]);
 

@@ -9,20 +9,25 @@ import {
   resolveConnectionSettings,
 } from "../jetstream/connection/resolve-connection-settings.ts";
 import type { Session } from "../jetstream/session.ts";
+import type { Damage } from "../repository/findings.ts";
 import { type ForgetPolicy, forgetSnapshots } from "../repository/forget.ts";
 import type { Unlock } from "../repository/keys.ts";
 import { defaultGraceMs, pruneRepository } from "../repository/prune.ts";
 import { Repository } from "../repository/repository.ts";
 import type { StreamEntry, Unexpected } from "../repository/snapshot.ts";
+import { storeAsOf } from "../repository/store/store-as-of.ts";
 import { openStore, type StoreSettings } from "../repository/store/store-kinds.ts";
-import { type Damage, verifyAndReport } from "../repository/verify-repository.ts";
+import { verifyAndReport } from "../repository/verify-repository.ts";
 import { restoreStreams } from "../restore/restore-streams.ts";
 import { statesOf } from "../source/choose-state.ts";
 import { repositorySources, streamSource } from "../source/repository-source.ts";
 import { selectStreams } from "../source/select-streams.ts";
 
 /** The credentials for a repository: a password or secret age keys. An unencrypted repository needs neither. */
-export interface OpenOptions extends Unlock, StoreSettings {}
+export interface OpenOptions extends Unlock, StoreSettings {
+  /** Opens a bucket with versions as it was at this time, read-only. */
+  readonly asOf?: Date | undefined;
+}
 
 /** "latest", the id of a snapshot or a unique part of it, or a time as the commands take it: "10m ago". */
 export type Moment = Date | string;
@@ -150,7 +155,10 @@ export class BackupRepository {
     for (const result of results) if ("error" in result) throw result.error;
   }
 
-  /** Checks the catalogue for damage. With `readData`, it also checks every message. */
+  /**
+   * Checks the catalogue for damage. With `readData`, it also checks every message. If it finds none, but could not read
+   * everything, it throws OBJECT_ARCHIVED or the store's error.
+   */
   async verify({
     readData = false,
     signal,
@@ -158,7 +166,13 @@ export class BackupRepository {
     readonly readData?: boolean;
     readonly signal?: AbortSignal;
   } = {}): Promise<readonly Damage[]> {
-    return (await verifyAndReport(this.#repository, { share: readData ? 1 : 0, signal })).damages;
+    const { damages, unavailable: [first] = [] } = await verifyAndReport(this.#repository, {
+      share: readData ? 1 : 0,
+      signal,
+    });
+    // An empty list must mean that all is well.
+    if (first && damages.length === 0) throw new RelightError(first.code, first.text, { hint: first.hint });
+    return damages;
   }
 
   /** Deletes the snapshots that the policy does not keep; returns their ids. The last backup of every stream stays. */
@@ -167,9 +181,11 @@ export class BackupRepository {
     return decisions.filter(({ reasons }) => reasons.length === 0).map(({ snapshot }) => snapshot.id);
   }
 
-  /** Deletes data that no snapshot has needed for a day. Returns the number of bytes freed. */
+  /** Deletes data that no snapshot has needed for a day. Returns the number of bytes freed. Throws LOCKS_NOT_RENEWED. */
   async prune(): Promise<number> {
-    return (await pruneRepository(this.#repository, { graceMs: defaultGraceMs })).deleted.bytes;
+    const { deleted, lockFailure } = await pruneRepository(this.#repository, { graceMs: defaultGraceMs });
+    if (lockFailure) throw lockFailure;
+    return deleted.bytes;
   }
 }
 
@@ -179,7 +195,8 @@ export class BackupRepository {
  * Throws REPOSITORY_NOT_FOUND, WRONG_KEY, REPOSITORY_DAMAGED, STORE_FAILED, STORE_DENIED and BUCKET_NOT_FOUND.
  */
 export async function openRepository(place: string, options: OpenOptions = {}): Promise<BackupRepository> {
-  return new BackupRepository(await Repository.open(await openStore(place, options), options));
+  const store = await openStore(place, options);
+  return new BackupRepository(await Repository.open(options.asOf ? storeAsOf(store, options.asOf) : store, options));
 }
 
 /** The tool name that is recorded in snapshots. */

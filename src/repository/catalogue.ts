@@ -40,7 +40,7 @@ export interface SnapshotOrder {
 
 /** The part of a repository that runs and prunes use: its lists of objects and its metadata. */
 export interface Catalogue {
-  readonly store: Pick<Store, "list" | "delete" | "now" | "renewLocks">;
+  readonly store: Pick<Store, "list" | "delete" | "now" | "renewLocks" | "history" | "asOf">;
   /** Without it, the times of snapshots are never corrected. */
   readonly timeline?: SnapshotOrder;
   packs(): Promise<readonly PackObject[]>;

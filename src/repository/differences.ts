@@ -1,5 +1,5 @@
 import type { Catalogue } from "./catalogue.ts";
-import { isDamage, keyOf } from "./latest-entries.ts";
+import { isUnreadable, keyOf } from "./latest-entries.ts";
 import { listReports, readReport, writeReport } from "./reports.ts";
 import type { StreamEntry } from "./snapshot.ts";
 
@@ -67,7 +67,7 @@ export async function readAll<Content>(repository: Reports, kind: string, most =
     try {
       contents.push((await readReport(repository, report)) as Content);
     } catch (error) {
-      if (!isDamage(error)) throw error;
+      if (!isUnreadable(error)) throw error;
     }
   }
   return contents;

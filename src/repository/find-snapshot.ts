@@ -1,5 +1,6 @@
 import { isRelightError, RelightError } from "../errors.ts";
 import type { Catalogue, SnapshotName } from "./catalogue.ts";
+import { emptiedHint } from "./store/store-as-of.ts";
 import { timeIn } from "./times.ts";
 
 /**
@@ -7,7 +8,7 @@ import { timeIn } from "./times.ts";
  * With `exactTime`, it must be the time of one snapshot, to the second. Throws SNAPSHOT_NOT_FOUND.
  */
 export async function findSnapshot(
-  catalogue: Pick<Catalogue, "snapshots">,
+  catalogue: Pick<Catalogue, "snapshots"> & Partial<Pick<Catalogue, "store">>,
   wanted: string,
   { exactTime = false } = {},
 ): Promise<SnapshotName> {
@@ -21,7 +22,8 @@ export async function findSnapshot(
   if (name !== undefined && matching.length === 1) return name;
   const message =
     matching.length > 1 ? `${matching.length} snapshots match "${wanted}"` : `there is no snapshot "${wanted}"`;
-  throw new RelightError("SNAPSHOT_NOT_FOUND", message, { context: { snapshot: wanted } });
+  const hint = all.length === 0 && catalogue.store ? await emptiedHint(catalogue.store, "snapshots/") : undefined;
+  throw new RelightError("SNAPSHOT_NOT_FOUND", message, { context: { snapshot: wanted }, hint });
 }
 
 function snapshotAt(all: readonly SnapshotName[], at: Date, isExact: boolean): SnapshotName {

@@ -5,6 +5,7 @@ import type { Catalogue } from "./catalogue.ts";
 import { type KeyHolder, keyKind, lockKeys, newKeyPair, type RepositoryKeys, type Unlock, unlockKeys } from "./keys.ts";
 import { listOwn } from "./object-names.ts";
 import { isWithheld, type Store } from "./store/store.ts";
+import { emptiedHint } from "./store/store-as-of.ts";
 
 const prefix = "keys/";
 
@@ -40,7 +41,9 @@ export class KeyRing {
     const files = [...(await listOwn(store, prefix))].sort((a, b) => b.modified.getTime() - a.modified.getTime());
     if (files.length === 0)
       throw new RelightError("OBJECT_MISSING", `${store.address} has no file in ${prefix}`, {
-        hint: "Restore a key file from a copy. The repository cannot be read without one.",
+        hint:
+          (await emptiedHint(store, prefix)) ??
+          "Restore a key file from a copy. The repository cannot be read without one.",
       });
     let damage: unknown;
     let withheld: unknown;

@@ -73,6 +73,10 @@ export const keyOf = ({ account, stream }: Pick<StreamEntry, "account" | "stream
 export const isDamage = (error: unknown): error is RelightError =>
   isRelightError(error, "REPOSITORY_DAMAGED", "OBJECT_MISSING");
 
+/** Whether a backup must store again what the error is about: it is damaged, or would take hours to thaw. */
+export const isOutOfReach = (error: unknown): error is RelightError =>
+  isDamage(error) || isRelightError(error, "OBJECT_ARCHIVED");
+
 /** Whether the error means that an object is missing, corrupt, or not for this user to read. */
 export const isUnreadable = (error: unknown): error is RelightError => isDamage(error) || isWithheld(error);
 

@@ -1,6 +1,6 @@
 import type { StreamConfig } from "../jetstream/api-types.ts";
 import type { Catalogue } from "./catalogue.ts";
-import { isDamage, keyOf } from "./latest-entries.ts";
+import { isUnreadable, keyOf } from "./latest-entries.ts";
 import { listReports, type ReportName, readReport, writeReport } from "./reports.ts";
 import type { RestoreRecord } from "./restore-records.ts";
 import type { StreamEntry } from "./snapshot.ts";
@@ -55,7 +55,7 @@ export async function readMergeReports(
       reports.push({ ...((await readReport(repository, { name })) as MergeReport), name });
     } catch (error) {
       // The snapshots still have all that the note named.
-      if (!isDamage(error)) throw error;
+      if (!isUnreadable(error)) throw error;
     }
   }
   return reports;

@@ -1,4 +1,4 @@
-import { ignoring } from "../errors.ts";
+import { ignoring, isRelightError, type RelightError } from "../errors.ts";
 import { inParallel } from "../in-parallel.ts";
 import type { Catalogue, PackObject } from "./catalogue.ts";
 import { isNote, pendingPacks, readPruneNotes, writePruneNote } from "./prune-notes.ts";
@@ -27,6 +27,8 @@ export interface PruneResult {
   readonly noted: { readonly packs: number; readonly bytes: number };
   /** How many needed objects had their lock renewed, if the store locks objects. */
   readonly renewedLocks: number;
+  /** LOCKS_NOT_RENEWED, if needed objects may be left without a new lock. */
+  readonly lockFailure?: RelightError | undefined;
 }
 
 /** How many requests go to the store in parallel. */
@@ -74,8 +76,13 @@ export async function pruneRepository(
   }
   const spareNames = new Set(spare.map(({ name }) => name));
   const isLasting = ({ name }: StoredObject): boolean => !spareNames.has(name) && !isNote(name);
-  const renewedLocks = (await repository.store.renewLocks?.(isLasting, now)) ?? 0;
-  return { ...result, deleted: total(due.filter(({ id }) => !there.has(id))), locked: total(locked), renewedLocks };
+  const pruned = { ...result, deleted: total(due.filter(({ id }) => !there.has(id))), locked: total(locked) };
+  try {
+    return { ...pruned, renewedLocks: (await repository.store.renewLocks?.(isLasting, now)) ?? 0 };
+  } catch (error) {
+    if (!isRelightError(error, "LOCKS_NOT_RENEWED")) throw error;
+    return { ...pruned, renewedLocks: Number(error.context.renewed ?? 0), lockFailure: error };
+  }
 }
 
 /**

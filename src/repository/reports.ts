@@ -1,5 +1,6 @@
-import { ignoring, RelightError } from "../errors.ts";
+import { ignoring } from "../errors.ts";
 import type { Catalogue } from "./catalogue.ts";
+import { isUnreadable } from "./latest-entries.ts";
 import { snapshotId, timeOf } from "./snapshot.ts";
 import { isWithheld } from "./store/store.ts";
 import { isInFuture } from "./times.ts";
@@ -48,20 +49,19 @@ export async function listReports(repository: Reports, kind?: string): Promise<r
   });
 }
 
-/** The content of `writeReport`. Throws OBJECT_MISSING, and REPOSITORY_DAMAGED also if this user may not read it. */
+/** The content of `writeReport`. Throws OBJECT_MISSING, REPOSITORY_DAMAGED, and the store's errors. */
 export async function readReport(repository: Reports, { name }: Pick<ReportName, "name">): Promise<unknown> {
-  try {
-    return await repository.readNote(name);
-  } catch (error) {
-    if (!isWithheld(error)) throw error;
-    throw new RelightError("REPOSITORY_DAMAGED", error.message, { context: { name }, cause: error, hint: error.hint });
-  }
+  return await repository.readNote(name);
 }
 
-/** Returns undefined for a damaged or deleted report, which must not stop backups. Verification reports the damage. */
+/** Returns undefined for a report that is deleted or cannot be read, which must not stop backups. `verify` names it. */
 export async function readIntactReport<Content>(repository: Reports, report: ReportName): Promise<Content | undefined> {
-  const content = await readReport(repository, report).catch(ignoring("REPOSITORY_DAMAGED", "OBJECT_MISSING"));
-  return content as Content | undefined;
+  try {
+    return (await readReport(repository, report)) as Content;
+  } catch (error) {
+    if (isUnreadable(error)) return undefined;
+    throw error;
+  }
 }
 
 /** For a report that must not fail the work it is about, as with read-only access. Returns whether it was written. */

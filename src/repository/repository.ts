@@ -13,6 +13,7 @@ import { PackWriter, type PiecePlace, packPrefix } from "./pack-writer.ts";
 import { ObjectReader, ObjectWriter } from "./sealed-object.ts";
 import { decodeSnapshot, encodeSnapshot, type Snapshot } from "./snapshot.ts";
 import type { Store } from "./store/store.ts";
+import { emptiedHint } from "./store/store-as-of.ts";
 import { decodeRecord, type StreamRecord } from "./stream-record.ts";
 import { Timeline } from "./timeline.ts";
 
@@ -95,7 +96,7 @@ export class Repository implements Catalogue {
   async checkPlace(): Promise<void> {
     const found = await readConfig(this.store).catch(ignoring("REPOSITORY_NOT_FOUND"));
     if (found?.id === this.config.id) return;
-    throw lostRepository(this.store, found && "another repository now");
+    throw lostRepository(this.store, found && "another repository now", await emptiedHint(this.store, configName));
   }
 
   /** The same repository, reached through another wrapper of its store. */
@@ -191,9 +192,9 @@ function encodeConfig(config: Config): Uint8Array {
   return new TextEncoder().encode(`${JSON.stringify({ ...config, checksum }, undefined, 2)}\n`);
 }
 
-export const lostRepository = ({ address }: Store, what = "not a repository any more"): RelightError =>
+export const lostRepository = ({ address }: Store, what = "not a repository any more", hint?: string): RelightError =>
   new RelightError("REPOSITORY_NOT_FOUND", `${address} is ${what}`, {
-    hint: "Is its volume still mounted? Was it moved or deleted?",
+    hint: hint ?? "Is its volume still mounted? Was it moved or deleted?",
   });
 
 async function readConfig(store: Store): Promise<Config> {
@@ -206,7 +207,8 @@ async function readConfig(store: Store): Promise<Config> {
     if (config.format === "relight-repository" && config.formatVersion === 1 && isWhole) return config;
   } catch (error) {
     if (isRelightError(error, "OBJECT_MISSING")) {
-      throw new RelightError("REPOSITORY_NOT_FOUND", `${store.address} is not a repository`, { cause: error });
+      const hint = await emptiedHint(store, configName);
+      throw new RelightError("REPOSITORY_NOT_FOUND", `${store.address} is not a repository`, { cause: error, hint });
     }
     if (isRelightError(error)) throw error;
   }

@@ -3,7 +3,7 @@ import type { StreamInfo } from "../jetstream/api-types.ts";
 import { isOtherSite } from "../jetstream/site-of.ts";
 import { newestTime } from "../newest-time.ts";
 import type { Catalogue } from "./catalogue.ts";
-import { isDamage, keyOf, latestEntries, readUndamaged } from "./latest-entries.ts";
+import { isUnreadable, keyOf, latestEntries, readUndamaged } from "./latest-entries.ts";
 import { listReports, type ReportName, readReport, writeReport } from "./reports.ts";
 import type { Repository } from "./repository.ts";
 import type { StreamEntry } from "./snapshot.ts";
@@ -110,7 +110,7 @@ export async function readRestores(
     try {
       read.set(report.name, ((await readReport(repository, report)) as { streams: readonly RestoreRecord[] }).streams);
     } catch (error) {
-      if (!isDamage(error)) throw error;
+      if (!isUnreadable(error)) throw error;
     }
   });
   return wanted.flatMap(({ name }) => read.get(name) ?? []);

@@ -1,5 +1,5 @@
 import type { Catalogue } from "./catalogue.ts";
-import { isDamage } from "./latest-entries.ts";
+import { isUnreadable } from "./latest-entries.ts";
 import { type ReportName, readReport, writeReport } from "./reports.ts";
 import { ageOf } from "./times.ts";
 
@@ -51,7 +51,7 @@ export async function readUnderWay(
   try {
     return await Promise.all(notices.map((report) => readReport(repository, report) as Promise<RestoreUnderWay>));
   } catch (error) {
-    if (isDamage(error)) return undefined;
+    if (isUnreadable(error)) return undefined;
     throw error;
   }
 }

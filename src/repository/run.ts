@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { RelightError } from "../errors.ts";
 import { newestTime } from "../newest-time.ts";
-import type { Catalogue, PieceWriter } from "./catalogue.ts";
+import type { Catalogue, PackObject, PieceWriter } from "./catalogue.ts";
 import { isUnreadable, keyOf, latestEntries } from "./latest-entries.ts";
 import { listOwn } from "./object-names.ts";
 import { pendingMs, pendingPrefix, readPruneNotes } from "./prune-notes.ts";
@@ -18,6 +18,7 @@ interface RunStart {
   readonly known: ReadonlyMap<string, StreamEntry>;
   readonly interrupted: { readonly parts: ReadonlyMap<string, StreamRecord>; readonly abandoned: readonly string[] };
   readonly packBytes: ReadonlyMap<string, number>;
+  readonly archived: ReadonlySet<string>;
 }
 
 /**
@@ -47,9 +48,12 @@ export class Run implements AsyncDisposable {
   /** The size of each pack that was there at the start and is not due to be pruned. */
   readonly packBytes: ReadonlyMap<string, number>;
   readonly isUsable = (pack: string): boolean => this.packBytes.has(pack);
+  /** Packs of the last backups that lie in an archive tier. A thawed one counts, because it does not stay readable. */
+  readonly archived: ReadonlySet<string>;
   #publishedBytes = 0;
 
-  private constructor(repository: Catalogue, { time, working, known, interrupted, packBytes }: RunStart) {
+  private constructor(repository: Catalogue, { time, working, known, interrupted, packBytes, archived }: RunStart) {
+    this.archived = archived;
     this.#interrupted = interrupted;
     this.packBytes = packBytes;
     this.#working = working;
@@ -76,7 +80,10 @@ export class Run implements AsyncDisposable {
       if (isInFuture(entry.takenAt, started)) continue;
       if ((known.get(keyOf(entry))?.takenAt ?? "") < entry.takenAt) known.set(keyOf(entry), entry);
     }
-    const packBytes = await usablePacks(repository, storeTime);
+    const packs = await usablePacks(repository, storeTime);
+    const packBytes = new Map([...packs].map(([id, { bytes }]) => [id, bytes]));
+    const needed = [...packsOf({ streams: [...known.values()] })];
+    const archived = new Set(needed.filter((pack) => packs.get(pack)?.archiveTier?.isCertain));
     const isUsable = (pack: string): boolean => packBytes.has(pack);
     const usable = [...known].filter(([, { record, packs }]) => [record.pack, ...packs].every(isUsable));
     const parts = [...interrupted.parts]
@@ -88,6 +95,7 @@ export class Run implements AsyncDisposable {
       time,
       working,
       packBytes,
+      archived,
       known: new Map(usable),
       interrupted: { parts: new Map(parts), abandoned },
     });
@@ -183,8 +191,8 @@ export class Run implements AsyncDisposable {
   }
 }
 
-/** The packs that no prune may delete yet, with their sizes. */
-async function usablePacks(repository: Catalogue, now: Date): Promise<ReadonlyMap<string, number>> {
+/** The packs that no prune may delete yet, by their ids. */
+async function usablePacks(repository: Catalogue, now: Date): Promise<ReadonlyMap<string, PackObject>> {
   const unread: Date[] = [];
   const notes = await readPruneNotes(repository, ({ modified }) => unread.push(modified));
   const due = notes.filter((note) => note.due <= now);
@@ -197,7 +205,7 @@ async function usablePacks(repository: Catalogue, now: Date): Promise<ReadonlyMa
     );
     for (const { id, modified } of all) if (!needed.has(id) && unread.some((noted) => modified < noted)) doomed.add(id);
   }
-  return new Map(all.filter(({ id }) => !doomed.has(id)).map(({ id, bytes }) => [id, bytes]));
+  return new Map(all.filter(({ id }) => !doomed.has(id)).map((pack) => [pack.id, pack]));
 }
 
 const newNoteName = (): string => `${pendingPrefix}${randomBytes(8).toString("hex")}`;

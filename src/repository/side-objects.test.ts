@@ -72,8 +72,9 @@ describe("a repository", () => {
     await story.backUp(other);
     assert.equal((await story.restored({}, other)).messages.length, 10);
     assert.equal((await new FactReader(other).read()).streams.length, 1);
-    const { damages } = await verifyRepository(other);
-    assert.equal(damages.filter(({ object }) => object.startsWith("reports/")).length, kinds.length);
+    const { damages, unavailable: [refused] = [] } = await verifyRepository(other);
+    assert.deepEqual([damages, refused?.code], [[], "STORE_DENIED"]);
+    assert.equal(refused?.objects.filter((object) => object.startsWith("reports/")).length, kinds.length);
     await assert.rejects(pruneRepository(other, { graceMs: 0 }), { code: "STORE_DENIED" });
     // The note may have doomed this pack, so no snapshot may begin to use it.
     await using run = await Run.begin(other);

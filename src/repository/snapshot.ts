@@ -141,7 +141,7 @@ export function snapshotId(time: Date, suffix = randomBytes(4).toString("hex")):
 }
 
 /** All packs that a snapshot needs. */
-export const packsOf = ({ streams }: Snapshot): ReadonlySet<string> =>
+export const packsOf = ({ streams }: Pick<Snapshot, "streams">): ReadonlySet<string> =>
   new Set(streams.flatMap(({ record, packs }) => [record.pack, ...packs]));
 
 /** Parses the creation time in an object's id. Returns undefined for prune notes and holds. */

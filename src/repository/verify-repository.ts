@@ -1,12 +1,17 @@
 import { randomInt } from "node:crypto";
-import { asRelightError, type ErrorCode, isRelightError } from "../errors.ts";
-import { groupDigits } from "../text.ts";
-import { isDamage, readableSnapshots } from "./latest-entries.ts";
+import { isRelightError } from "../errors.ts";
+import { groupDigits, timeText } from "../text.ts";
+import { archiveStates, listOriginals } from "./archived-objects.ts";
+import type { SnapshotName } from "./catalogue.ts";
+import { type Damage, type Finding, sortFindings, toFinding, type Unavailable } from "./findings.ts";
+import { isUnreadable, readableSnapshots } from "./latest-entries.ts";
 import { listOwn } from "./object-names.ts";
-import type { PiecePlace } from "./pack-writer.ts";
-import { ifWritable, listReports, readReport, reportPrefix, writeReport } from "./reports.ts";
+import { type PiecePlace, packPrefix } from "./pack-writer.ts";
+import { ifWritable, listReports, readIntactReport, readReport, reportPrefix, writeReport } from "./reports.ts";
 import type { Repository } from "./repository.ts";
 import { SegmentReader } from "./segment-reader.ts";
+import { objectArchived } from "./store/store.ts";
+import type { OriginalObject } from "./store/versions.ts";
 import type { Segment } from "./stream-record.ts";
 import { correctionPrefix } from "./timeline.ts";
 
@@ -20,18 +25,6 @@ export interface VerifyOptions {
   readonly onRead?: ((what: "snapshots" | "packs", done: number, total: number) => void) | undefined;
 }
 
-/** A missing or corrupt object. */
-export interface Damage {
-  readonly code: ErrorCode;
-  /** The object: "packs/5f1c...". */
-  readonly object: string;
-  readonly text: string;
-  /** Streams that need it: "APP/ORDERS". */
-  readonly streams: readonly string[];
-  /** Ids of the snapshots that need it, oldest first. */
-  readonly snapshots: readonly string[];
-}
-
 export interface VerifiedRepository {
   readonly snapshots: number;
   readonly packs: number;
@@ -39,20 +32,20 @@ export interface VerifiedRepository {
   readonly read: number;
   readonly messages: number;
   readonly damages: readonly Damage[];
+  /** Objects that are archived, or that the store refuses to give out. Older reports lack this. */
+  readonly unavailable?: readonly Unavailable[];
 }
 
-type Found = Omit<Damage, "streams" | "snapshots">;
-
 /**
- * Checks all snapshots, records and reports, and that every pack exists. It also checks the messages in the requested
+ * Checks all snapshots, records and reports, and that every pack exists and is not archived. It also checks the messages in the requested
  * share of packs. Throws CANCELLED.
  */
 export async function verifyRepository(
   repository: Repository,
   { share = 0, suspects, signal, onRead }: VerifyOptions = {},
 ): Promise<VerifiedRepository> {
-  const found = new Map<string, Found>();
-  const report = (damage: Found): void => void (found.has(damage.object) || found.set(damage.object, damage));
+  const found = new Map<string, Finding>();
+  const report = (damage: Finding): void => void (found.has(damage.object) || found.set(damage.object, damage));
   const { snapshots, segments } = await readCatalogue(repository, report, { signal, onRead });
   const others = [
     [reportPrefix, () => repository.store.list(reportPrefix)] as const,
@@ -65,9 +58,22 @@ export async function verifyRepository(
   for (const [object, check] of others) {
     signal?.throwIfAborted();
     // An object that was listed and is missing now was deleted on purpose.
-    await check().catch((error: unknown) => isRelightError(error, "OBJECT_MISSING") || report(toDamage(error, object)));
+    await check().catch(
+      (error: unknown) => isRelightError(error, "OBJECT_MISSING") || report(toFinding(error, object)),
+    );
   }
-  const there = new Map((await repository.packs()).map((pack) => [pack.id, pack]));
+  // Only stores with versions or tiers have anything to say about the other objects.
+  const objects = await listOriginals(repository.store, repository.store.history ? "" : packPrefix);
+  const there = new Map(
+    objects.flatMap((one) => (one.name.startsWith(packPrefix) ? [[one.name.slice(packPrefix.length), one]] : [])),
+  );
+  const needed = [...segments.keys()].flatMap((pack) => there.get(pack) ?? []);
+  const archived = new Set<string>();
+  for (const [{ name, archiveTier }, state] of await archiveStates(repository.store, needed, signal)) {
+    if (state === "readable") continue;
+    archived.add(name);
+    report(toFinding(objectArchived(repository.store, name, archiveTier?.name ?? ""), name));
+  }
   const reader = new SegmentReader();
   const chosen = new Set(
     [...segments.keys()].filter((pack) => Math.random() < share || suspects?.has(`packs/${pack}`)),
@@ -89,7 +95,7 @@ export async function verifyRepository(
           ? "it is missing"
           : `it has ${groupDigits(bytes)} bytes, and should have ${groupDigits(end)}`;
       found.set(object, { code: "OBJECT_MISSING", object, text });
-    } else if (chosen.has(pack)) {
+    } else if (chosen.has(pack) && !archived.has(object)) {
       read++;
       try {
         const inOrder = [...inPack.values()].sort((a, b) => a.offset - b.offset);
@@ -101,18 +107,25 @@ export async function verifyRepository(
         }
       } catch (error) {
         signal?.throwIfAborted();
-        report(toDamage(error, object));
+        report(toFinding(error, object));
       }
     }
   }
-  const damages = found.size === 0 ? [] : await withUsers(repository, found);
-  return { snapshots, packs: there.size, read, messages, damages };
+  const besides = objects.filter(({ name }) => !name.startsWith(packPrefix));
+  for (const finding of [...needed, ...besides].flatMap(overwriting)) report(finding);
+  return { snapshots, packs: there.size, read, messages, ...(await sortFindings(repository, [...found.values()])) };
+}
+
+function overwriting({ name, overwritten }: OriginalObject): readonly Finding[] {
+  if (overwritten === undefined) return [];
+  const text = `somebody put another version over it at ${timeText(overwritten.toISOString())}; the original is read instead`;
+  return [{ code: "OBJECT_OVERWRITTEN", object: name, text }];
 }
 
 /** Collects all referenced packs with their segments. Each record is read only once. */
 async function readCatalogue(
   repository: Repository,
-  report: (damage: Found) => void,
+  report: (damage: Finding) => void,
   { signal, onRead }: Pick<VerifyOptions, "signal" | "onRead">,
 ): Promise<{ readonly snapshots: number; readonly segments: ReadonlyMap<string, ReadonlyMap<number, Segment>> }> {
   const visited = new Set<string>();
@@ -126,15 +139,14 @@ async function readCatalogue(
     const key = `${place.pack} ${place.offset}`;
     if (visited.has(key)) return;
     visited.add(key);
-    const record = await repository.readRecord(place).catch((error) => report(toDamage(error, `packs/${place.pack}`)));
+    const record = await repository.readRecord(place).catch((error) => report(toFinding(error, `packs/${place.pack}`)));
     for (const segment of record?.segments ?? []) inPack(segment.pack).set(segment.offset, segment);
     for (const earlier of record?.before ?? []) await visit(earlier.record);
   };
   const names = await repository.snapshots();
   let done = 0;
-  for await (const { streams } of readableSnapshots(repository, names, ({ name }, error) =>
-    report(toDamage(error, name)),
-  )) {
+  const onUnreadable = ({ name }: SnapshotName, error: unknown): void => report(toFinding(error, name));
+  for await (const { streams } of readableSnapshots(repository, names, onUnreadable, isUnreadable)) {
     signal?.throwIfAborted();
     onRead?.("snapshots", done++, names.length);
     for (const { record, packs } of streams) {
@@ -148,38 +160,10 @@ async function readCatalogue(
 const bytesOf = (segments: ReadonlyMap<number, Segment> | undefined): number =>
   [...(segments?.values() ?? [])].reduce((sum, { length }) => sum + length, 0);
 
-/** Adds the streams and snapshots that need each damaged object. */
-async function withUsers(repository: Repository, found: ReadonlyMap<string, Found>): Promise<readonly Damage[]> {
-  const users = new Map(
-    [...found.keys()].map((object) => [object, { streams: new Set<string>(), snapshots: new Set<string>() }]),
-  );
-  for (const name of await repository.snapshots()) {
-    const snapshot = await repository.readSnapshot(name).catch(() => undefined);
-    for (const { account, stream, record, packs } of snapshot?.streams ?? []) {
-      for (const pack of [record.pack, ...packs]) {
-        const user = users.get(`packs/${pack}`);
-        user?.streams.add(`${account}/${stream}`);
-        user?.snapshots.add(name.id);
-      }
-    }
-  }
-  return [...found.values()].map((damage) => {
-    const { streams = [], snapshots = [] } = users.get(damage.object) ?? {};
-    return { ...damage, streams: [...streams].sort(), snapshots: [...snapshots] };
-  });
-}
-
 function checkSegment(repository: Repository, segment: Segment, content: Uint8Array, reader: SegmentReader): number {
   const messages = reader.read(content, () => {});
   if (messages === segment.messages && repository.hash.ofSegment(content) === segment.name) return messages;
   throw new TypeError(`messages ${segment.first} to ${segment.last} are not what was stored`);
-}
-
-function toDamage(error: unknown, object: string): Found {
-  if (isRelightError(error, "WRONG_KEY")) throw error;
-  const { code, message } = asRelightError(error);
-  const text = error instanceof TypeError ? error.message : message.replace(object, "it");
-  return { code: code === "INTERNAL" ? "REPOSITORY_DAMAGED" : code, object, text };
 }
 
 const kind = "verification";
@@ -194,8 +178,8 @@ export async function verifyAndReport(
   repository: Repository,
   { mustReport, ...options }: Omit<VerifyOptions, "suspects"> & { readonly mustReport?: boolean } = {},
 ): Promise<VerifiedRepository> {
-  const known = repository.readsMessages ? await lastDamages(repository) : [];
-  const suspects = new Set(known.map(({ object }) => object));
+  const last = repository.readsMessages ? await lastVerification(repository) : undefined;
+  const suspects = new Set(last?.damages.map(({ object }) => object));
   const verified = await verifyRepository(repository, { ...options, suspects });
   const report = { ...verified, damages: verified.damages.slice(0, reportedDamages) };
   const writing = writeReport(repository, kind, report);
@@ -203,19 +187,20 @@ export async function verifyAndReport(
   return verified;
 }
 
-/** Packs that the last verification found damaged. */
+/**
+ * Packs that the last verification found damaged or could not get. A refusal of this user does not count, because new
+ * packs would be refused too.
+ */
 export async function damagedPacks(repository: Repository): Promise<ReadonlySet<string>> {
-  return new Set((await lastDamages(repository)).map(({ object }) => object.replace(/^packs\//, "")));
+  const { damages = [], unavailable = [] } = (await lastVerification(repository)) ?? {};
+  const objects = [
+    ...damages.map(({ object }) => object),
+    ...unavailable.flatMap(({ code, objects }) => (code === "STORE_DENIED" ? [] : objects)),
+  ];
+  return new Set(objects.map((object) => object.replace(/^packs\//, "")));
 }
 
-async function lastDamages(repository: Repository): Promise<readonly Damage[]> {
+async function lastVerification(repository: Repository): Promise<VerifiedRepository | undefined> {
   const last = (await listReports(repository, kind)).at(-1);
-  if (last === undefined) return [];
-  try {
-    return ((await readReport(repository, last)) as VerifiedRepository).damages;
-  } catch (error) {
-    // The next verification lists this report as damaged.
-    if (isDamage(error)) return [];
-    throw error;
-  }
+  return last && (await readIntactReport(repository, last));
 }

@@ -71,6 +71,7 @@ export interface Documents {
     | ({ readonly type: "result" } & (RunResultJson | CopiedSnapshotJson | ImportedSetJson))
     | Summary<"init" | "backup" | "snapshots" | "show" | "ls" | "verify" | "forget" | "prune" | "export-dir" | "copy">
     | Summary<"key add" | "key remove" | "key list" | "key rotate" | "hold" | "release" | "diff" | "stats" | "import">
+    | Summary<"thaw">
     | Ended<"check">;
   /** @title relight status --json */
   status: Ended<"status">;

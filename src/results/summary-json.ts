@@ -6,6 +6,7 @@ import type { Manifest } from "../formats/directory/manifest.ts";
 import type { SetupCheck } from "../maintenance/check/check-setup.ts";
 import type { StreamDifference } from "../maintenance/inspect/diff-streams.ts";
 import type { DrilledStream, RestoreDrillReport } from "../maintenance/overview/restore-drill-report.ts";
+import type { ThawResult } from "../repository/archived-objects.ts";
 import type { PruneResult } from "../repository/prune.ts";
 import type { Snapshot, Unexpected } from "../repository/snapshot.ts";
 import type { VerifiedRepository } from "../repository/verify-repository.ts";
@@ -100,7 +101,10 @@ interface Summaries {
       readonly deleted_later: PruneResult["noted"];
       /** How many needed objects had their lock renewed. */
       readonly locks_renewed: number;
+      /** Why needed objects may be left without a new lock. */
+      readonly lock_failure?: ErrorJson | undefined;
     };
+  thaw: DryRun & ThawResult & { /** No object waits to be thawed. */ readonly ready: boolean };
   "export-dir": DryRun & {
     readonly directory: string;
     readonly streams: readonly string[];

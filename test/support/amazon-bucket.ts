@@ -87,6 +87,8 @@ export class AmazonBucket {
   answer(request: S3Request, body: Buffer): Answer {
     const { method, key, query, headers } = request;
     if (query.has("versions")) return this.#listVersions(query);
+    const status = this.#keepsVersions ? "<Status>Enabled</Status>" : "";
+    if (query.has("versioning")) return xml(`<VersioningConfiguration>${status}</VersioningConfiguration>`);
     if (query.has("object-lock")) return this.#lockConfiguration();
     const id = query.get("versionId");
     const found = id === null ? this.objects.get(key) : this.versions.get(key)?.find((one) => one.id === id);

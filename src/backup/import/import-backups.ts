@@ -6,6 +6,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { Run } from "../../repository/run.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { Segment } from "../../repository/stream-record.ts";
+import { readIntact } from "../repository/intact-record.ts";
 import { type ImportContext, type ImportProgress, importStream } from "./import-stream.ts";
 import { idOfSet, readStoredSets, type StoredSet, type TimedStream, timeOfSet } from "./stored-sets.ts";
 
@@ -126,7 +127,9 @@ class SetImport {
     const { repository, run, account } = this.#context;
     const { stream } = one.stored;
     const before = run.find(account, stream);
-    const known = this.#segments.get(stream) ?? (before ? (await repository.readRecord(before.record)).segments : []);
+    const stored = async (): Promise<readonly Segment[]> =>
+      (before && (await readIntact(repository, before.record, run.archived))?.record.segments) ?? [];
+    const known = this.#segments.get(stream) ?? (await stored());
     const { entry, segments } = await importStream(this.#context, one, known);
     this.#segments.set(stream, segments);
     return entry;

@@ -13,6 +13,7 @@ import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapsho
 import type { UnreleasedLoss } from "../../repository/unreleased-losses.ts";
 import { damagedPacks } from "../../repository/verify-repository.ts";
 import { isNamed } from "../../source/select-streams.ts";
+import { countText } from "../../text.ts";
 import {
   type AccountStreams,
   accountStreams,
@@ -61,6 +62,8 @@ export interface RepositoryBackup {
   readonly present: AccountStreams["present"];
   /** What is wrong with the clocks, for people. */
   readonly clockWarning?: string | undefined;
+  /** Set if the last backups had packs in an archive tier. */
+  readonly archiveWarning?: string | undefined;
 }
 
 /**
@@ -88,12 +91,13 @@ export async function backupToRepository(
     isSafety: options.listed !== undefined,
   });
   const [damaged, isSuspect] = await Promise.all([damagedPacks(repository), readSuspects(repository), restores.look()]);
+  const outOfReach = new Set([...damaged, ...run.archived]);
   const progress = new ProgressNotes(run, options);
   const packUsage = new PackUsage(repository, run);
   const { done, failedAccounts } = await inEachAccount(accounts, options, (one) => {
     const context = {
       ...{ ...one, repository, signal, started: run.started.toISOString(), now, restores },
-      ...{ run, progress, damaged, packUsage, expectPurges: options.expectPurges ?? [] },
+      ...{ run, progress, damaged: outOfReach, packUsage, expectPurges: options.expectPurges ?? [] },
       ...{ isSuspect, compareWithinMs: options.compareWithinMs ?? defaultCompareWithinMs },
       scratch: options.scratch ?? tmpdir(),
     };
@@ -133,6 +137,7 @@ export async function backupToRepository(
     present,
     blocked: (blocked ?? []).filter((one) => stored.has(keyOf(one)) && !restores.isBusy(one)),
     clockWarning: run.clockWarning,
+    archiveWarning: archiveWarning(run.archived.size),
     losses: selectedLosses(content.streams, accounts, { ...options, restores: restores.records }),
   };
 }
@@ -229,4 +234,12 @@ function bytesAbove({ state }: StreamInfo, sequence: number): number {
   const { bytes, first_seq: first, last_seq: last } = state;
   if (last < sequence) return bytes;
   return (bytes * Math.min(last - sequence, last - first + 1)) / Math.max(1, last - first + 1);
+}
+
+function archiveWarning(packs: number): string | undefined {
+  if (packs === 0) return undefined;
+  return (
+    `the store has archived ${countText(packs, "pack")} of the last backups, so what the streams still have is stored again. ` +
+    "See what must be thawed before a restore: relight verify"
+  );
 }

@@ -4,7 +4,7 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { reuse } from "../../repository/build-area.ts";
 import { markOf } from "../../repository/keyed-hash.ts";
-import { isDamage } from "../../repository/latest-entries.ts";
+import { isOutOfReach } from "../../repository/latest-entries.ts";
 import { type CutSegment, SegmentCutter } from "../../repository/segment-cutter.ts";
 import { firstRowAfter, onlySequences, rowsOf, SegmentReader } from "../../repository/segment-reader.ts";
 import type { Segment, StreamRecord } from "../../repository/stream-record.ts";
@@ -155,7 +155,7 @@ export class SegmentComparer implements SegmentComparison {
     try {
       return await this.#repository.readPiece(stored);
     } catch (error) {
-      if (onUnreadable && isDamage(error)) return undefined;
+      if (onUnreadable && isOutOfReach(error)) return undefined;
       throw error;
     }
   }

@@ -1,4 +1,4 @@
-import { isDamage } from "../../repository/latest-entries.ts";
+import { isOutOfReach } from "../../repository/latest-entries.ts";
 import type { PiecePlace } from "../../repository/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
@@ -19,13 +19,13 @@ export async function readIntact(
   damaged: ReadonlySet<string>,
 ): Promise<IntactRecord | undefined> {
   const record = await repository.readRecord(place).catch((error: unknown) => {
-    if (isDamage(error)) return undefined;
+    if (isOutOfReach(error)) return undefined;
     throw error;
   });
   if (record === undefined) return undefined;
   const end = record.segments.findIndex(({ pack }) => damaged.has(pack));
   const first = record.segments[end]?.first;
-  if (first === undefined) return { record, isWhole: true };
+  if (first === undefined) return { record, isWhole: !damaged.has(place.pack) };
   const through = first - 1;
   const intact = { segments: record.segments.slice(0, end), live: record.live.upTo(through), through };
   return { record: { ...record, ...intact }, isWhole: false };

@@ -13,7 +13,7 @@ export interface StoreContext {
   readonly run: Run;
   readonly progress: ProgressNotes;
   readonly account: string;
-  /** Damaged packs, which new records must not refer to. */
+  /** Damaged and archived packs, which new records must not refer to. */
   readonly damaged: ReadonlySet<string>;
   /** Whether `verify` found a difference between a stream and this backup of it. */
   readonly isSuspect: (entry: StreamEntry) => boolean;

@@ -15,6 +15,7 @@ import { addRepositoryOptions, openRepository, type RepositoryFlags } from "../o
 import { durationOption, streamNames, streamToBackUp } from "../options/values.ts";
 import { type ConnectionOf, printUndoCommands, printUnreleasedLosses } from "../output/losses.ts";
 import { printJson, printMessage, printSummary, printText } from "../output/print-text.ts";
+import { suggest } from "../output/suggest.ts";
 import { type DryRunFlags, type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
 import { tool } from "../version.ts";
 
@@ -99,10 +100,11 @@ export function registerRepositoryBackup(parent: Command): void {
         },
       });
       progress.clear();
-      const { snapshot, results, failedAccounts, clockWarning, losses, postponed, blocked } = backup;
+      const { snapshot, results, failedAccounts, clockWarning, archiveWarning, losses, postponed, blocked } = backup;
       await warnOfSlips(flags, backup);
       for (const { account, error } of json ? [] : failedAccounts) printText(`FAILED  ${account}: ${error.message}\n`);
       if (clockWarning !== undefined) printMessage(`warning: ${clockWarning}\n`);
+      if (archiveWarning !== undefined) printMessage(`warning: ${suggest(archiveWarning)}\n`);
       const { id, addedBytes, unexpected } = snapshot;
       const hasLoss = blocked.length > 0 || (Boolean(flags.failUntilReleased) && losses.length > 0);
       const exitCode = exitCodeOfRun({ results, failedAccounts, unexpected, hasLoss });

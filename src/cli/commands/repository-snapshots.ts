@@ -7,8 +7,10 @@ import { findSnapshot } from "../../repository/find-snapshot.ts";
 import { keyOf, readableSnapshots } from "../../repository/latest-entries.ts";
 import { readRestores, restoresSince } from "../../repository/restore-records.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
+import { emptiedHint } from "../../repository/store/store-as-of.ts";
 import { timeIn } from "../../repository/times.ts";
 import { unreleasedLosses } from "../../repository/unreleased-losses.ts";
+import { errorJson } from "../../results/error-json.ts";
 import { restoreRecordJson, unreleasedLossJson } from "../../results/repository-json.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { countText, formatBytes, groupDigits } from "../../text.ts";
@@ -16,7 +18,7 @@ import { parseMoment, snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { durationOption, parsePositive } from "../options/values.ts";
 import { printRestores, printUnreleasedLosses } from "../output/losses.ts";
-import { printMessage, printSummary, printText } from "../output/print-text.ts";
+import { printMessage, printSummary, printText, reportError } from "../output/print-text.ts";
 import { printEntries } from "../output/stream-entries.ts";
 import { suggest } from "../output/suggest.ts";
 import { renderTable } from "../output/table.ts";
@@ -72,6 +74,8 @@ export function registerSnapshots(parent: Command): void {
           { title: "Added", dropOrder: 2 },
         ];
         printText(renderTable([...columns, "Unexpected"], rows));
+        const emptied = rows.length + damaged.length === 0 && (await emptiedHint(repository.store, "snapshots/"));
+        if (emptied) printMessage(`There is no snapshot. ${suggest(emptied)}\n`);
         printRestores(restores);
         printUnreleasedLosses(losses);
         for (const id of damaged)
@@ -249,11 +253,12 @@ export function registerPrune(parent: Command): void {
           progress.update({ label, phase: phases[label], done, total, counted: true }),
       });
       progress.clear();
-      const { kept, deleted, noted, locked, renewedLocks } = pruned;
+      const { kept, deleted, noted, locked, renewedLocks, lockFailure } = pruned;
       if (flags.json) {
         const packs = { kept, deleted, deleted_later: noted, locked };
-        printSummary("prune", ExitCode.ok, { dry_run: dryRun ?? false, ...packs, locks_renewed: renewedLocks });
-        return ExitCode.ok;
+        const locks = { locks_renewed: renewedLocks, lock_failure: lockFailure && errorJson(lockFailure) };
+        printSummary("prune", lockFailure?.exitCode ?? ExitCode.ok, { dry_run: dryRun ?? false, ...packs, ...locks });
+        return lockFailure ? reportError(lockFailure) : ExitCode.ok;
       }
       const size = ({ packs, bytes }: typeof kept): string => `${countText(packs, "pack")}, ${formatBytes(bytes)}`;
       printText(
@@ -263,7 +268,7 @@ export function registerPrune(parent: Command): void {
         printText(`The store refused to delete ${size(locked)}. They are locked, or you lack the permission.\n`);
       }
       if (renewedLocks > 0) printText(`Locked anew: ${countText(renewedLocks, "object")}\n`);
-      return ExitCode.ok;
+      return lockFailure ? reportError(lockFailure) : ExitCode.ok;
     });
   });
 }

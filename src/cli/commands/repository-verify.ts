@@ -1,6 +1,7 @@
 import type { Command } from "commander";
-import { ExitCode, RelightError } from "../../errors.ts";
+import { catalogue, ExitCode, RelightError } from "../../errors.ts";
 import type { LiveStream } from "../../maintenance/verify/compare-live.ts";
+import { type Damage, findingsText } from "../../repository/findings.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { VerifiedRepository } from "../../repository/verify-repository.ts";
 import { liveStreamJson } from "../../results/repository-json.ts";
@@ -25,7 +26,7 @@ export function registerRepositoryVerify(parent: Command): void {
       .command("verify")
       .summary("check a repository for missing or damaged data")
       .description(
-        "Checks the snapshots and that no pack is missing or truncated. With --read-data it also reads every message. With --against-live it\n" +
+        "Checks the snapshots and that no pack is missing, truncated or archived. With --read-data it also reads every message. With --against-live it\n" +
           "also compares the last backups with the running streams, and the next backup repairs what differs.",
       ),
   )
@@ -44,7 +45,7 @@ export function registerRepositoryVerify(parent: Command): void {
         "verify -r /backups/nats --read-data",
         "verify -r /backups/nats --subset 5%",
         "verify -r /backups/nats --against-live --context prod",
-      )}\nExit codes: 0 nothing is wrong, 13 something is damaged or missing, 16 a stream has another history than its backup,\n3 a stream could not be compared or has no backup, 14 server unreachable, 12 wrong password, 10 no repository.\n`,
+      )}\nExit codes: 0 nothing is wrong, 13 something is damaged or missing, 16 a stream has another history than its backup,\n3 a stream could not be compared or has no backup, 12 wrong password, 10 no repository,\n14 the server is unreachable, or the store has archived objects or refuses to give them out.\n`,
     );
   addAccountOptions(addConnectionOptions(command)).action(async (flags: Flags) => {
     await runCommand(command, { validate: () => validate(flags) }, async ({ signal }) => {
@@ -62,8 +63,8 @@ export function registerRepositoryVerify(parent: Command): void {
       const live = flags.againstLive ? await compare(command, repository, { flags, share, signal }) : undefined;
       const exitCode = exitCodeOf(verified, live ?? []);
       if (flags.json) {
-        const { snapshots, packs, read, messages, damages } = verified;
-        const content = { snapshots, packs, packs_read: read, messages, damages };
+        const { snapshots, packs, read, messages, damages, unavailable = [] } = verified;
+        const content = { snapshots, packs, packs_read: read, messages, damages, unavailable };
         printSummary("verify", exitCode, { ...content, live: live?.map(liveStreamJson) });
       }
       return exitCode;
@@ -75,23 +76,32 @@ function validate({ exclude, againstLive }: Flags): void {
   if (exclude && !againstLive) throw new RelightError("USAGE", "--exclude needs --against-live");
 }
 
-function printVerified({ damages, snapshots, packs, messages }: VerifiedRepository): void {
-  for (const { object, text, streams, snapshots } of damages) {
-    printText(`DAMAGED  ${object}: ${text}\n`);
-    if (streams.length === 0) continue;
-    const last = snapshots.at(-1);
-    const where = snapshots.length === 1 ? `in snapshot ${last}` : `in ${snapshots.length} snapshots, up to ${last}`;
-    printText(`         needed by ${shortNameList(streams)}\n         ${where}\n`);
+function printVerified({ damages, unavailable = [], snapshots, packs, messages }: VerifiedRepository): void {
+  for (const damage of damages) printText(`DAMAGED  ${damage.object}: ${damage.text}\n${userLines(damage)}`);
+  for (const one of unavailable) {
+    const label = one.code === "OBJECT_ARCHIVED" ? "ARCHIVED" : "NOT READ";
+    const more =
+      one.objects.length > 1 ? `         the same for ${countText(one.objects.length - 1, "more object")}\n` : "";
+    printText(`${label} ${one.text}\n${more}${userLines(one)}         ${suggest(one.hint)}\n`);
   }
   const counts = `${countText(snapshots, "snapshot")}, ${countText(packs, "pack")}, ${countText(messages, "message")} read`;
-  printText(
-    damages.length > 0
-      ? `${countText(damages.length, "object")} damaged (${counts})\n`
-      : `Nothing is wrong (${counts})\n`,
-  );
+  printText(`${findingsText({ damages, unavailable }) || "Nothing is wrong"} (${counts})\n`);
+  if (damages.some(({ code }) => code === "OBJECT_OVERWRITTEN")) printText(`${catalogue.OBJECT_OVERWRITTEN.hint}\n`);
   if (damages.some(({ object }) => object.startsWith("packs/"))) {
     printText("The next backup stores the damaged messages again, if the streams still have them.\n");
   }
+  if (unavailable.some(({ code }) => code === "OBJECT_ARCHIVED")) {
+    printText(
+      "The next backup stores again what the streams still have. Keep the repository out of rules that archive objects.\n",
+    );
+  }
+}
+
+function userLines({ streams, snapshots }: Pick<Damage, "streams" | "snapshots">): string {
+  if (streams.length === 0) return "";
+  const last = snapshots.at(-1);
+  const where = snapshots.length === 1 ? `in snapshot ${last}` : `in ${snapshots.length} snapshots, up to ${last}`;
+  return `         needed by ${shortNameList(streams)}\n         ${where}\n`;
 }
 
 async function compare(
@@ -152,10 +162,11 @@ function liveLines({ stream, verdict, problems, newer, removed, config, consumer
   return `${words[verdict]}  ${stream}${facts.length > 0 ? `: ${facts.join("; ")}` : ""}\n${lines.join("")}`;
 }
 
-function exitCodeOf({ damages }: VerifiedRepository, live: readonly LiveStream[]): ExitCode {
+function exitCodeOf({ damages, unavailable = [] }: VerifiedRepository, live: readonly LiveStream[]): ExitCode {
   const has = (verdict: LiveStream["verdict"]): boolean => live.some((one) => one.verdict === verdict);
   if (damages.length > 0 || has("damaged")) return ExitCode.damaged;
   if (has("diverged")) return ExitCode.diverged;
+  if (unavailable.length > 0) return ExitCode.unreachable;
   return has("unproven") ? ExitCode.incomplete : ExitCode.ok;
 }
 

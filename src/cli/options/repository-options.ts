@@ -7,14 +7,19 @@ import type { KeyHolder, Unlock } from "../../repository/keys.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Store } from "../../repository/store/store.ts";
 import { addressForms, openStore, type StoreSettings } from "../../repository/store/store-kinds.ts";
+import { writingCommands } from "../../suggested-commands.ts";
 import { readLimited } from "../../system/files/read-limited.ts";
 import { askSecret } from "../ask-secret.ts";
+import { commandPath } from "../command-path.ts";
 import { printMessage } from "../output/print-text.ts";
+import { parseMoment } from "./moments.ts";
 import { addStoreOptions } from "./store-options.ts";
 import { collect, parseRate } from "./values.ts";
 
 export interface RepositoryFlags extends StoreSettings {
   readonly repository?: string | undefined;
+  /** Opens the repository as it was at this time. */
+  readonly asOf?: Date | undefined;
   readonly passwordFile?: string | undefined;
   readonly passwordCommand?: string | undefined;
   readonly identity?: readonly string[] | undefined;
@@ -26,6 +31,13 @@ export interface RepositoryFlags extends StoreSettings {
 /** Adds the options that name a repository and open it. */
 export function addRepositoryOptions(command: Command): Command {
   command.option("-r, --repository <place>", `${addressForms} (default: $RELIGHT_REPOSITORY)`);
+  if (!writingCommands.includes(commandPath(command))) {
+    command.option(
+      "--as-of <time>",
+      "read a bucket with versions as it was at this time, e.g. before it was emptied",
+      parseMoment,
+    );
+  }
   return addStoreOptions(command)
     .option("--password-file <file>", "file with the repository's password (default: $RELIGHT_PASSWORD)")
     .option("--password-command <command>", "shell command that prints the password")
@@ -50,7 +62,11 @@ export function repositoryAddress({ repository = process.env.RELIGHT_REPOSITORY 
 export async function storeOf(flags: RepositoryFlags): Promise<Store> {
   const { limitedStore } = await import("../../repository/store/limited-store.ts");
   const store = await openStore(expandHome(repositoryAddress(flags)), flags);
-  return limitedStore(store, { upload: flags.limitUpload, download: flags.limitDownload });
+  const { storeAsOf } = await import("../../repository/store/store-as-of.ts");
+  return limitedStore(flags.asOf ? storeAsOf(store, flags.asOf) : store, {
+    upload: flags.limitUpload,
+    download: flags.limitDownload,
+  });
 }
 
 /** Where the password comes from if no flag gives it. */

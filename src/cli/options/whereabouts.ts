@@ -16,6 +16,7 @@ export function whereaboutsOf(command: Command): Whereabouts {
       ...(repository ? ["-r", repository] : []),
       ...repositoryWords({ ...storeFlagsOf(typed), passwordFile, passwordCommand, identity }),
     ],
+    asOf: typed.asOf?.toISOString(),
     connection: hasPassword ? optionWords({ ...flags, user }) : connectionWords({ ...flags, user }),
   };
 }

@@ -267,7 +267,8 @@ export class Recovery {
       planned,
       observer: this.#observer,
       sourcesAt: (path, stream) => this.#backups.sourcesAt(path, stream, isAskedFor ? account : undefined),
-      snapshots: account && repository && (() => this.#snapshotsOf(account, repository)),
+      snapshots:
+        account && repository && !repository.store.asOf ? () => this.#snapshotsOf(account, repository) : undefined,
       log: this.#log,
       newBackups: this.#places.newBackups,
       shared: this.#shared,

@@ -24,7 +24,7 @@ export async function openSharedRecovery(
 export async function endSharedRecovery(shared: SharedRecovery | undefined): Promise<readonly LeftOver[]> {
   const left: LeftOver[] = (shared?.damaged ?? []).map((name) => ({
     step: null,
-    text: `${name} in the repository is damaged, and may list work that an earlier recovery did not finish`,
+    text: `${name} in the repository cannot be read, and may list work that an earlier recovery did not finish`,
     cure: "Run the command on the host that began that recovery, or check the streams yourself. Then delete that object.",
   }));
   await shared?.share({ hasEnded: true }).catch((thrown: unknown) => {

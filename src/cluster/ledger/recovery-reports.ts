@@ -3,6 +3,7 @@ import { isRelightError } from "../../errors.ts";
 import type { Attachment } from "../../repository/attachments.ts";
 import { listReports, readReport } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { isWithheld } from "../../repository/store/store.ts";
 import type { Ledger, LedgerStream, SharedMark } from "../state/ledger.ts";
 import { withSharedWork } from "../state/pending-work.ts";
 import { recoveryPlaces } from "./find-ledger-path.ts";
@@ -54,7 +55,7 @@ export class RecoveryReports {
       this.#read.set(name, report);
       return report;
     } catch (error) {
-      if (isRelightError(error, "REPOSITORY_DAMAGED")) this.damaged.add(name);
+      if (isRelightError(error, "REPOSITORY_DAMAGED") || isWithheld(error)) this.damaged.add(name);
       else if (!isRelightError(error, "OBJECT_MISSING")) throw error;
       return undefined;
     }

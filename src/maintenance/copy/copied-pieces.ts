@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { ignoring } from "../../errors.ts";
 import type { SnapshotName } from "../../repository/catalogue.ts";
-import { isDamage, keyOf } from "../../repository/latest-entries.ts";
+import { isOutOfReach, keyOf } from "../../repository/latest-entries.ts";
 import { listOwn } from "../../repository/object-names.ts";
 import type { PiecePlace } from "../../repository/pack-writer.ts";
 import { pendingPrefix } from "../../repository/prune-notes.ts";
@@ -47,7 +47,7 @@ export class CopiedPieces {
   async compare(name: SnapshotName): Promise<void> {
     // If the snapshot is damaged, its pieces are copied again.
     await this.#compare(name).catch((error: unknown) => {
-      if (!isDamage(error)) throw error;
+      if (!isOutOfReach(error)) throw error;
     });
   }
 

@@ -58,7 +58,8 @@ export async function copySnapshots(source: Repository, target: Repository, opti
     results.push(result);
     options.onResult?.(result);
   };
-  const copied = new CopiedPieces(source, target, run?.isUsable ?? (() => true));
+  const isUsable = (pack: string): boolean => run === undefined || (run.isUsable(pack) && !run.archived.has(pack));
+  const copied = new CopiedPieces(source, target, isUsable);
   for (const name of near) await copied.compare(name);
   await copied.continue();
   if (run === undefined) {

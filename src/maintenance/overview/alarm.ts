@@ -7,6 +7,12 @@ export type AlarmKind =
   | "stream-not-backed-up"
   | "slow-restore"
   | "damaged"
+  /** Backups need objects that the store has moved to an archive tier. */
+  | "archived"
+  /** The store refuses to give out objects. They may well be whole. */
+  | "unreadable"
+  /** The locks that keep backups from being deleted are not renewed. */
+  | "no-locks"
   /** Backups of a stream differed from the server, and the stream was stored again. */
   | "differed"
   | "no-verification"

@@ -16,7 +16,13 @@ export interface AgentReports {
   /** What it promises; a new one whenever that changes. */
   readonly targets: Targets;
   readonly verification: VerifiedRepository;
-  readonly retention: { readonly forgotten: number; readonly kept: number; readonly freedBytes: number };
+  readonly retention: {
+    readonly forgotten: number;
+    readonly kept: number;
+    readonly freedBytes: number;
+    /** Why the locks of the store were not renewed. */
+    readonly lockFailure?: Failure | undefined;
+  };
   /** All open alarms. The agent writes a new report whenever an alarm begins, ends or is delivered late. */
   readonly alarms: {
     readonly lasting: readonly RaisedAlarm[];
@@ -68,6 +74,8 @@ export interface CopyReport {
   readonly newestAt: string | null;
   /** When snapshots were last deleted there by a policy. */
   readonly retainedAt: string | null;
+  /** Why its locks were not renewed then. */
+  readonly lockFailure?: Failure | undefined;
   /** Why the last run failed; null: it did not. */
   readonly failure: { readonly text: string; readonly hint: string } | null;
 }

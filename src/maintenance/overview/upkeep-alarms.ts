@@ -6,6 +6,7 @@ import { countText, shortNameList, timeText } from "../../text.ts";
 import { type Alarm, causedBy, overdue, overdueSince } from "./alarm.ts";
 import { unfinishedDrills, unfinishedFailure } from "./drill-attempts.ts";
 import { copyReport, type RepositoryFacts } from "./facts.ts";
+import { findingAlarms } from "./finding-alarms.ts";
 import type { RepositoryOverview, StreamOverview } from "./overview.ts";
 
 /** Alarms about verification, retention, copies and drills. Pure. */
@@ -14,6 +15,7 @@ export function upkeepAlarms(facts: RepositoryFacts, overview: RepositoryOvervie
   return [
     ...verificationAlarms(facts, now),
     ...retentionAlarms(facts, now),
+    ...lockAlarms(facts),
     ...copyAlarms(facts, now),
     ...drillAlarms(facts, overview, now),
   ];
@@ -23,28 +25,7 @@ const general = { account: null, stream: null, until: null } as const;
 
 function verificationAlarms({ newest, failures }: RepositoryFacts, now: number): readonly Alarm[] {
   const { targets, verification } = newest;
-  const alarms: Alarm[] = [];
-  const damages = verification?.content.damages ?? [];
-  const [first] = damages;
-  if (first) {
-    const streams = [...new Set(damages.flatMap((one) => one.streams))];
-    const harmless = damages.every(({ object }) => object.startsWith("reports/")) ? ", but no backup is affected" : "";
-    alarms.push({
-      ...{ id: "damaged", kind: "damaged", since: verification?.at, ...general },
-      ...causedBy(
-        streams.length > 0
-          ? `the repository is damaged, so backups of ${shortNameList(streams)} may not restore`
-          : `${countText(damages.length, "object")} in the repository cannot be read${harmless}`,
-        {
-          text: `${first.object}: ${first.text}`,
-          hint:
-            streams.length > 0
-              ? "New backups store again what the streams still have. See which snapshots lack something: relight verify"
-              : "Mend the permissions, or put back a copy. List the objects with: relight verify",
-        },
-      ),
-    });
-  }
+  const alarms: Alarm[] = [...(verification ? findingAlarms(verification) : [])];
   const last = verification?.at ?? targets?.at ?? "";
   if (ageOf(last, now) > (targets?.content.verifiedWithinMs ?? Number.POSITIVE_INFINITY)) {
     alarms.push({
@@ -67,6 +48,19 @@ function retentionAlarms({ newest: { targets, retention }, failures }: Repositor
   const words = overdue(text, failures?.repository ?? failures?.retention, failures !== undefined);
   const since = overdueSince(last, targets?.content.retainedWithinMs);
   return [{ id: "no-retention", kind: "no-retention", since, ...general, ...words }];
+}
+
+function lockAlarms({ newest }: RepositoryFacts): readonly Alarm[] {
+  const failures = [
+    ["the repository", newest.retention?.content.lockFailure] as const,
+    ...(newest.targets?.content.copies ?? []).map(
+      (copy) => [`the copy ${copy.name}`, copyReport(newest, copy).lockFailure] as const,
+    ),
+  ];
+  return failures.flatMap(([place, failure]): readonly Alarm[] => {
+    const text = `the locks of ${place} are not renewed, so its backups can be deleted when they end`;
+    return failure ? [{ id: `no-locks ${place}`, kind: "no-locks", ...general, ...causedBy(text, failure) }] : [];
+  });
 }
 
 function copyAlarms({ newest, failures }: RepositoryFacts, now: number): readonly Alarm[] {

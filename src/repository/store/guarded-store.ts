@@ -14,6 +14,7 @@ export function changedStore(store: Store, methods: Partial<Store>): Store {
     delete: (name) => store.delete(name),
     ...(renewLocks && { renewLocks: (isNeeded, now) => renewLocks.call(store, isNeeded, now) }),
     now: () => store.now(),
+    asOf: store.asOf,
     history: store.history,
     archive: store.archive,
     ...methods,

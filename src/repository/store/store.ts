@@ -7,7 +7,7 @@ export interface StoredObject {
   readonly modified: Date;
   /** Set in a tier whose objects must be thawed before they are read, such as Glacier. */
   readonly archiveTier?: ArchiveTier | undefined;
-  /** Set if this is not the version that the store gives out by default. */
+  /** Set if one version of the object is meant, and not whichever is the newest. */
   readonly version?: string | undefined;
 }
 
@@ -89,6 +89,8 @@ export interface Store {
   renewLocks?(isNeeded: (object: StoredObject) => boolean, now: Date): Promise<number>;
   /** Reads the store's clock, which decides the age of objects. */
   now(): Promise<Date>;
+  /** Set if this is the store as it was at an earlier time. It cannot be changed. */
+  readonly asOf?: Date | undefined;
   /** Only for kinds of store that can keep versions. */
   readonly history?: StoreHistory | undefined;
   /** Only for kinds of store that have archive tiers. */

@@ -64,7 +64,7 @@ export async function mergeStreams(session: Session, options: MergeStreamsOption
   using _claim = dryRun ? undefined : await claimStreams(session, [...byStream.keys()]);
   const safety: MergeSafety =
     options.mergeSafety ??
-    (repository
+    (repository && !repository.store.asOf
       ? await SnapshotSafety.open(repository, session, { tool, signal })
       : new DirectorySafety(session, { tool, pending, place: options.safety ?? new SafetyPlace(options) }));
   // A killed merge can leave temporary streams, which may hold the subjects.

@@ -31,7 +31,11 @@ export class S3History implements StoreHistory {
         if (!isUnsupported(error)) throw error;
       }),
     );
-    return versions || undefined;
+    if (!versions) return undefined;
+    // A bucket without versions lists each object as the version "null". So does one that got versions after the objects.
+    return versions.some(({ version }) => isVersionId(version)) || (await this.#mayKeepVersions())
+      ? versions
+      : undefined;
   }
 
   async get({ name, version }: ObjectVersion, range?: ByteRange, pace?: Pace): Promise<Uint8Array> {
@@ -62,6 +66,18 @@ export class S3History implements StoreHistory {
       );
       return await readBody(version ? this.#request(sdk, client, { name, version }, range) : newest, range, pace);
     }, name);
+  }
+
+  async #mayKeepVersions(): Promise<boolean> {
+    return await this.#connection.run((sdk, client) =>
+      client.send(new sdk.GetBucketVersioningCommand({ Bucket: this.#connection.bucket })).then(
+        ({ Status }) => Status !== undefined,
+        (error: unknown) => {
+          if (!isDenied(error) && !isUnsupported(error)) throw error;
+          return isDenied(error);
+        },
+      ),
+    );
   }
 
   #request(

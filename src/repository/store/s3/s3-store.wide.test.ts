@@ -1,7 +1,14 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { describe, it } from "node:test";
-import { DeleteObjectCommand, GetObjectRetentionCommand, ListObjectVersionsCommand } from "@aws-sdk/client-s3";
+import { setTimeout as sleep } from "node:timers/promises";
+import {
+  DeleteObjectCommand,
+  GetObjectRetentionCommand,
+  ListObjectVersionsCommand,
+  PutObjectCommand,
+} from "@aws-sdk/client-s3";
+import { BucketStory } from "../../../../test/support/bucket-story.ts";
 import { RepositoryStory } from "../../../../test/support/repository-story.ts";
 import { S3Server, testedS3 } from "../../../../test/support/s3-server.ts";
 import { itIsAStore } from "../../../../test/support/store-tests.ts";
@@ -77,6 +84,55 @@ describe("a store in an S3 bucket", { skip }, () => {
     }
     const again = await story.open(new S3Store(`s3://${Bucket}`, { endpoint }));
     assert.equal((await story.restored({}, again)).messages.length, 10);
+  });
+
+  it("with locks: restores after every object was overwritten, and after the bucket was emptied", async () => {
+    await using server = await start();
+    const { client, endpoint } = server;
+    const Bucket = await server.makeBucket({ lockedDays: 1 });
+    await using story = await BucketStory.start(Bucket, endpoint);
+    await story.run(0, "init --no-encryption");
+    await story.run(0, "backup");
+    const store = new S3Store(`s3://${Bucket}/nats`, { endpoint });
+    const names = (await store.list("")).map(({ name }) => name);
+    for (const name of names) await client.send(new PutObjectCommand({ Bucket, Key: `nats/${name}`, Body: "pay us" }));
+    await story.restores();
+    const { stdout } = await story.run(13, "verify --read-data");
+    assert.equal(stdout.match(/somebody put another version/g)?.length, names.length);
+    await server.lock(Bucket, 3);
+    await story.run(0, "prune");
+    for (const name of names) {
+      const renewed = [];
+      for (const { version: VersionId, bytes } of (await store.history.list(name)) ?? []) {
+        const asked = new GetObjectRetentionCommand({ Bucket, Key: `nats/${name}`, VersionId });
+        const lock = await client.send(asked).catch(() => undefined);
+        if (Number(lock?.Retention?.RetainUntilDate) > Date.now() + 2 * dayMs) renewed.push(bytes > "pay us".length);
+      }
+      assert.deepEqual(renewed, [true], name);
+    }
+
+    await sleep(1_100);
+    for (const { name } of await store.list("")) await store.delete(name);
+    const { stderr } = await story.run(10, "restore latest");
+    assert.match((await story.follow(0, stderr, "snapshots")).stdout, /\d{8}T/);
+    const asOf = /--as-of \S+Z/.exec(stderr)?.[0] ?? "";
+    const versions = await store.history.list("");
+    for (const words of [
+      "verify --read-data",
+      "show latest",
+      "stats",
+      "key list",
+      "export-dir latest out",
+      "drill restore",
+    ]) {
+      await story.run(0, `${words} ${asOf}`);
+    }
+    await story.restores(`${asOf} latest`);
+    await story.server.session.api.connection.request("$JS.API.STREAM.PURGE.ORDERS");
+    for (const how of ["merge", "replace"]) await story.run(0, `restore latest --if-exists ${how} --yes ${asOf}`);
+    assert.equal((await story.server.session.api.streamInfo("ORDERS")).state.messages, 3 * 64);
+    await story.run(2, `backup ${asOf}`);
+    assert.deepEqual(await store.history.list(""), versions);
   });
 
   it("gives a hint if the bucket or the credentials are wrong", async (context) => {

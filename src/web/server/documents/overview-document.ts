@@ -16,9 +16,12 @@ const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly no
   history: { state: "wrong", note: "lost messages" },
   cluster: { state: "wrong", note: "" },
   damaged: { state: "wrong", note: "its backup is damaged" },
+  unreadable: { state: "wrong", note: "the store refuses its backup" },
+  archived: { state: "wrong", note: "has archived backups" },
   "no-backup": { state: "wrong", note: "not backed up in time" },
   "stream-not-backed-up": { state: "wrong", note: "not backed up in time" },
   "failed-drill": { state: "wrong", note: "did not come back in the last drill" },
+  "no-locks": { state: "wrong", note: "" },
   differed: { state: "late", note: "older backups differ from the server" },
   "slow-restore": { state: "late", note: "takes too long to restore" },
   "no-copy": { state: "late", note: "" },
@@ -71,7 +74,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
   });
   const safe = streams.filter(({ state, vanishedAt }) => state === "safe" && vanishedAt === null).length;
   const [worst] = alarms;
-  const mayNotRestore = alarms.some(({ kind }) => kind === "damaged" || kind === "failed-drill");
+  const mayNotRestore = alarms.some(({ kind }) => ["damaged", "unreadable", "failed-drill"].includes(kind));
   const withoutBackup = streamsWithoutBackup(facts).map(keyOf);
   const deleted = streams.length - (total?.streams ?? 0);
   return {
@@ -108,6 +111,10 @@ function faultsOf(
     } else if (kind === "damaged") {
       const damaged = newest.verification?.content.damages.flatMap((damage) => damage.streams) ?? [];
       for (const stream of damaged) note(stream, kind);
+    } else if (kind === "archived" || kind === "unreadable") {
+      for (const { code, streams } of newest.verification?.content.unavailable ?? []) {
+        if ((code === "OBJECT_ARCHIVED") === (kind === "archived")) for (const stream of streams) note(stream, kind);
+      }
     }
   }
   return faults;

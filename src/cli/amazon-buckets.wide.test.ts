@@ -1,0 +1,158 @@
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { AgentProcess } from "../../test/support/agent-process.ts";
+import type { Stored } from "../../test/support/amazon-bucket.ts";
+import { BucketStory } from "../../test/support/bucket-story.ts";
+import { eventually } from "../../test/support/eventually.ts";
+import { startHttpProxy } from "../../test/support/http-proxy.ts";
+import { summaryOf } from "../../test/support/relight-process.ts";
+import { s3Error, UnrulyS3 } from "../../test/support/unruly-s3.ts";
+
+const tls = (name: string): string => join(import.meta.dirname, "../../testdata/tls", `${name}.pem`);
+
+async function backedUp(s3: UnrulyS3): Promise<BucketStory> {
+  const story = await BucketStory.start(s3.bucket, s3.endpoint);
+  await story.run(0, "init --no-encryption");
+  await story.run(0, "backup");
+  return story;
+}
+
+const packsOf = (s3: UnrulyS3): readonly Stored[] =>
+  [...s3.objects].flatMap(([key, stored]) => (key.includes("/packs/") ? stored : []));
+const largePacks = (s3: UnrulyS3): readonly Stored[] => packsOf(s3).filter(({ bytes }) => bytes.length > 128 * 1024);
+
+function startAgent({ server }: BucketStory, s3: UnrulyS3): AgentProcess {
+  return new AgentProcess(server.directory, server.path("relight.yaml"), [
+    ...[`server: ${server.server.url}`, `repository: s3://${s3.bucket}/nats`, `s3 endpoint: ${s3.endpoint}`],
+    ...["listen: 127.0.0.1:0", "drill: false", "lose at most: 10s"],
+  ]);
+}
+
+describe("a repository in a bucket that answers like Amazon's", () => {
+  it("RP-34 names archived packs, stores their data again, and restores them after the thaw that it suggests", async () => {
+    await using s3 = await UnrulyS3.start();
+    await using story = await backedUp(s3);
+    const [first] = summaryOf(await story.run(0, "snapshots --json")).snapshots as readonly { id: string }[];
+    for (const pack of packsOf(s3)) pack.storageClass = "GLACIER_IR";
+    await story.run(0, "verify --read-data");
+    for (const pack of largePacks(s3)) pack.storageClass = "DEEP_ARCHIVE";
+    const refused = await story.run(14, "restore latest --if-exists replace --yes");
+    assert.match(refused.output, /archived in DEEP_ARCHIVE/);
+    assert.equal((await story.server.session.api.streamInfo("ORDERS")).state.messages, 3 * 64);
+    await story.run(14, "restore latest ORDERS --as BACK --salvage");
+
+    // No verification has told this backup.
+    assert.match((await story.run(0, "backup")).stderr, /has archived 1 pack/);
+    await story.restores();
+    const { output } = await story.run(14, "verify");
+    assert.match(output, new RegExp(`^ARCHIVED .*\n +needed by \\S+ORDERS\n +in snapshot ${first?.id}$`, "m"));
+    assert.doesNotMatch(output, /damaged/i);
+    assert.match((await story.run(0, "thaw latest")).stdout, /Nothing waits/);
+    assert.match((await story.follow(0, refused.output, "thaw")).stdout, /Began to thaw: 1 object/);
+    s3.amazon.finishThaws();
+    await story.run(0, "verify --read-data");
+    await story.restores(first?.id);
+  });
+
+  it("stores again what Intelligent-Tiering has archived, which no listing shows", async () => {
+    await using s3 = await UnrulyS3.start();
+    await using story = await backedUp(s3);
+    const archive = (packs: readonly Stored[]): void => {
+      for (const pack of packs)
+        Object.assign(pack, { storageClass: "INTELLIGENT_TIERING", accessTier: "ARCHIVE_ACCESS" });
+    };
+    archive(largePacks(s3));
+    await story.run(14, "verify");
+    await story.run(0, "backup");
+    await story.restores();
+    // The records too, and without a verification.
+    archive(packsOf(s3));
+    await story.run(0, "backup");
+    await story.restores();
+  });
+
+  it("RP-34 takes a refusal for no damage, and stores nothing again for it", async () => {
+    await using s3 = await UnrulyS3.start();
+    await using story = await backedUp(s3);
+    await story.run(0, "verify");
+    const refusal = s3Error(403, "AccessDenied", "", "User: relight is not authorized to perform: kms:Decrypt");
+    s3.fault = ({ method, key }) => (method === "GET" && /packs|reports/.test(key) ? refusal : undefined);
+    const commands = [
+      "verify --read-data",
+      "verify --against-live",
+      "restore latest ORDERS --as BACK --salvage",
+      "ls latest ORDERS",
+    ];
+    for (const words of commands) {
+      const { output } = await story.run(14, words);
+      assert.match(output, /kms:Decrypt/);
+      assert.doesNotMatch(output, /damaged/i);
+    }
+    s3.fault = () => undefined;
+    const { stdout } = await story.run(1, "status");
+    assert.doesNotMatch(stdout, /damaged|is safe/i);
+    await story.run(0, "backup");
+    assert.equal(largePacks(s3).length, 1);
+  });
+
+  it("is watched by the agent: archived packs, locks that are not renewed, and renewed credentials", async () => {
+    await using s3 = await UnrulyS3.start();
+    s3.amazon.lockedDays = 1;
+    await using story = await backedUp(s3);
+    s3.amazon.denied.add("s3:PutObjectRetention");
+    assert.match((await story.run(3, "prune")).stderr, /were not renewed.*s3:PutObjectRetention/s);
+
+    const file = story.server.path("credentials");
+    const write = (id: string): void => writeFileSync(file, `[dr]\naws_access_key_id=${id}\naws_secret_access_key=x\n`);
+    write("old");
+    Object.assign(process.env, { AWS_SHARED_CREDENTIALS_FILE: file, AWS_PROFILE: "dr" });
+    await using agent = startAgent(story, s3);
+    await agent.says("alarm", /locks of the repository are not renewed/);
+    await agent.says("verification", /nothing is wrong/);
+    for (const pack of largePacks(s3)) pack.storageClass = "GLACIER";
+    assert.match((await agent.says("alarm", /restore only after a thaw/)).hint ?? "", /relight thaw --repository s3:/);
+    // The old key still works, so only the signal makes the agent read the file.
+    write("new");
+    agent.signal("SIGHUP");
+    await eventually(() => assert.match(s3.requests.at(-1)?.headers.authorization ?? "", /Credential=new\//));
+    await agent.stop();
+    await story.restores();
+  });
+
+  it("is reached through the proxy of the environment, and trusts AWS_CA_BUNDLE", async () => {
+    await using s3 = await UnrulyS3.start({ key: readFileSync(tls("server-key")), cert: readFileSync(tls("server")) });
+    await using proxy = await startHttpProxy(Number(new URL(s3.endpoint).port));
+    await using story = await BucketStory.start(s3.bucket, s3.endpoint);
+    Object.assign(story.variables, { no_proxy: "", NO_PROXY: "", https_proxy: proxy.url });
+    assert.match((await story.run(14, "init --no-encryption")).stderr, /not trusted.*AWS_CA_BUNDLE/s);
+    await story.run(2, "init --no-encryption", { AWS_CA_BUNDLE: tls("server-key") });
+    story.variables.AWS_CA_BUNDLE = tls("ca");
+    await story.run(0, "init --no-encryption", { NO_PROXY: "127.0.0.0/8" });
+    const before = proxy.passed.length;
+    await story.run(0, "backup", { NO_PROXY: "127.0.0.1" });
+    assert.equal(proxy.passed.length, before);
+    await story.run(0, "backup --compare-within 0 --limit-upload 100MiB");
+    await story.restores();
+    assert.ok(proxy.passed.length > before);
+    const { stderr } = await story.run(14, "snapshots", { https_proxy: proxy.url.replace("p%40ss", "tangerine") });
+    assert.match(stderr, /the proxy 127.0.0.1:\d+ answers 407/);
+    assert.doesNotMatch(stderr, /tangerine/);
+  });
+
+  it("is reached through HTTP_PROXY if it has no TLS", async () => {
+    await using s3 = await UnrulyS3.start();
+    await using proxy = await startHttpProxy(Number(new URL(s3.endpoint).port));
+    await using story = await BucketStory.start(s3.bucket, s3.endpoint);
+    Object.assign(story.variables, { no_proxy: "", NO_PROXY: "", http_proxy: proxy.url });
+    await story.run(0, "init --no-encryption");
+    await story.run(0, "backup");
+    await story.restores();
+    assert.equal(proxy.passed.length, s3.requests.length);
+    assert.match(
+      (await story.run(14, "snapshots", { http_proxy: proxy.url.replace("ops", "x") })).stderr,
+      /answers 407/,
+    );
+  });
+});

@@ -1,0 +1,60 @@
+import { catalogue } from "../../errors.ts";
+import type { Damage, Unavailable } from "../../repository/findings.ts";
+import type { VerifiedRepository } from "../../repository/verify-repository.ts";
+import { countText, shortNameList } from "../../text.ts";
+import { type Alarm, causedBy } from "./alarm.ts";
+import type { Reported } from "./facts.ts";
+
+type Told = Pick<Alarm, "id" | "kind" | "text" | "cause" | "cure">;
+
+/** Alarms about what a verification has found. Pure. */
+export function findingAlarms({
+  at,
+  content: { damages, unavailable = [] },
+}: Reported<VerifiedRepository>): readonly Alarm[] {
+  const isOverwritten = ({ code }: Damage): boolean => code === "OBJECT_OVERWRITTEN";
+  return [
+    ...damageAlarms(damages.filter((one) => !isOverwritten(one))),
+    ...overwriteAlarms(damages.filter(isOverwritten)),
+    ...unavailable.map(unavailableAlarm),
+  ].map((told) => ({ ...told, since: at, account: null, stream: null, until: null }));
+}
+
+const harmless = (objects: readonly string[]): string =>
+  objects.every((object) => object.startsWith("reports/")) ? ", but no backup is affected" : "";
+
+function damageAlarms(damages: readonly Damage[]): readonly Told[] {
+  const [first] = damages;
+  if (!first) return [];
+  const streams = [...new Set(damages.flatMap((one) => one.streams))];
+  const objects = damages.map(({ object }) => object);
+  const [wrong, hint] =
+    streams.length > 0
+      ? [
+          `the repository is damaged, so backups of ${shortNameList(streams)} may not restore`,
+          "New backups store again what the streams still have. See which snapshots lack something: relight verify",
+        ]
+      : [
+          `${countText(damages.length, "object")} in the repository cannot be read${harmless(objects)}`,
+          "Put back a copy. List the objects with: relight verify",
+        ];
+  return [{ id: "damaged", kind: "damaged", ...causedBy(wrong, { text: `${first.object}: ${first.text}`, hint }) }];
+}
+
+function overwriteAlarms([first]: readonly Damage[]): readonly Told[] {
+  if (!first) return [];
+  const failure = { text: `${first.object}: ${first.text}`, hint: catalogue.OBJECT_OVERWRITTEN.hint };
+  return [{ id: "overwritten", kind: "damaged", ...causedBy("objects in the repository were overwritten", failure) }];
+}
+
+function unavailableAlarm({ code, objects, streams, text, hint }: Unavailable): Told {
+  const backups = streams.length > 0 ? `backups of ${shortNameList(streams)}` : "some backups";
+  if (code === "OBJECT_ARCHIVED") {
+    const wrong = `the store has archived objects, so ${backups} restore only after a thaw`;
+    const cure = "Keep the repository out of rules that archive objects. Before a restore, run: relight thaw";
+    return { id: "archived", kind: "archived", ...causedBy(wrong, { text, hint: cure }) };
+  }
+  const effect = harmless(objects) || `, so ${backups} cannot be read`;
+  const wrong = `the store does not give out ${countText(objects.length, "object")}${effect}`;
+  return { id: `unreadable ${code}`, kind: "unreadable", ...causedBy(wrong, { text, hint }) };
+}

@@ -1,0 +1,83 @@
+import { ignoring, RelightError } from "../../errors.ts";
+import { shellCommand } from "../../shell-command.ts";
+import { type ObjectVersion, objectMissing, type Store } from "./store.ts";
+import { folderOf, originalOf } from "./versions.ts";
+
+/**
+ * A store as it was at `time`, by its own clock. It refuses every change. Its reads throw USAGE if the place keeps no
+ * versions.
+ */
+export function storeAsOf(store: Store, time: Date): Store {
+  const { address, history, archive } = store;
+  const keepsNone = (): RelightError =>
+    new RelightError("USAGE", `${address} keeps no versions, so it cannot be opened as it was`, {
+      hint: "--as-of needs a bucket with versioning. For an earlier state of a stream, name a snapshot or a time.",
+    });
+  /** The past does not change, so each folder is listed once. */
+  const folders = new Map<string, Promise<ReadonlyMap<string, ObjectVersion>>>();
+  const listFolder = async (folder: string): Promise<ReadonlyMap<string, ObjectVersion>> => {
+    const versions = await history?.list(folder);
+    if (versions === undefined) throw keepsNone();
+    // Stores tell whole seconds. What was deleted within this one still counts.
+    const earlier = versions.filter(({ modified, isDeletion }) => (isDeletion ? modified < time : modified <= time));
+    const found = [...Map.groupBy(earlier, ({ name }) => name).values()].flatMap((own) => originalOf(own) ?? []);
+    return new Map(found.map((object) => [object.name, object]));
+  };
+  const folderWith = (name: string): Promise<ReadonlyMap<string, ObjectVersion>> => {
+    const folder = folderOf(name);
+    const listing = folders.get(folder) ?? listFolder(folder);
+    folders.set(folder, listing);
+    listing.catch(() => folders.delete(folder));
+    return listing;
+  };
+  const refuse = async (): Promise<never> => {
+    throw new RelightError(
+      "STORE_DENIED",
+      `${address} is opened as it was at ${time.toISOString()}, and is read-only`,
+      {
+        hint: "Leave out --as-of. To go on with the repository as it was, copy it into a new one with --as-of.",
+      },
+    );
+  };
+  return {
+    ...{ address, archive, asOf: time, put: refuse, delete: refuse, now: async () => new Date() },
+    list: async (prefix) =>
+      [...(await folderWith(prefix)).values()]
+        .filter(({ name }) => name.startsWith(prefix))
+        .sort((a, b) => (a.name < b.name ? -1 : 1)),
+    get: async (name, range, pace) => {
+      const object = (await folderWith(name)).get(name);
+      if (!object || !history) throw objectMissing(store, name);
+      return await history.get(object, range, pace);
+    },
+  };
+}
+
+/** What a repository needs to be worth opening, apart from the packs that its snapshots name. */
+const lasting = /^(?:config$|keys\/|snapshots\/\d)/;
+
+/**
+ * Call it when no object is left under `prefix`. If the store still has deleted ones, it returns a hint that names the
+ * last time at which the repository was written to before their deletion.
+ */
+export async function emptiedHint(
+  { history, asOf }: Pick<Store, "history" | "asOf">,
+  prefix: "config" | "keys/" | "snapshots/",
+): Promise<string | undefined> {
+  if (asOf) return `It was opened as it was at ${asOf.toISOString()}. Try another time for --as-of.`;
+  // The error that gets this hint matters more than a failure here.
+  const versionsOf = async (folder: string): Promise<readonly ObjectVersion[]> =>
+    ((await history?.list(folder).catch(ignoring())) ?? []).filter(({ name }) => lasting.test(name));
+  const lastOf = (versions: readonly ObjectVersion[]): number =>
+    versions.reduce((last, { modified }) => Math.max(last, modified.getTime()), 0);
+  const deleted = lastOf((await versionsOf(prefix)).filter(({ isDeletion }) => isDeletion));
+  if (deleted === 0) return undefined;
+  const all = (await Promise.all(["config", "keys/", "snapshots/"].map(versionsOf))).flat();
+  const written = lastOf(all.filter(({ isDeletion, modified }) => !isDeletion && modified.getTime() <= deleted));
+  if (written === 0) return undefined;
+  const [when, before] = [deleted, written].map((ms) => new Date(ms).toISOString());
+  return (
+    `Its objects were deleted at ${when}, but the store keeps old versions. ` +
+    `Add this --as-of to a restore, or look at the backups first: ${shellCommand`relight snapshots --as-of ${before}`}`
+  );
+}
