@@ -53,6 +53,22 @@ describe("the Helm chart", { skip }, () => {
     assert.match(job("job.failUntilReleased=false"), /"args":\["backup"\]/);
   });
 
+  it("gives agents and jobs a workload identity", () => {
+    const label = String.raw`podLabels.azure\.workload\.identity/use=true`;
+    for (const [mode, kind] of [
+      ["agent", "Deployment"],
+      ["job", "CronJob"],
+    ] as const) {
+      const resources = render(`mode=${mode}`, label, "podAnnotations.skip=1", "serviceAccountAnnotations.id=7");
+      assert.match(JSON.stringify(resources.get("ServiceAccount")), /"name":"night-relight".*"annotations":{"id":"7"}/);
+      const pod = /"azure.workload.identity\/use":"true".*"skip":"1".*"serviceAccountName":"night-relight"/;
+      assert.match(JSON.stringify(resources.get(kind)), pod);
+    }
+    const own = render("serviceAccountName=mine");
+    assert.ok(!own.has("ServiceAccount"));
+    assert.match(JSON.stringify(own.get("Deployment")), /"serviceAccountName":"mine"/);
+  });
+
   it("limits connections and is found by Prometheus, if that is wanted", () => {
     const kinds = [...render("networkPolicy.enabled=true", "serviceMonitor.enabled=true").keys()];
     assert.deepEqual(kinds.sort(), ["ConfigMap", "Deployment", "NetworkPolicy", "Service", "ServiceMonitor"]);

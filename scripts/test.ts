@@ -76,9 +76,9 @@ function report({ file, seconds, passed, skipped, failed, output }: TestFileResu
 
 const indent = (text: string): string => text.replace(/^/gm, "         ");
 
-// The wide files of S3 and of the matrix need what their own scripts set up.
+// The wide files of the stores and of the matrix need what their own scripts set up.
 const chosen = globSync("{src,test,scripts}/**/*.test.ts")
-  .filter((file) => file.endsWith(".wide.test.ts") === wide && !(wide && /s3-store|matrix/.test(file)))
+  .filter((file) => file.endsWith(".wide.test.ts") === wide && !(wide && /s3-store|\.clouds\.|matrix/.test(file)))
   .filter((file) =>
     filters.length === 0 ? long || !isLongOnly(file) : filters.some((filter) => file.includes(filter)),
   );

@@ -23,7 +23,7 @@ const order: Readonly<Record<string, string>> = {
   jetstream: "copies capture connection wire",
   maintenance: "check overview release copy verify inspect",
   repository: "store",
-  "repository/store": "s3 disk",
+  "repository/store": "azure gcs s3 disk remote",
   restore: "undo update merge extract replace copies pending keys publish send plan",
   source: "merge",
   system: "workers files",

@@ -8,6 +8,7 @@ import { connect } from "../jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../jetstream/connection/resolve-connection-settings.ts";
 import { didYouMean } from "../nearest-name.ts";
 import type { Repository } from "../repository/repository.ts";
+import { probeStore } from "../repository/store/probe-store.ts";
 import { coverage, streamMatcher } from "../repository/targets.ts";
 import { nearMisses } from "../source/select-streams.ts";
 import { countText } from "../text.ts";
@@ -56,8 +57,7 @@ export async function trySettings(
 }
 
 async function tryRepository(repository: Repository): Promise<string> {
-  // Reading the store's clock writes an object, so this also tests the permission to write.
-  await repository.store.now();
+  await probeStore(repository.store);
   const snapshots = (await repository.snapshots()).length;
   const blind = repository.readsMessages
     ? ""

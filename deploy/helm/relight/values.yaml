@@ -35,7 +35,7 @@ environment: {}
 
 # Names of secrets that you have made.
 secrets:
-  # Each entry becomes a variable: RELIGHT_PASSWORD, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY
+  # Each entry becomes a variable: RELIGHT_PASSWORD, AWS_SECRET_ACCESS_KEY, AZURE_STORAGE_CONNECTION_STRING
   environment: ""
   # Each entry becomes a file in /etc/relight, beside relight.yaml: credentials, contexts, web users, certificates.
   files: ""
@@ -56,14 +56,21 @@ resources:
   # A drill starts a nats-server in the same container.
   limits: { memory: 1Gi }
 
-# One that may use the bucket, in place of AWS keys.
+# A service account that may use the bucket, in place of keys.
 serviceAccountName: ""
+# With these, the chart makes the service account: azure.workload.identity/client-id, iam.gke.io/gcp-service-account or
+# eks.amazonaws.com/role-arn.
+serviceAccountAnnotations: {}
+# Azure's workload identity needs azure.workload.identity/use: "true".
+podLabels: {}
+podAnnotations: {}
 nodeSelector: {}
 tolerations: []
 
 networkPolicy:
   enabled: false
-  # Ports of NATS, S3 and who is told alarms. Other connections are refused, except to DNS.
+  # Ports of NATS, the store and who is told alarms. Other connections are refused, except to DNS. Google's workload
+  # identity also needs 80 and 988, and Azure's managed identity 80.
   connectTo: [4222, 443]
   # Peers as in a NetworkPolicy that may reach the page and the metrics; default: all.
   admit: []

@@ -8,7 +8,7 @@ import type { Repository } from "../../repository/repository.ts";
 import type { Store } from "../../repository/store/store.ts";
 import { addressForms, openStore, type StoreSettings } from "../../repository/store/store-kinds.ts";
 import { writingCommands } from "../../suggested-commands.ts";
-import { readLimited } from "../../system/files/read-limited.ts";
+import { readSecretText } from "../../system/files/read-limited.ts";
 import { askSecret } from "../ask-secret.ts";
 import { commandPath } from "../command-path.ts";
 import { printMessage } from "../output/print-text.ts";
@@ -195,11 +195,4 @@ async function readIdentities(path: string): Promise<readonly string[]> {
   throw new RelightError("CREDENTIALS_INVALID", `${path} holds no secret age key`);
 }
 
-/** Windows saves text with a byte-order mark, often as UTF-16. Other bytes may be a random password, and stay. */
-async function readText(path: string): Promise<string> {
-  const bytes = await readLimited(expandHome(path), {
-    kind: "a password, key or certificate",
-    code: "CREDENTIALS_INVALID",
-  });
-  return new TextDecoder(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf-16le" : "utf-8").decode(bytes);
-}
+const readText = (path: string): Promise<string> => readSecretText(expandHome(path));

@@ -28,6 +28,8 @@ export interface StoreKind<Options = unknown> {
   readonly form: string;
   /** How to give it credentials, as an order that begins in lower case. */
   readonly credentials?: string;
+  /** Matches its credentials in a text that was given as an address. */
+  readonly secret?: RegExp;
   readonly options: { readonly [Name in keyof Options]-?: StoreOption };
   /** Makes no request. Throws USAGE for a malformed address. */
   open(address: string, options: Options & RetryOptions): Promise<Store>;

@@ -1,14 +1,18 @@
 import { RelightError } from "../../errors.ts";
 import { hasUserInfo, redactUrl } from "../../redact-url.ts";
+import type { AzureSettings } from "./azure/azure-account.ts";
+import { azureKind } from "./azure/azure-kind.ts";
 import { diskKind } from "./disk/disk-kind.ts";
+import type { GcsSettings } from "./gcs/gcs-client.ts";
+import { gcsKind } from "./gcs/gcs-kind.ts";
 import { type S3Settings, s3Kind } from "./s3/s3-kind.ts";
 import type { Store } from "./store.ts";
 import type { RetryOptions, StoreKind, StoreOption } from "./store-kind.ts";
 
 /** The settings of all kinds of store. Each kind reads its own. */
-export interface StoreSettings extends S3Settings {}
+export interface StoreSettings extends S3Settings, AzureSettings, GcsSettings {}
 
-const kinds: readonly StoreKind[] = [diskKind, s3Kind];
+const kinds: readonly StoreKind[] = [diskKind, s3Kind, azureKind, gcsKind];
 
 /** The addresses that there are, in words. */
 export const addressForms = kinds
@@ -47,8 +51,9 @@ export const isStoreUrl = (address: string): boolean => schemeOf(address) !== un
 
 /** If the address holds credentials, this says what to do instead. Logs, alarms and reports show addresses. */
 export function insteadOfCredentials(address: string): string | undefined {
-  if (!hasUserInfo(address)) return undefined;
-  return kindOf(address)?.credentials ?? "give the store's credentials in the environment";
+  const owner = kinds.find(({ secret }) => secret?.test(address));
+  if (owner === undefined && !hasUserInfo(address)) return undefined;
+  return (owner ?? kindOf(address))?.credentials ?? "give the store's credentials in the environment";
 }
 
 /** Opens the store at an address, without a request. Throws USAGE for an address that no kind of store has. */
@@ -56,7 +61,8 @@ export async function openStore(address: string, options: StoreSettings & RetryO
   const kind = kindOf(address);
   const instead = insteadOfCredentials(address);
   if (instead !== undefined) {
-    throw new RelightError("USAGE", `${redactUrl(address)}: the address of a repository cannot hold credentials`, {
+    const shown = redactUrl(address).replace(/[?;=].*/s, "...");
+    throw new RelightError("USAGE", `${shown}: the address of a repository cannot hold credentials`, {
       hint: `Leave them out, and ${instead}.`,
     });
   }

@@ -47,6 +47,12 @@ export function readLimitedSync(path: string, file: LimitedFile): Buffer {
   return withinLimit(bytes.subarray(0, length), path, file);
 }
 
+/** Windows saves text with a byte-order mark, often as UTF-16. Other bytes may be a random password, and stay. */
+export async function readSecretText(path: string): Promise<string> {
+  const bytes = await readLimited(path, { kind: "a password, key or certificate", code: "CREDENTIALS_INVALID" });
+  return new TextDecoder(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf-16le" : "utf-8").decode(bytes);
+}
+
 function withinLimit(bytes: Buffer, path: string, file: LimitedFile): Buffer {
   if (bytes.length <= limitOf(file)) return bytes;
   const { kind, code } = file;

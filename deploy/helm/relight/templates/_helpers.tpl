@@ -8,6 +8,11 @@ app.kubernetes.io/name: relight
 app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
+{{- /* The name of the pods' service account. Empty for the namespace's default. */}}
+{{- define "relight.serviceAccount" -}}
+{{- .Values.serviceAccountName | default (ternary "" (include "relight.name" .) (empty .Values.serviceAccountAnnotations)) -}}
+{{- end }}
+
 {{- /* How the agent answers: with TLS, if its configuration names a certificate. */}}
 {{- define "relight.scheme" -}}
 {{- /* The agent takes keys in any case, and variables where YAML takes none. */ -}}
@@ -21,15 +26,23 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- $hasFiles := or (eq .Values.mode "agent") .Values.secrets.files -}}
 metadata:
   labels: {{- include "relight.labels" . | nindent 4 }}
-  {{- if eq .Values.mode "agent" }}
+    {{- range $name, $value := .Values.podLabels }}
+    {{ $name }}: {{ $value | toString | quote }}
+    {{- end }}
+  {{- if or (eq .Values.mode "agent") .Values.podAnnotations }}
   annotations:
+    {{- if eq .Values.mode "agent" }}
     # A new configuration starts new pods.
     checksum/configuration: {{ sha256sum .Values.configuration }}
+    {{- end }}
+    {{- range $name, $value := .Values.podAnnotations }}
+    {{ $name }}: {{ $value | toString | quote }}
+    {{- end }}
   {{- end }}
 spec:
   automountServiceAccountToken: false
   enableServiceLinks: false
-  {{- with .Values.serviceAccountName }}
+  {{- with include "relight.serviceAccount" . }}
   serviceAccountName: {{ . }}
   {{- end }}
   {{- with .Values.image.pullSecrets }}

@@ -1,0 +1,162 @@
+import type { BlobClient, BlobItem, ContainerClient } from "@azure/storage-blob";
+import { foreignAnswer } from "../remote/network-failure.ts";
+import type {
+  Download,
+  ListedObject,
+  Lock,
+  LockRule,
+  ObjectKey,
+  Page,
+  PageQuery,
+  RemoteFailure,
+  RemoteService,
+  Upload,
+} from "../remote/remote-service.ts";
+import type { ArchiveState, ByteRange } from "../store.ts";
+import type { AzureAccount } from "./azure-account.ts";
+import { containerClient } from "./azure-client.ts";
+import { azureFailure, serverOf } from "./azure-errors.ts";
+
+const dayMs = 24 * 3_600_000;
+
+const fixedLocks = {
+  instead: "Migrate the container to version-level immutability, whose locks can be extended.",
+};
+
+/** A container of Azure Blob Storage. */
+export class AzureService implements RemoteService {
+  readonly lockPermissions =
+    "Give this identity the role Storage Blob Data Owner, or the SAS the permission to set immutability policies (i).";
+  readonly #account: AzureAccount;
+  readonly #container: ContainerClient;
+
+  private constructor(account: AzureAccount, container: ContainerClient) {
+    this.#account = account;
+    this.#container = container;
+  }
+
+  static async connect(account: AzureAccount, container: string): Promise<AzureService> {
+    return new AzureService(account, await containerClient(account, container));
+  }
+
+  async list(query: PageQuery, abortSignal: AbortSignal): Promise<Page> {
+    return await this.#list(query, abortSignal).catch((error: { readonly code?: string }) => {
+      // Some kinds of account have no versions.
+      if (!query.withVersions || !/^FeatureNot|^InvalidQueryParameterValue$/.test(error.code ?? "")) throw error;
+      return this.#list({ ...query, withVersions: false }, abortSignal);
+    });
+  }
+
+  async #list({ prefix, token, size, withVersions }: PageQuery, abortSignal: AbortSignal): Promise<Page> {
+    const versions = withVersions && { includeVersions: true, includeImmutabilityPolicy: true };
+    const pages = this.#container
+      .listBlobsFlat({ prefix, includeMetadata: true, ...versions, abortSignal })
+      .byPage({ ...(token && { continuationToken: token }), ...(size && { maxPageSize: size }) });
+    // Only a server that is not Azure answers without a list.
+    const first = await pages.next().catch((error: unknown) => {
+      throw error instanceof TypeError ? this.#foreign() : error;
+    });
+    if (first.done || first.value.requestId === undefined) throw this.#foreign();
+    const { segment, continuationToken, date } = first.value;
+    // An account with a hierarchical namespace lists its folders as blobs.
+    const blobs = segment.blobItems.filter(({ metadata }) => metadata?.hdi_isfolder !== "true");
+    return { objects: blobs.map((blob) => listed(blob, withVersions)), next: continuationToken, date };
+  }
+
+  async read(object: ObjectKey, range: ByteRange | undefined, abortSignal: AbortSignal): Promise<Download> {
+    const options = { abortSignal, maxRetryRequests: 0 };
+    const answer = await this.#blob(object).download(range?.offset, range?.length, options);
+    if (answer.requestId === undefined) throw this.#foreign();
+    return {
+      body: answer.readableStreamBody as AsyncIterable<Buffer>,
+      isRange: answer.contentRange !== undefined,
+      version: answer.versionId,
+    };
+  }
+
+  async create(key: string, { body, bytes, md5 }: Upload, abortSignal: AbortSignal): Promise<void> {
+    const options = { conditions: { ifNoneMatch: "*" }, blobHTTPHeaders: { blobContentMD5: md5 }, abortSignal };
+    const answer = await this.#container.getBlockBlobClient(key).upload(() => body, bytes, options);
+    if (answer.requestId === undefined) throw this.#foreign();
+  }
+
+  async delete(key: string, abortSignal: AbortSignal): Promise<void> {
+    await this.#blob({ key }).delete({ abortSignal });
+  }
+
+  /** Only Azure's management API has the setting. */
+  async keepsVersions(prefix: string, abortSignal: AbortSignal): Promise<boolean> {
+    const { objects } = await this.list({ prefix, size: 100, withVersions: true }, abortSignal);
+    return objects.some(({ version }) => version !== undefined);
+  }
+
+  /** Only Azure's management API tells the default retention, so this writes a blob and looks at its lock. */
+  async lockRule(spareKey: string, abortSignal: AbortSignal): Promise<LockRule | undefined> {
+    // A container's SAS cannot read the container's properties.
+    const container = await this.#container.getProperties({ abortSignal }).catch((error: unknown) => {
+      if ((error as { readonly statusCode?: number }).statusCode !== 403) throw error;
+    });
+    if (container && !container.isImmutableStorageWithVersioningEnabled) {
+      return container.hasImmutabilityPolicy ? fixedLocks : undefined;
+    }
+    const blob = this.#container.getBlockBlobClient(spareKey);
+    await blob.upload("", 0, { abortSignal });
+    const { lastModified, immutabilityPolicyExpiresOn, immutabilityPolicyMode } = await blob.getProperties({
+      abortSignal,
+    });
+    const refusal = await blob.delete({ abortSignal }).then(
+      () => undefined,
+      (error: { readonly code?: string }) => error.code,
+    );
+    if (!immutabilityPolicyExpiresOn || !lastModified) {
+      return refusal === "BlobImmutableDueToPolicy" ? fixedLocks : undefined;
+    }
+    const days = Math.round((immutabilityPolicyExpiresOn.getTime() - lastModified.getTime()) / dayMs);
+    return { ms: days * dayMs, isFinal: isLocked(immutabilityPolicyMode) };
+  }
+
+  async lock(object: ObjectKey, { until, isFinal }: Lock, abortSignal: AbortSignal): Promise<void> {
+    const policy = { expiriesOn: until, policyMode: isFinal ? "Locked" : "Unlocked" } as const;
+    await this.#blob(object).setImmutabilityPolicy(policy, { abortSignal });
+  }
+
+  readonly archive = {
+    stateOf: async (object: ObjectKey, abortSignal: AbortSignal): Promise<ArchiveState> => {
+      const { accessTier, archiveStatus } = await this.#blob(object).getProperties({ abortSignal });
+      if (accessTier !== "Archive") return "readable";
+      return archiveStatus ? "thawing" : "archived";
+    },
+    /** Azure makes no temporary copy: the blob changes its tier. */
+    thaw: async (object: ObjectKey, abortSignal: AbortSignal): Promise<void> => {
+      if ((await this.archive.stateOf(object, abortSignal)) !== "archived") return;
+      await this.#blob(object).setAccessTier("Hot", { rehydratePriority: "Standard", abortSignal });
+    },
+  };
+
+  failureOf(error: unknown): RemoteFailure {
+    return azureFailure(error, this.#account);
+  }
+
+  #blob({ key, version }: ObjectKey): BlobClient {
+    const blob = this.#container.getBlobClient(key);
+    return version === undefined ? blob : blob.withVersion(version);
+  }
+
+  #foreign(): RemoteFailure {
+    return foreignAnswer(serverOf(this.#account));
+  }
+}
+
+/** Azure writes the mode with and without a capital. */
+const isLocked = (mode: string | undefined): boolean => mode?.toLowerCase() === "locked";
+
+function listed({ name, versionId, isCurrentVersion, properties }: BlobItem, withVersions = false): ListedObject {
+  const { contentLength = 0, lastModified, contentMD5, accessTier, immutabilityPolicyExpiresOn: until } = properties;
+  return {
+    ...{ key: name, version: versionId, bytes: contentLength, modified: lastModified, created: properties.createdOn },
+    tag: contentMD5?.length ? Buffer.from(contentMD5).toString("base64") : undefined,
+    archiveTier: accessTier === "Archive" ? { name: accessTier, isCertain: true } : undefined,
+    lock: until && { until, isFinal: isLocked(properties.immutabilityPolicyMode) },
+    ended: withVersions && versionId !== undefined && !isCurrentVersion ? "unknown" : undefined,
+  };
+}

@@ -1,0 +1,13 @@
+import { bucketAddress } from "../remote/bucket-address.ts";
+import type { RemoteOptions } from "../remote/remote-connection.ts";
+import { RemoteStore } from "../remote/remote-store.ts";
+import type { Store } from "../store.ts";
+import { GcsClient, type GcsSettings } from "./gcs-client.ts";
+import { GcsService } from "./gcs-service.ts";
+
+/** Throws USAGE for a malformed address. */
+export function gcsStore(address: string, options: GcsSettings & RemoteOptions = {}): Store {
+  const hint = "A bucket's name has at least 3 small letters, digits, dots, hyphens and underscores.";
+  const place = bucketAddress(address, "gs://bucket/prefix", /^[a-z0-9][a-z0-9._-]+[a-z0-9]$/, hint);
+  return new RemoteStore(place, async () => new GcsService(await GcsClient.load(options), place.bucket), options);
+}

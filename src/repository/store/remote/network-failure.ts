@@ -1,0 +1,59 @@
+import { RemoteFailure } from "./remote-service.ts";
+
+/** A server, for messages. */
+export interface Server {
+  /** Its URL without credentials, path and query. */
+  readonly origin: string;
+  /** What it should be: "Azure Blob Storage". */
+  readonly product: string;
+  /** The setting that gave its address. */
+  readonly setting: string;
+}
+
+const unreachable = /^(?:ECONNREFUSED|ETIMEDOUT|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|EAI_AGAIN|EADDRNOTAVAIL)$/;
+const broken = /^(?:ECONNRESET|ECONNABORTED|EPIPE|ERR_STREAM_PREMATURE_CLOSE|REQUEST_SEND_ERROR)$/;
+
+export const foreignAnswer = ({ origin, product, setting }: Server): RemoteFailure =>
+  new RemoteFailure(
+    "other",
+    `${origin} does not answer like ${product}`,
+    `Correct ${setting}: the host, the port, and http or https as the server expects.`,
+  );
+
+export const brokenConnection = ({ origin }: Server): RemoteFailure =>
+  new RemoteFailure("transient", `the connection to ${origin} broke off`, "Check the network, and try again.");
+
+/** The failures that all services have in common. `words` are the service's own. Undefined for any other. */
+export function networkFailure(
+  server: Server,
+  { code = "", status, words }: { readonly code?: string; readonly status: number | undefined; readonly words: string },
+): RemoteFailure | undefined {
+  const { origin, setting } = server;
+  if (unreachable.test(code)) {
+    return new RemoteFailure(
+      "transient",
+      `${origin} cannot be reached (${code})`,
+      `Check the network, and ${setting}.`,
+    );
+  }
+  if (broken.test(code)) return brokenConnection(server);
+  if (/^(?:HPE_|EPROTO$|ERR_SSL)/.test(code)) return foreignAnswer(server);
+  if (/CERT|UNABLE_TO_VERIFY/.test(code)) {
+    const hint = "If a proxy or a private authority signs it, name the authority's file in NODE_EXTRA_CA_CERTS.";
+    return new RemoteFailure("other", `the certificate of ${origin} is not trusted (${code})`, hint);
+  }
+  if (![408, 429, 500, 502, 503, 504].includes(status ?? 0)) return undefined;
+  return new RemoteFailure(
+    "transient",
+    `the store is unavailable or too busy (${words})`,
+    "Run the command again later.",
+  );
+}
+
+/** The first line of a client's message, without the queries and passwords of URLs. */
+export const firstLine = (message: unknown): string =>
+  (String(message ?? "").split("\n")[0] ?? "")
+    .replace(/\?\S+=\S*|\bsig=\S*/g, "")
+    .replace(/:\/\/[^\s/]*@/g, "://***@")
+    .slice(0, 300)
+    .trim();
