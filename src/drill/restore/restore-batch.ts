@@ -148,9 +148,9 @@ export class MessageAges {
   findings(): { readonly differences: readonly string[]; readonly notes: readonly string[] } {
     const { all, soon, now } = this.#count;
     const hint = "--lift-max-age keeps them, in a restore and in a drill";
-    const [finding] = checkAges(soon, all, this.#config, "at once");
-    if (typeof finding === "object") {
-      return { differences: [`a restore refuses it, because ${finding.text}; ${hint}`], notes: [] };
+    const [refusal] = checkAges(soon, all, this.#config, "at once").refusals;
+    if (refusal) {
+      return { differences: [`a restore refuses it, because ${refusal.text}; ${hint}`], notes: [] };
     }
     const text = `a restore loses ${now} of its ${countText(all, "message")}, which are older than max_age; ${hint}`;
     const told = now === 0 ? [] : [text];

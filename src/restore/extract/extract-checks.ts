@@ -3,7 +3,7 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { shellCommand } from "../../shell-command.ts";
-import { checkAges, checkCopying, checkTtl, type PlanCheck } from "../plan/plan-checks.ts";
+import { checkAges, checkCopying, checkTtl, type Findings, type PlanChecks } from "../plan/plan-checks.ts";
 import type { ExtractPlan, ExtractPlanOptions, ExtractSource, Self, StoreState } from "./extract-plan.ts";
 import { fieldsNewerThan29 } from "./extracted-config.ts";
 import { storeRefusals } from "./store-refusals.ts";
@@ -36,9 +36,10 @@ export interface ExtractCase {
   readonly restoredOrigins: ExtractPlan["restoredOrigins"];
 }
 
-type Check = PlanCheck<ExtractCase>;
+type RefusalCheck = PlanChecks<ExtractCase>["refusals"][number];
+type WarningCheck = PlanChecks<ExtractCase>["warnings"][number];
 
-const checkAccount: Check = ({ account, store }) => {
+const checkAccount: RefusalCheck = ({ account, store }) => {
   const fault = accountFault(account);
   if (fault) {
     const text = `"${account}" is not a valid account: ${fault}`;
@@ -55,7 +56,7 @@ const checkAccount: Check = ({ account, store }) => {
   ];
 };
 
-const checkName: Check = ({ config, store }) => {
+const checkName: RefusalCheck = ({ config, store }) => {
   const { name } = config;
   const fault = streamNameFault(name);
   if (fault) {
@@ -72,7 +73,7 @@ const checkName: Check = ({ config, store }) => {
   ];
 };
 
-const checkSubjects: Check = ({ config, store }) =>
+const checkSubjects: RefusalCheck = ({ config, store }) =>
   store.streams.flatMap(({ name, subjects = [] }) => {
     if (name === config.name) return [];
     const pairs = (config.subjects ?? []).flatMap((ours) => subjects.map((theirs) => [ours, theirs] as const));
@@ -87,7 +88,7 @@ const checkSubjects: Check = ({ config, store }) =>
     ];
   });
 
-const checkSourceFields: Check = ({ lostOfSources, options }) =>
+const checkSourceFields: RefusalCheck = ({ lostOfSources, options }) =>
   lostOfSources.length === 0
     ? []
     : [
@@ -98,27 +99,34 @@ const checkSourceFields: Check = ({ lostOfSources, options }) =>
         },
       ];
 
-const checkFirstStart: Check = ({ source, store, options }) =>
+const checkFirstStart: WarningCheck = ({ source, store, options }) =>
   !options.version && !store.indexed && !store.encrypted && source.facts.decodedBytes > longToRead
     ? ["the server reads all messages when it first starts; --for-server with its version avoids that from 2.10 on"]
     : [];
 
-/** All checks, in the order in which a person reads what they find. */
-export const extractChecks: readonly Check[] = [
-  ({ store, self }) => storeRefusals(store, self),
-  checkAccount,
-  checkName,
-  checkSubjects,
-  checkSourceFields,
-  ({ source, config }) => checkAges(source.expired, source.facts.messages, config, "when the server starts"),
-  ({ source, config, options }) => versionNotes(source, config, options.version),
-  checkFirstStart,
-  ({ source, config }) => checkTtl(config.allow_msg_ttl ? source.facts.ttlMessages : 0),
-  ({ source, config }) => contentNotes(source, config),
-  ({ config }) => checkCopying(config, "the server starts"),
-  ({ config, options, restoredOrigins }) => sourceNotes(config, options, restoredOrigins),
-  ({ store, account }) => storeNotes(store, account),
-];
+const ages = ({ source, config }: ExtractCase): Findings =>
+  checkAges(source.expired, source.facts.messages, config, "when the server starts");
+
+export const extractChecks: PlanChecks<ExtractCase> = {
+  refusals: [
+    ({ store, self }) => storeRefusals(store, self),
+    checkAccount,
+    checkName,
+    checkSubjects,
+    checkSourceFields,
+    (one) => ages(one).refusals,
+  ],
+  warnings: [
+    (one) => ages(one).warnings,
+    ({ source, config, options }) => versionNotes(source, config, options.version),
+    checkFirstStart,
+    ({ source, config }) => checkTtl(config.allow_msg_ttl ? source.facts.ttlMessages : 0),
+    ({ source, config }) => contentNotes(source, config),
+    ({ config }) => checkCopying(config, "the server starts"),
+    ({ config, options, restoredOrigins }) => sourceNotes(config, options, restoredOrigins),
+    ({ store, account }) => storeNotes(store, account),
+  ],
+};
 
 /** Notes that depend on the version of the server. */
 function versionNotes({ facts }: ExtractSource, config: StreamConfig, version: ServerVersion | undefined): string[] {

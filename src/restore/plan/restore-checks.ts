@@ -7,7 +7,7 @@ import { duplicatesUntil, sequencesRestart, unpackedBytes } from "./choose-route
 import { configRefusals, sourceRefusals } from "./config-refusals.ts";
 import { ConsumerFit } from "./consumer-fit.ts";
 import { gapBytes, messageRefusals, messageWarnings } from "./plan-by-message.ts";
-import { checkAges, checkCopying, checkTtl, type Finding, type PlanCheck } from "./plan-checks.ts";
+import { checkAges, checkCopying, checkTtl, type Findings, type PlanChecks } from "./plan-checks.ts";
 import type { Refusal, RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
 import { targetStreams } from "./target-streams.ts";
 
@@ -32,13 +32,14 @@ export interface RestoreCase {
   readonly now: number;
 }
 
-type Check = PlanCheck<RestoreCase>;
+type RefusalCheck = PlanChecks<RestoreCase>["refusals"][number];
+type WarningCheck = PlanChecks<RestoreCase>["warnings"][number];
 
 /** Streams in memory that are not restored from an archive. */
 const oneByOne = ({ route }: RestoreCase): "by-message" | "through-mirror" | undefined =>
   route === "by-message" || route === "through-mirror" ? route : undefined;
 
-const checkName: Check = ({ config, outcome, halfMade, options, existing }) => {
+const checkName: RefusalCheck = ({ config, outcome, halfMade, options, existing }) => {
   const { name } = config;
   if (outcome === "skip" && halfMade) {
     return [
@@ -68,7 +69,7 @@ const checkName: Check = ({ config, outcome, halfMade, options, existing }) => {
       ];
 };
 
-const checkMemory: Check = (one) => {
+const checkMemory: RefusalCheck = (one) => {
   const { source, target, config, rules } = one;
   const unpublishable = one.route === "by-message" && source.unpublishable ? [source.unpublishable] : [];
   if (oneByOne(one)) return [...messageRefusals(source.facts, config, target), ...unpublishable];
@@ -82,24 +83,25 @@ const checkMemory: Check = (one) => {
   ];
 };
 
-const checkSequences: Check = (one) => {
+const checkSequences: RefusalCheck = (one) => {
   const restart = oneByOne(one) ? undefined : sequencesRestart(one.source.facts, one.target);
   return restart ? [restart] : [];
 };
 
-const checkConfig: Check = ({ config, target }) => [
-  ...configRefusals(config, target, {
+const checkConfig: RefusalCheck = ({ config, target }) =>
+  configRefusals(config, target, {
     config: "Pass --config with a corrected one.",
     subjects:
       "Change one of them, pass --config with other subjects, or restore under another name: --if-exists side-by-side, or --as NAME.",
-  }),
-  ...(target.missing.length === 0
+  });
+
+const checkUnanswered: WarningCheck = ({ target }) =>
+  target.missing.length === 0
     ? []
-    : [`streams that do not answer could not be checked for overlapping subjects: ${target.missing.join(", ")}`]),
-];
+    : [`streams that do not answer could not be checked for overlapping subjects: ${target.missing.join(", ")}`];
 
 /** The user has asked for a work queue, but not for the loss of consumers that it cannot have. */
-const checkNewQueue: Check = ({ source, config, target }) => {
+const checkNewQueue: RefusalCheck = ({ source, config, target }) => {
   if (config.retention !== "workqueue" || source.config.retention === "workqueue") return [];
   const consumers = source.facts.consumers.filter((one) => !isOwnConsumer(one.config));
   const fit = new ConsumerFit(config, target, consumers.length);
@@ -112,7 +114,7 @@ const checkNewQueue: Check = ({ source, config, target }) => {
   return [];
 };
 
-const checkLimits: Check = (one) => {
+const checkLimits: RefusalCheck = (one) => {
   const { config, source, target, outcome, existing, route } = one;
   const { facts } = source;
   const way = oneByOne(one);
@@ -121,7 +123,7 @@ const checkLimits: Check = (one) => {
   return limitRefusals(config, size, target.account, replaced, unpackedBytes(route, facts, target.version));
 };
 
-const checkDuplicates: Check = ({ source, config, route, rules, now }) => {
+const checkDuplicates: WarningCheck = ({ source, config, route, rules, now }) => {
   const { facts } = source;
   const until =
     route === "by-message" || rules.restoresDuplicateWindow ? undefined : duplicatesUntil(facts, config, now);
@@ -134,7 +136,7 @@ const checkDuplicates: Check = ({ source, config, route, rules, now }) => {
   ];
 };
 
-const checkSources: Check = ({ config, target, route, rules }) => {
+const checkSources: WarningCheck = ({ config, target, route, rules }) => {
   if ((config.sources?.length ?? 0) === 0 || !rules.remembersOrigins) return [];
   if (route === "as-is") {
     return [
@@ -155,18 +157,18 @@ const checkSources: Check = ({ config, target, route, rules }) => {
   ];
 };
 
-const checkPending: Check = ({ source, target, route }) => {
+const checkPending: WarningCheck = ({ source, target, route }) => {
   const restates = source.facts.format === "v2" && target.clustered && route === "as-is";
   const pending = source.facts.consumers.some((consumer) => (consumer.state?.pending ?? 0) > 0);
   return restates && pending ? ["consumers with unacknowledged messages get them again"] : [];
 };
 
-const checkMessageRoute: Check = (one) => {
+const checkMessageRoute: WarningCheck = (one) => {
   const way = oneByOne(one);
   return way ? messageWarnings(way, one.source.facts, one.config, one.target) : [];
 };
 
-const checkLeftovers: Check = ({ source, target, options, config }) => {
+const checkLeftovers: WarningCheck = ({ source, target, options, config }) => {
   const backedUp = options.config ? undefined : restoreLeftover(source.config);
   const incomplete =
     backedUp &&
@@ -176,33 +178,39 @@ const checkLeftovers: Check = ({ source, target, options, config }) => {
   return [...(incomplete ? [incomplete] : []), ...origins.map(leftoverText)];
 };
 
-/** All checks, in the order in which a person reads what they find. */
-export const restoreChecks: readonly Check[] = [
-  checkName,
-  ({ source, target, options }) => sourceRefusals(options.config ?? source.config, target.version),
-  checkMemory,
-  checkSequences,
-  checkConfig,
-  checkNewQueue,
-  checkLimits,
-  // Messages that are published again get a new time, so none of them has expired.
-  // A merge has left expired messages out already.
-  ({ source, config, route, outcome }): readonly Finding[] =>
-    checkAges(
-      route === "by-message" || outcome === "merge" ? 0 : source.expired,
-      source.facts.messages,
-      config,
-      "at once",
-    ),
-  ({ source }) => checkTtl(source.facts.ttlMessages),
-  ({ consumers }) => consumers,
-  ({ config }) => checkCopying(config, "it is restored"),
-  checkDuplicates,
-  checkSources,
-  checkPending,
-  checkMessageRoute,
-  checkLeftovers,
-];
+// Messages that are published again get a new time, so none of them has expired. A merge has left expired ones out.
+const ages = ({ source, config, route, outcome }: RestoreCase): Findings =>
+  checkAges(
+    route === "by-message" || outcome === "merge" ? 0 : source.expired,
+    source.facts.messages,
+    config,
+    "at once",
+  );
+
+export const restoreChecks: PlanChecks<RestoreCase> = {
+  refusals: [
+    checkName,
+    ({ source, target, options }) => sourceRefusals(options.config ?? source.config, target.version),
+    checkMemory,
+    checkSequences,
+    checkConfig,
+    checkNewQueue,
+    checkLimits,
+    (one) => ages(one).refusals,
+  ],
+  warnings: [
+    checkUnanswered,
+    (one) => ages(one).warnings,
+    ({ source }) => checkTtl(source.facts.ttlMessages),
+    ({ consumers }) => consumers,
+    ({ config }) => checkCopying(config, "it is restored"),
+    checkDuplicates,
+    checkSources,
+    checkPending,
+    checkMessageRoute,
+    checkLeftovers,
+  ],
+};
 
 /** Why a stream must not be replaced, from the plan that would put it back. Pure. */
 export function wayBackRefusals(back: RestorePlan, target: RestoreTarget): readonly Refusal[] {
@@ -221,9 +229,9 @@ export function wayBackRefusals(back: RestorePlan, target: RestoreTarget): reado
   return [...refusals, noWayBack(text, "Start them, or move the stream to other servers.")];
 }
 
-/** `cure`: what would make the way back possible. */
-export const noWayBack = (reason: string, cure?: string): Refusal => ({
+/** `hint`: what would make the way back possible. */
+export const noWayBack = (reason: string, hint?: string): Refusal => ({
   code: "no-way-back",
   text: `the existing stream could not be put back if the restore failed: ${reason}`,
-  cure: `${cure ? `${cure} Or restore` : "Restore"} under another name with --as, or back the stream up and delete it yourself.`,
+  cure: `${hint ? `${hint} Or restore` : "Restore"} under another name with --as, or back the stream up and delete it yourself.`,
 });
