@@ -50,11 +50,11 @@ try {
 }
 
 /** The usual port if it is free. Otherwise 0, so that the system chooses one. */
-async function freePort(wish: number): Promise<number> {
+async function freePort(wanted: number): Promise<number> {
   const probe = createServer();
   try {
-    await once(probe.listen(wish, "127.0.0.1"), "listening");
-    return wish;
+    await once(probe.listen(wanted, "127.0.0.1"), "listening");
+    return wanted;
   } catch {
     return 0;
   } finally {

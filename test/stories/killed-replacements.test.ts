@@ -61,7 +61,7 @@ describe("a restore that replaces a stream and is killed halfway", () => {
   }
 
   /** Waits until the note exists, and then some milliseconds more. */
-  async function untilOwed({ ended }: RelightProcess, milliseconds: number): Promise<void> {
+  async function untilNoted({ ended }: RelightProcess, milliseconds: number): Promise<void> {
     let over = false;
     void ended.then(() => {
       over = true;
@@ -87,7 +87,7 @@ describe("a restore that replaces a stream and is killed halfway", () => {
     const moments = [undefined, ...Array.from({ length: isLong ? 200 : 2 }, (_, index) => index * (isLong ? 10 : 100))];
     for (const milliseconds of moments) {
       const run = milliseconds === undefined ? await replaceHalfWay("KILLED") : replace("KILLED");
-      if (milliseconds !== undefined) await untilOwed(run, milliseconds);
+      if (milliseconds !== undefined) await untilNoted(run, milliseconds);
       run.child.kill("SIGKILL");
       const { signal } = await run.ended;
       proxy.resume();

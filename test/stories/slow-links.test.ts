@@ -12,7 +12,7 @@ const messages = 16 * 64;
 const mebibyte = 2 ** 20;
 
 /** The server waits this long for an acknowledgement before it ends with "408 No Flow Response"; never, on 2.9. */
-const patience: Readonly<Record<string, number>> = { "2.15": 5, "2.10": 2 };
+const timeoutSeconds: Readonly<Record<string, number>> = { "2.15": 5, "2.10": 2 };
 
 interface SnapshotRequest {
   readonly chunk_size: number;
@@ -41,7 +41,7 @@ for (const version of versions) {
       return { requests, stop: () => subscription.unsubscribe() };
     }
 
-    if (patience[version] !== undefined) {
+    if (timeoutSeconds[version] !== undefined) {
       it("late acknowledgements end the snapshot with 408, and the next attempt succeeds with a smaller window", async () => {
         const { proxy, session } = await story.through({}, "2s");
         const stream = "LATE";
@@ -84,7 +84,7 @@ for (const version of versions) {
       const stalled = proxy.stallAfter("toClient", 3 * mebibyte);
       const backup = backupStream(session, { stream: "SILENT", directory: story.path("silence"), tool });
       await stalled;
-      await new Promise((resolve) => setTimeout(resolve, 250 * (patience[version] ?? 5)));
+      await new Promise((resolve) => setTimeout(resolve, 250 * (timeoutSeconds[version] ?? 5)));
       proxy.resume();
       const { manifest } = await backup;
       assert.equal(manifest.attempts, 1);

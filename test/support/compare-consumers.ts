@@ -44,8 +44,8 @@ function compareConsumer(was: ConsumerFacts, is: ConsumerFacts, tolerate: Consum
     if (tolerate.consumerConfig?.includes(difference.field)) continue;
     differences.push({ kind: "consumer-config", consumer: was.name, ...difference });
   }
-  const expected = standing(tolerate.rolledBackToAckFloor ? rolledBack(was) : was);
-  const actual = standing(is);
+  const expected = positionOf(tolerate.rolledBackToAckFloor ? rolledBack(was) : was);
+  const actual = positionOf(is);
   const rolled = tolerate.rolledBackToAckFloor === true && was.num_ack_pending > 0;
   for (const [field, value] of Object.entries(expected)) {
     if (value === actual[field] || tolerate.consumerState?.includes(field)) continue;
@@ -61,7 +61,7 @@ function rolledBack(consumer: ConsumerFacts): ConsumerFacts {
   return { ...consumer, delivered: consumer.ack_floor, num_ack_pending: 0, num_redelivered: 0 };
 }
 
-function standing(consumer: ConsumerFacts): Record<string, number | boolean> {
+function positionOf(consumer: ConsumerFacts): Record<string, number | boolean> {
   return {
     "delivered.consumer_seq": consumer.delivered.consumer_seq,
     "delivered.stream_seq": consumer.delivered.stream_seq,

@@ -13,28 +13,28 @@ const oldEnoughMs = 12_500;
 /** Keeps observing a cluster, so that every new run has an older probe at once. */
 export class Watcher {
   readonly #on: RecoveryCluster;
-  readonly #looks: Probe[] = [];
+  readonly #probes: Probe[] = [];
   readonly #end = new AbortController();
-  readonly #looking: Promise<void>;
+  readonly #probing: Promise<void>;
 
   constructor(on: RecoveryCluster) {
     this.#on = on;
-    this.#looking = this.#probe();
+    this.#probing = this.#probe();
   }
 
   async #probe(): Promise<void> {
     while (!this.#end.signal.aborted) {
-      this.#looks.push(await this.#on.probe(this.#looks.at(-1)));
+      this.#probes.push(await this.#on.probe(this.#probes.at(-1)));
       await sleep(1_000, undefined, { signal: this.#end.signal }).catch(() => {});
     }
   }
 
-  /** The file of the newest look that is old enough. */
+  /** The file of the newest probe that is old enough. */
   async old(): Promise<string> {
     for (;;) {
-      const look = this.#looks.findLast(({ takenAt }) => Date.now() - Date.parse(takenAt) >= oldEnoughMs);
-      if (look) {
-        writeFileSync(this.#on.at("earlier.json"), JSON.stringify(look));
+      const probe = this.#probes.findLast(({ takenAt }) => Date.now() - Date.parse(takenAt) >= oldEnoughMs);
+      if (probe) {
+        writeFileSync(this.#on.at("earlier.json"), JSON.stringify(probe));
         return this.#on.at("earlier.json");
       }
       await sleep(200);
@@ -43,7 +43,7 @@ export class Watcher {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#end.abort();
-    await this.#looking;
+    await this.#probing;
   }
 }
 

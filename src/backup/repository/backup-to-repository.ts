@@ -90,7 +90,11 @@ export async function backupToRepository(
     now,
     isSafety: options.listed !== undefined,
   });
-  const [damaged, isSuspect] = await Promise.all([damagedPacks(repository), readSuspects(repository), restores.look()]);
+  const [damaged, isSuspect] = await Promise.all([
+    damagedPacks(repository),
+    readSuspects(repository),
+    restores.refresh(),
+  ]);
   const outOfReach = new Set([...damaged, ...run.archived]);
   const progress = new ProgressNotes(run, options);
   const packUsage = new PackUsage(repository, run);
@@ -105,7 +109,7 @@ export async function backupToRepository(
   });
   await progress.settled();
   const vanished = await restores.reallyGone(done.flatMap((one) => one.vanished));
-  if (done.some(({ blocked }) => blocked.length > 0)) await restores.look();
+  if (done.some(({ blocked }) => blocked.length > 0)) await restores.refresh();
   const postponed = [...restores.postponed.values()];
   const present = done.flatMap((one) => one.present);
   const nowhere = missingStreams(
@@ -219,7 +223,7 @@ async function storeAccount(
     } catch (error) {
       signal?.throwIfAborted();
       // A restore may have deleted the stream while it was read. If the store fails too, the first error says more.
-      await context.restores.look().catch(() => {});
+      await context.restores.refresh().catch(() => {});
       if (context.restores.postpones({ account, stream })) return;
       settle({ account, stream, status: "failed", error: asRelightError(error) });
     }

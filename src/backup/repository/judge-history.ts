@@ -40,7 +40,7 @@ export async function judgeHistory(
   const isSurprise = plain.notes.length > 0 || !isContinued;
   // A restore may have begun after this run. A backup that overlooks it would hide its record from the next one.
   if (isSurprise || hasOpenLoss(entry)) {
-    await context.restores.look();
+    await context.restores.refresh();
     if (context.restores.postpones(entry)) return undefined;
   }
   const restores = await checkRestores(context, last, current);

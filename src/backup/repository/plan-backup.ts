@@ -74,7 +74,7 @@ export async function planBackup(
   const known = await latestEntries(repository);
   const now = (): string => new Date().toISOString();
   const restores = new RestoreWatch(repository, { known, now, site: accounts[0] && siteOf(accounts[0].session.api) });
-  const [damaged] = await Promise.all([damagedPacks(repository), restores.look()]);
+  const [damaged] = await Promise.all([damagedPacks(repository), restores.refresh()]);
   const context = { repository, damaged, restores, now, expectPurges: options.expectPurges ?? [] };
   const unexpected: Unexpected[] = [];
   const { done, failedAccounts } = await inEachAccount(accounts, options, async (one) => {

@@ -28,14 +28,14 @@ const attempts = 3;
 export class RestoreWatch {
   readonly #repository: Repository;
   readonly #options: WatchOptions;
-  /** Streams that a restore has worked on since the first look, by "ACCOUNT/STREAM". */
+  /** Streams that a restore has worked on since the first refresh, by "ACCOUNT/STREAM". */
   readonly #busy = new Set<string>();
   #earlier: ReadonlySet<RestoreRecord> | undefined;
-  #looking: Promise<void> = Promise.resolve();
+  #reading: Promise<void> = Promise.resolve();
   #next: Promise<void> | undefined;
-  /** As of the last look. */
+  /** As of the last refresh. */
   records: readonly RestoreRecord[] = [];
-  /** The restores of a stream between this backup of it and the first look, oldest first. */
+  /** The restores of a stream between this backup of it and the first refresh, oldest first. */
   since = restoresSince([]);
   /** Streams that this run leaves as they were at their last backups. */
   readonly postponed = new Map<string, Named>();
@@ -49,13 +49,13 @@ export class RestoreWatch {
    * Reads the repository. Call it before the server is asked, and again before a stream is judged. Streams that ask
    * together share one listing. Throws the store's errors.
    */
-  look(): Promise<void> {
+  refresh(): Promise<void> {
     const begin = (): Promise<void> => {
       this.#next = undefined;
-      this.#looking = this.#read();
-      return this.#looking;
+      this.#reading = this.#read();
+      return this.#reading;
     };
-    this.#next ??= this.#looking.then(begin, begin);
+    this.#next ??= this.#reading.then(begin, begin);
     return this.#next;
   }
 
@@ -77,7 +77,7 @@ export class RestoreWatch {
    */
   async reallyGone(unlisted: readonly StreamEntry[]): Promise<readonly StreamEntry[]> {
     if (unlisted.length === 0) return [];
-    await this.look();
+    await this.refresh();
     return unlisted
       .filter((entry) => !this.postpones(entry))
       .map((entry) => (this.since(entry).some(this.#isHere) ? { ...entry, vanishedAt: null } : entry));

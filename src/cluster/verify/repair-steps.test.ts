@@ -32,7 +32,7 @@ function clusterState(version = "2.15.1", storage: "file" | "memory" = "file", s
   return sketchClusterState({ ...probe, servers: servers.map((name) => sketchServer(name, { version })) });
 }
 
-describe("cureOf", () => {
+describe("the steps of a repair", () => {
   it("is empty if nothing is damaged", () => {
     assert.deepEqual(
       repairSteps(verified(["proven", "proven", "unproven"], { verdict: "unproven" }), clusterState()),

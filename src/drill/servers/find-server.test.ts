@@ -150,7 +150,7 @@ describe("findServer", () => {
       };
       const find = (version: string | undefined, ...sources: ServerSource[]): Promise<FoundServer> =>
         findServer({ version, env, sources });
-      for (const wish of ["2.15.4", "2.12"]) await assert.rejects(find(wish, old), /no such/);
+      for (const wanted of ["2.15.4", "2.12"]) await assert.rejects(find(wanted, old), /no such/);
       assert.equal((await find("2.15", old)).version, "2.15.1");
       // The cached patch is used until the newest one is wanted explicitly.
       assert.deepEqual([(await find("2.15")).from, (await find(undefined)).version], ["cache", "2.15.1"]);

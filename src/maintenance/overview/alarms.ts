@@ -14,7 +14,7 @@ import { upkeepAlarms } from "./upkeep-alarms.ts";
 
 /**
  * All that is wrong now, from what the repository says. Work that did not happen counts like work that failed.
- * `whereabouts` gives the flags for the commands in a cure. Pure.
+ * `whereabouts` gives the flags for the commands in a hint. Pure.
  */
 export function alarmsOf(
   facts: RepositoryFacts,

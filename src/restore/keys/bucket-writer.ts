@@ -19,7 +19,7 @@ export const failed = (reason: string): NotWritten => ({ outcome: "failed", reas
 export const changedMeanwhile: NotWritten = { outcome: "changed", reason: "it was changed after the plan was made" };
 
 /** How long a bucket may be without an answer, as during the election of a leader. */
-const patienceMs = 30_000;
+const retryForMs = 30_000;
 const pauseMs = 100;
 /** The server has not stored the write, and may take it in a moment. */
 const busy: readonly unknown[] = [
@@ -60,7 +60,7 @@ export class BucketWriter {
    */
   async writeEntry(tail: string, headers: Uint8Array, payload: Uint8Array): Promise<NotWritten> {
     const subject = this.#entries + tail;
-    const until = Date.now() + patienceMs;
+    const until = Date.now() + retryForMs;
     for (let mayBeStored = false; ; await sleep(pauseMs)) {
       try {
         const error = await this.#publish(subject, headers, payload);

@@ -75,7 +75,7 @@ export class PendingRestores {
     return notes;
   }
 
-  /** Debts of earlier runs whose streams are missing or half-made now. */
+  /** Pending restores of earlier runs whose streams are missing or half-made now. */
   get found(): readonly FoundNote[] {
     return this.#found;
   }
@@ -92,7 +92,7 @@ export class PendingRestores {
   ): Promise<OpenNote> {
     const { command = plainCommand, registry } = this.#options;
     const { server, account } = await this.#connectedAs();
-    // If the stream is a leftover of a killed restore, the original stream is still note.
+    // If the stream is a leftover of a killed restore, the note of that restore names the original stream.
     const stood =
       before &&
       (this.#found.find((one) => one.restore.stream === stream && one.restore.before)?.restore.before ?? before);
