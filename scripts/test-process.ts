@@ -4,8 +4,10 @@ import asyncHooks from "node:async_hooks";
 import { flushCompileCache } from "node:module";
 import { pathToFileURL } from "node:url";
 import { inspect } from "node:util";
+import { rememberDerivedKeys } from "../test/support/remember-derived-keys.ts";
+import { shareWorkers } from "../test/support/share-workers.ts";
+import { setSurroundings, surroundings } from "../test/support/surroundings.ts";
 import { isLong } from "../test/support/tested-versions.ts";
-import { useBuiltWorkers } from "../test/support/use-built-workers.ts";
 
 /** What the process reports about a file. `ended` comes last, when nothing of the file is left open. */
 export type TestEvent =
@@ -19,13 +21,15 @@ const { createHook } = asyncHooks;
 asyncHooks.createHook = (callbacks) => createHook(Object.assign({ trackPromises: false }, callbacks));
 const { mock, run } = await import("node:test");
 
-if (process.env.RELIGHT_IS_BUILT === "1" && !isLong) useBuiltWorkers();
+if (!isLong) {
+  shareWorkers({ built: process.env.RELIGHT_IS_BUILT === "1" });
+  rememberDerivedKeys();
+}
 
-/** Test files are never unloaded, and the product's forced collections take longer in a large heap. */
-let filesLeft = 80;
+/** Test files are never unloaded, so the heap grows with each. */
+let filesLeft = 150;
 
 const tell = (event: TestEvent): void => void process.send?.(event);
-const surroundings = (): string => JSON.stringify([process.cwd(), process.env]);
 /** The tests and suites that have begun and not ended. */
 const running = new Set<string>();
 
@@ -62,8 +66,8 @@ async function runFile(file: string): Promise<void> {
     mock.reset();
     flushCompileCache();
     process.channel?.ref();
-    // Worker threads keep a copy of the environment, so it is not enough to put the old one back.
-    tell({ type: "ended", reusable: surroundings() === before && --filesLeft > 0 });
+    setSurroundings(before);
+    tell({ type: "ended", reusable: --filesLeft > 0 });
   });
   await import(pathToFileURL(file).href);
   // The other processes need the same modules, and the file may run for minutes.

@@ -79,14 +79,21 @@ describe("TestRunner", { concurrency: true }, () => {
     assert.match(reasons(result), /forgotten/);
   });
 
-  it("shares a process between files, until one fails or changes the environment", async () => {
+  it("shares a process between files, until one fails, and gives each the same environment", async () => {
     const pid = "it(String(process.pid), () => {});";
     const fails = `${pid} it("fails", () => { throw new Error(); });`;
-    const results = await resultsOf([pid, `${pid} process.env.PLANTED = "1";`, fails, pid]);
+    const plants = `${pid} process.env.PLANTED = "1"; delete process.env.PATH; process.chdir("/");`;
+    const isChanged = 'process.env.PLANTED || !process.env.PATH || process.cwd() === "/"';
+    const results = await resultsOf([
+      plants,
+      `${pid} if (${isChanged}) it("differs", () => { throw 0; });`,
+      fails,
+      pid,
+    ]);
     const pids = results.map(({ passed }) => passed[0]);
     assert.deepEqual(
       pids.map((one) => pids.indexOf(one)),
-      [0, 0, 2, 3],
+      [0, 0, 0, 3],
     );
     assert.deepEqual(results.flatMap(names), ["fails"]);
   });

@@ -37,11 +37,14 @@ const heapFlags =
     ? []
     : ["--external-memory-accounted-in-global-limit", "--initial-old-space-size=256", "--min-semi-space-size=16"];
 
-/** The product sets these while it runs. Each other set of flags has its own compile cache, which would start empty. */
-const collectorFlags = ["--expose-gc", "--no-concurrent-array-buffer-sweeping"];
+/**
+ * The product sets the first two while it runs, and each other set of flags has its own compile cache. The third hides
+ * the collector from it: a forced collection is quick in a command, but slow in a heap with many test files.
+ */
+const collectorFlags = ["--expose-gc", "--no-concurrent-array-buffer-sweeping", "--expose-gc-as=hiddenGc"];
 
 /**
- * Runs test files one after another, in one process as long as they pass and leave its environment as it was. Failures
+ * Runs test files one after another, in one process as long as they pass. Each gets the same environment. Failures
  * outside of tests count too: in hooks and suites, a crash, something that was left open, and a file without tests.
  */
 export class TestRunner implements AsyncDisposable {

@@ -2,18 +2,20 @@
 // each command's output. A command has ended when a process of its own would have: when the event loop is empty.
 import { once } from "node:events";
 import { rememberDerivedKeys } from "./remember-derived-keys.ts";
+import { shareWorkers } from "./share-workers.ts";
+import { type Surroundings, setSurroundings } from "./surroundings.ts";
 
-export interface CommandOrder {
-  readonly home: string;
+export interface CommandOrder extends Surroundings {
   readonly args: readonly string[];
 }
 
 rememberDerivedKeys();
+shareWorkers({ built: false });
 const [module = "", mark] = process.argv.slice(2);
 const { main } = (await import(module)) as typeof import("../../src/cli/main.ts");
 
-async function run({ home, args }: CommandOrder): Promise<void> {
-  Object.assign(process.env, { HOME: home, XDG_CONFIG_HOME: home });
+async function run({ args, ...surroundings }: CommandOrder): Promise<void> {
+  setSurroundings(surroundings);
   process.channel?.unref();
   // What Node exits with if `main` never settles.
   process.exitCode = 13;

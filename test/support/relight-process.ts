@@ -60,16 +60,16 @@ export function pasteIntoShell(
   return start(home, "/bin/sh", ["-c", script], variables).ended;
 }
 
-function environment(): NodeJS.ProcessEnv {
+function environment(home: string): NodeJS.ProcessEnv {
   const kept = Object.entries(process.env).filter(
     ([name]) => !/^(NATS_|RELIGHT_CONFIG|NODE_TEST|XDG_|HOME$)/.test(name),
   );
-  return { ...Object.fromEntries(kept), RELIGHT_CACHE: cache };
+  return { ...Object.fromEntries(kept), RELIGHT_CACHE: cache, HOME: home, XDG_CONFIG_HOME: home };
 }
 
 function start(home: string, program: string, args: readonly string[], variables = {}): RelightProcess {
   const child = spawn(program, args, {
-    env: { ...environment(), ...variables, HOME: home, XDG_CONFIG_HOME: home },
+    env: { ...environment(home), ...variables },
     stdio: ["ignore", "pipe", "pipe"],
   });
   const output = { stdout: "", stderr: "" };
@@ -89,7 +89,7 @@ function start(home: string, program: string, args: readonly string[], variables
 export function runRelight(home: string, args: readonly string[]): Promise<RelightRun> {
   if (isLong || testedBinary !== undefined) return startRelight(home, args).ended;
   const module = new URL(isBuilt() ? "../../dist/program/main.js" : "../../src/cli/main.ts", import.meta.url);
-  return runInSharedProcess(module, environment(), { home, args });
+  return runInSharedProcess(module, { args, directory: process.cwd(), env: environment(home) });
 }
 
 /** The last line of JSON output. */

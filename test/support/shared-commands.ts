@@ -6,17 +6,19 @@ import type { RelightRun } from "./relight-process.ts";
 
 const mark = randomUUID();
 const keptIdle = 3;
-/** Processes that wait for a command, each with the directory and environment in which it was started. */
-const idle: { readonly child: ChildProcess; readonly surroundings: string }[] = [];
+/** Processes that wait for a command, each with the variables that Node reads only at its start. */
+const idle: { readonly child: ChildProcess; readonly startedWith: string }[] = [];
 
 /**
  * Runs a command in a process that has run others before, because the start of a process takes longer than most
  * commands. `module` exports `main`. No process runs two commands at once, and idle ones end with this one.
  */
-export function runInSharedProcess(module: URL, env: NodeJS.ProcessEnv, order: CommandOrder): Promise<RelightRun> {
-  const surroundings = JSON.stringify([process.cwd(), env]);
-  const at = idle.findLastIndex((one) => one.surroundings === surroundings && one.child.connected);
-  const child = (at >= 0 && idle.splice(at, 1)[0]?.child) || start(module, env);
+export function runInSharedProcess(module: URL, order: CommandOrder): Promise<RelightRun> {
+  const startedWith = JSON.stringify(
+    Object.entries(order.env).filter(([name]) => /^(?:NODE_|LC_|LANG$|TZ$)/.test(name)),
+  );
+  const at = idle.findLastIndex((one) => one.startedWith === startedWith && one.child.connected);
+  const child = (at >= 0 && idle.splice(at, 1)[0]?.child) || start(module, order.env);
   const output = { stdout: "", stderr: "" };
   hold(child, "ref");
   return new Promise((resolve, reject) => {
@@ -31,7 +33,7 @@ export function runInSharedProcess(module: URL, env: NodeJS.ProcessEnv, order: C
       for (const stream of [child.stdout, child.stderr]) stream?.removeAllListeners("data");
       hold(child, "unref");
       // What a command says at its exit is unfinished work, which the next command must not inherit.
-      if (atExit === "") idle.push({ child, surroundings });
+      if (atExit === "") idle.push({ child, startedWith });
       else child.disconnect();
       if (idle.length > keptIdle) idle.shift()?.child.kill();
       resolve({ code: Number(code), signal: null, stdout, stderr: `${stderr}${atExit}` });
