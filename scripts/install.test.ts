@@ -6,6 +6,7 @@ import { basename, dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { isLong } from "../test/support/tested-versions.ts";
 
 const run = promisify(execFile);
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
@@ -51,6 +52,8 @@ describe("the package, as npm installs it", { concurrency: true }, () => {
     const project = join(scratch, name);
     mkdirSync(project);
     writeFileSync(join(project, "package.json"), '{ "type": "module" }');
+    // With the versions that are installed here, npm need not ask the registry about each package.
+    if (!isLong) cpSync(join(root, "package-lock.json"), join(project, "package-lock.json"));
     const flags = ["--no-audit", "--no-fund", "--prefer-offline", "--loglevel=error"];
     await run("npm", ["install", ...flags, ...args], { cwd: project });
     return project;
@@ -79,8 +82,18 @@ describe("the package, as npm installs it", { concurrency: true }, () => {
     return `git+file://${repository}`;
   }
 
-  // Each of these builds again, which takes as long as all other tests together.
-  if (process.env.RELIGHT_LONG) {
+  // Each of these installs all dependencies again, and those from git also build again.
+  if (isLong) {
+    it("works installed for everybody, with a prefix", async () => {
+      const prefix = join(scratch, "prefix");
+      await install("global", "--global", "--prefix", prefix, tarball);
+      await assertWorks(join(prefix, "lib"), join(prefix, "bin", "relight"));
+    });
+
+    it("works where dependencies are linked", async () => {
+      await assertWorks(await install("linked", "--install-strategy=linked", tarball));
+    });
+
     it("works from a git URL, of which npm makes the package itself", async () => {
       await assertWorks(await install("git", await makeRepository("repository")));
     });
@@ -118,16 +131,6 @@ describe("the package, as npm installs it", { concurrency: true }, () => {
         cwd: project,
       });
     }
-  });
-
-  it("works installed for everybody, with a prefix", async () => {
-    const prefix = join(scratch, "prefix");
-    await install("global", "--global", "--prefix", prefix, tarball);
-    await assertWorks(join(prefix, "lib"), join(prefix, "bin", "relight"));
-  });
-
-  it("works where dependencies are linked", async () => {
-    await assertWorks(await install("linked", "--install-strategy=linked", tarball));
   });
 
   it("has no maps of sources that it does not hold", async () => {

@@ -16,7 +16,6 @@ import { inStartOrder, isLongOnly } from "./test-order.ts";
 import { longLimits, type TestFileResult, TestRunner, testLimits } from "./test-runner.ts";
 import { keepScratchInMemory } from "./test-scratch.ts";
 
-const versions = ["2.9", "2.10", "2.12", "2.14", "2.15"];
 /** Files that run at the same time. Those with servers wait for three quarters of their time, the others compute. */
 const atOnce = {
   servers: Math.min(12, 3 * availableParallelism() + 1),
@@ -31,8 +30,14 @@ const filters = process.argv.slice(2).filter((argument) => !["--long", "--unit",
 const unit = process.argv.includes("--unit");
 const long = process.argv.includes("--long");
 if (long) process.env.RELIGHT_LONG = "1";
-else keepScratchInMemory();
+else {
+  keepScratchInMemory();
+  // With huge pages for their buffers, the processes cause a third fewer page faults.
+  process.env.GLIBC_TUNABLES ??= "glibc.malloc.hugetlb=1";
+}
 const wide = process.argv.includes("--wide");
+/** 2.9 has no wheel, so it may have to be compiled. */
+const versions = [...(long || wide ? ["2.9"] : []), "2.10", "2.12", "2.14", "2.15"];
 const limits = long || wide ? longLimits : testLimits;
 const count = { passed: 0, failed: 0, skipped: 0 };
 const interrupted = new AbortController();

@@ -110,7 +110,8 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
       if (kind === "put" && name.startsWith("reports/")) throw new RelightError("STORE_DENIED", "denied");
       return await work();
     });
-    await scheduler.runUntil(/backup: backed up.*alarm: the agent cannot store its targets.*Cause: denied/s);
+    await scheduler.runUntil(/backup: backed up/);
+    await scheduler.runUntil(/alarm: the agent cannot store its targets.*Cause: denied/s);
   });
 
   it("records a drill before it begins, and keeps it within its space", async () => {

@@ -12,6 +12,7 @@ import { type RelightRun, runRelight } from "../../test/support/relight-process.
 import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
 import { createConsumer, createStream, deleteMessage } from "../../test/support/stream-setup.ts";
+import { isLong } from "../../test/support/tested-versions.ts";
 import { backupAccount } from "../backup/account/backup-account.ts";
 import { backupConfiguration } from "../backup/account/backup-configuration.ts";
 
@@ -65,8 +66,9 @@ describe("relight archive convert of an account's backup", () => {
       [...names.map((name) => `✓ ${name}: v2, ${name}`), "3 of 3 streams converted", ""],
     );
     await restores("2.15", at("v2"));
-    await run("archive", "convert", at("v2"), at("old"), "--to", "dir-for-server", "2.9");
-    await restores("2.9", at("old"), { streamConfig: ["compression", "metadata", "consumer_limits"] });
+    const old = isLong ? "2.9" : "2.10";
+    await run("archive", "convert", at("v2"), at("old"), "--to", "dir-for-server", old);
+    await restores(old, at("old"), { streamConfig: ["compression", "metadata", "consumer_limits"] });
   });
 
   it("reads and writes the older CLI's layout", async () => {

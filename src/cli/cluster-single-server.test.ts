@@ -4,10 +4,11 @@ import { openTestSession } from "../../test/support/open-test-session.ts";
 import { runRelight } from "../../test/support/relight-process.ts";
 import { createConsumer, createStream } from "../../test/support/stream-setup.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
+import { testedVersions } from "../../test/support/tested-versions.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 
 describe("relight cluster on a single server", () => {
-  for (const version of ["2.9", "2.15"]) {
+  for (const version of testedVersions(["2.10", "2.15"], "2.9")) {
     it(`${version}: all is well, with the system account and without`, async () => {
       await using server = await LocalServer.start({ version, systemAccount: true });
       await using session = await openTestSession(server.url);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { openTestSession } from "../../test/support/open-test-session.ts";
+import { testedVersions } from "../../test/support/tested-versions.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import { adaptConsumer, withFields } from "./adapt-consumer.ts";
 
@@ -28,7 +29,7 @@ const consumers: Readonly<Record<string, { readonly [key: string]: unknown }>> =
 };
 
 describe("consumers that are fitted to a server", { concurrency: 5 }, () => {
-  for (const version of ["2.9", "2.10", "2.12", "2.14", "2.15"]) {
+  for (const version of testedVersions(["2.10", "2.12", "2.14", "2.15"], "2.9")) {
     it(`are taken by nats-server ${version}, and those that are left out are not`, async () => {
       await using server = await LocalServer.start({ version });
       await using session = await openTestSession(server.url);

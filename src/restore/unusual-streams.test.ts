@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { openTestSession } from "../../test/support/open-test-session.ts";
+import { needs29, testedVersions } from "../../test/support/tested-versions.ts";
 import { readBackup } from "../archive/read-backup.ts";
 import { backupStream } from "../backup/stream/backup-stream.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
@@ -70,7 +71,7 @@ describe("a stream that the server would refuse as it was backed up", () => {
   const servers: LocalServer[] = [];
   const sessions = new Map<string, Session>();
   before(async () => {
-    for (const version of ["2.9", "2.14", "2.15"]) {
+    for (const version of testedVersions(["2.14", "2.15"], "2.9")) {
       const server = await LocalServer.start({ version });
       servers.push(server);
       sessions.set(version, await openTestSession(server.url));
@@ -82,7 +83,7 @@ describe("a stream that the server would refuse as it was backed up", () => {
   });
 
   for (const [title, { from = "2.14", to, stream, consumers, update, pending, says }] of Object.entries(cases)) {
-    it(`is restored with ${title}`, async (test) => {
+    it(`is restored with ${title}`, [from, to].includes("2.9") ? needs29 : {}, async (test) => {
       const [source, target] = [sessions.get(from) ?? assert.fail(), sessions.get(to) ?? assert.fail()];
       test.after(() => Promise.allSettled([source, target].map(({ api }) => api.deleteStream("S"))));
       const config = { name: "S", subjects: ["s.>"], ...stream };

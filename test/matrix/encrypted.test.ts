@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
 import { comesBack, Machine, takeAway } from "../support/matrix/machine.ts";
+import { isLong } from "../support/tested-versions.ts";
 
 const all = process.env.RELIGHT_MATRIX === "all";
 const versions = ["2.9", "2.10", "2.12", "2.14", "2.15"];
@@ -14,7 +15,7 @@ const encryptedKinds =
 
 for (const [version, cipher] of all
   ? versions.flatMap((one) => [[one, "chachapoly"] as const, [one, "aes"] as const])
-  : [["2.14", "aes"] as const, ["2.15", "chachapoly"] as const]) {
+  : [["2.14", "aes"] as const, ...(isLong ? [["2.15", "chachapoly"] as const] : [])]) {
   it(`streams of an encrypted store (${cipher}) of ${version} are restored${all ? ", also to a server without encryption" : ""}`, async () => {
     const directory = await mkdtemp(join(tmpdir(), "relight-matrix-"));
     try {

@@ -9,7 +9,7 @@ import { StoryServer } from "../support/story-server.ts";
 import { createStream, deleteMessage } from "../support/stream-setup.ts";
 import { testedVersions } from "../support/tested-versions.ts";
 
-for (const version of testedVersions(["2.9", "2.14"], "2.10")) {
+for (const version of testedVersions(["2.10", "2.14"], "2.9")) {
   describe(`a stream in memory, for which nats-server ${version} cannot make a snapshot`, () => {
     it("is still part of the account's backup, and is restored", async () => {
       await using story = await StoryServer.start(version);

@@ -15,6 +15,7 @@ import { readStream } from "../support/read-stream.ts";
 import { StoryServer } from "../support/story-server.ts";
 import { createStream, deleteMessage, purgeStream } from "../support/stream-setup.ts";
 import { packS2, tarOf, unpackS2, untar } from "../support/test-archive.ts";
+import { isLong, needs29 } from "../support/tested-versions.ts";
 
 const tool = "relight test";
 const secondNs = 1_000_000_000;
@@ -71,7 +72,7 @@ describe("restores that would fail or lose something are refused before anything
   let agedSince: number;
   before(async () => {
     [old, v210, v214, v215] = await Promise.all([
-      StoryServer.start("2.9"),
+      StoryServer.start(isLong ? "2.9" : "2.10"),
       StoryServer.start("2.10"),
       StoryServer.start("2.14"),
       StoryServer.start("2.15"),
@@ -125,7 +126,7 @@ describe("restores that would fail or lose something are refused before anything
     });
   }
 
-  it("an archive of 2.10 or newer restores to 2.9 without the deleted messages", async () => {
+  it("an archive of 2.10 or newer restores to 2.9 without the deleted messages", needs29, async () => {
     for (const source of [v210, v214]) {
       await fill(source, "DELETES", 60);
       for (const sequence of [2, 30, 31]) await deleteMessage(source.nc, "DELETES", sequence, false);
@@ -143,7 +144,7 @@ describe("restores that would fail or lose something are refused before anything
     }
   });
 
-  it("a purged stream keeps its last sequence on 2.9", async () => {
+  it("a purged stream keeps its last sequence on 2.9", needs29, async () => {
     await fill(v210, "EMPTIED", 60);
     await purgeStream(v210.nc, "EMPTIED");
     const directory = await backUp(v210, "EMPTIED");
@@ -160,7 +161,7 @@ describe("restores that would fail or lose something are refused before anything
     await old.session.api.deleteStream("EMPTIED");
   });
 
-  it("an archive of 2.10 without deletes restores to 2.9 unchanged", async () => {
+  it("an archive of 2.10 without deletes restores to 2.9 unchanged", needs29, async () => {
     await fill(v210, "PLAIN", 60);
     const original = await readStream(v210.nc, "PLAIN");
     const directory = await backUp(v210, "PLAIN");
@@ -178,6 +179,8 @@ describe("restores that would fail or lose something are refused before anything
     assertRefused(result, "config", /nats-server 2\.15\.\d+ refuses the configuration: duplicate_window is longer/);
     assertSameStream(before, await readStream(v215.nc, "BOUNDED"), { created: true });
     // Older servers allow subjects that newer ones reserve.
+    // Only 2.9 takes such a stream.
+    if (!isLong) return;
     await createStream(old.nc, { name: "ALL", subjects: ["$JSC.>"] });
     await publishAll(old.nc, [{ subject: "$JSC.thing", payload: "1" }]);
     const all = await backUp(old, "ALL");

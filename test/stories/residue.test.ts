@@ -9,6 +9,7 @@ import { publishAll } from "../support/publish.ts";
 import { readStream } from "../support/read-stream.ts";
 import { StoryServer } from "../support/story-server.ts";
 import { createConsumer, createStream } from "../support/stream-setup.ts";
+import { needs29 } from "../support/tested-versions.ts";
 
 const tool = "relight test";
 
@@ -61,35 +62,39 @@ describe("leftovers of clients in a snapshot", () => {
     ["2.9", "2.10"],
     ["2.10", "2.15"],
   ] as const) {
-    it(`after a restore from ${from} to ${to}, every listed key of a bucket has its value`, async () => {
-      await using story = await StoryServer.start(to);
-      await using older = await StoryServer.start(from);
-      await createStream(older.nc, {
-        name: "KV_keys",
-        subjects: ["$KV.keys.>"],
-        max_msgs_per_subject: 3,
-        allow_direct: true,
-      });
-      const puts = Array.from({ length: 60 }, (_, index) => ({
-        subject: `$KV.keys.k${index % 20}`,
-        payload: `v${index}`,
-      }));
-      await publishAll(older.nc, puts);
-      const directory = older.path("keys");
-      await backupStream(older.session, { stream: "KV_keys", directory, tool });
-      const stored = await readBackup(directory);
-      const [result] = await restoreStreams(story.session, {
-        sources: directorySources(stored),
-        ifExists: "fail",
-        tool,
-      });
-      assert.ok(result?.status === "restored", JSON.stringify(result));
-      const { state } = await story.session.api.streamInfo("KV_keys");
-      assert.deepEqual([state.messages, state.num_subjects], [60, 20]);
-      for (let key = 0; key < 20; key++) {
-        const got = await story.nc.request(`$JS.API.DIRECT.GET.KV_keys.$KV.keys.k${key}`, "", { timeout: 5_000 });
-        assert.equal(got.string(), `v${40 + key}`);
-      }
-    });
+    it(
+      `after a restore from ${from} to ${to}, every listed key of a bucket has its value`,
+      from === "2.9" ? needs29 : {},
+      async () => {
+        await using story = await StoryServer.start(to);
+        await using older = await StoryServer.start(from);
+        await createStream(older.nc, {
+          name: "KV_keys",
+          subjects: ["$KV.keys.>"],
+          max_msgs_per_subject: 3,
+          allow_direct: true,
+        });
+        const puts = Array.from({ length: 60 }, (_, index) => ({
+          subject: `$KV.keys.k${index % 20}`,
+          payload: `v${index}`,
+        }));
+        await publishAll(older.nc, puts);
+        const directory = older.path("keys");
+        await backupStream(older.session, { stream: "KV_keys", directory, tool });
+        const stored = await readBackup(directory);
+        const [result] = await restoreStreams(story.session, {
+          sources: directorySources(stored),
+          ifExists: "fail",
+          tool,
+        });
+        assert.ok(result?.status === "restored", JSON.stringify(result));
+        const { state } = await story.session.api.streamInfo("KV_keys");
+        assert.deepEqual([state.messages, state.num_subjects], [60, 20]);
+        for (let key = 0; key < 20; key++) {
+          const got = await story.nc.request(`$JS.API.DIRECT.GET.KV_keys.$KV.keys.k${key}`, "", { timeout: 5_000 });
+          assert.equal(got.string(), `v${40 + key}`);
+        }
+      },
+    );
   }
 });

@@ -6,6 +6,7 @@ import {
   type RepositoryBackup,
   type RepositoryBackupOptions,
 } from "../../src/backup/repository/backup-to-repository.ts";
+import type { LocalServerOptions } from "../../src/drill/servers/local-server.ts";
 import { forgetSnapshots } from "../../src/repository/forget.ts";
 import { newKeyPair } from "../../src/repository/keys.ts";
 import { pruneRepository } from "../../src/repository/prune.ts";
@@ -36,7 +37,7 @@ export class RepositoryStory implements AsyncDisposable {
 
   static async start(
     version: string,
-    { encrypted = true, ...options }: { readonly encrypted?: boolean; readonly name?: string } = {},
+    { encrypted = true, ...options }: { readonly encrypted?: boolean } & LocalServerOptions = {},
   ): Promise<RepositoryStory> {
     const server = await StoryServer.start(version, options);
     // Keys, because deriving them from a password takes long at every opening.

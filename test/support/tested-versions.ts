@@ -8,3 +8,6 @@ export const isLong = process.env.RELIGHT_LONG === "1";
 export function testedVersions(usual: readonly string[], ...others: readonly string[]): readonly string[] {
   return isLong ? [...usual, ...others] : usual;
 }
+
+/** Options of a test about nats-server 2.9. That version has no wheel, and `npm test` compiles nothing. */
+export const needs29 = { skip: !isLong && "needs nats-server 2.9: npm run test:long" };

@@ -39,7 +39,7 @@ async function found(server: LocalServer, name: string): Promise<{ readonly line
   return { lines, last: info.state.last_seq };
 }
 
-for (const version of testedVersions(["2.9", "2.15"], "2.10", "2.12", "2.14")) {
+for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.12", "2.14")) {
   describe(`synthesised streams on nats-server ${version}`, { timeout: isLong ? 1_200_000 : 120_000 }, () => {
     it("have all messages, also after a kill -9", async () => {
       await using server = await LocalServer.start({ version });

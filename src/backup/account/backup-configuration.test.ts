@@ -18,7 +18,7 @@ import { backupConfiguration, type ConfigurationBackupResult } from "./backup-co
 const statuses = (results: readonly ConfigurationBackupResult[]): Record<string, string> =>
   Object.fromEntries(results.map((result) => [result.stream, result.status]));
 
-for (const version of testedVersions(["2.9", "2.15"], "2.12")) {
+for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.12")) {
   describe(`the configuration layout with data, of a stream that nats-server ${version} keeps in memory`, () => {
     it("has its messages too: they restore into memory, or into the files of a stopped server", async () => {
       await using story = await StoryServer.start(version);
@@ -41,7 +41,9 @@ for (const version of testedVersions(["2.9", "2.15"], "2.12")) {
       assert.equal(restored?.status, "restored", restored?.error?.message);
       const back = await readStream(nc, "CACHE");
       assert.equal(back.info.config.storage, "memory");
-      const anew = version === "2.9" ? { messageTimes: true, streamState: ["first_ts", "last_ts"] } : {};
+      const anew = ["2.9", "2.10"].includes(version)
+        ? { messageTimes: true, streamState: ["first_ts", "last_ts"] }
+        : {};
       assertSameStream(original, back, { streamState: ["last_ts"], ...anew });
 
       await session.api.deleteStream("CACHE");

@@ -28,7 +28,7 @@ function numbered(subject: string, count: number): Outgoing[] {
 const bytesOfAllKinds = Uint8Array.from({ length: 512 }, (_, i) => i % 256);
 
 /** For the speed, which is only reported. */
-const many = isLong ? 100_000 : 20_000;
+const many = isLong ? 100_000 : 10_000;
 
 for (const version of testedVersions(["2.10", "2.14"], "2.9")) {
   describe(`a stream in memory of nats-server ${version}, backed up message by message`, () => {
@@ -264,7 +264,9 @@ for (const version of testedVersions(["2.10", "2.14"], "2.9")) {
   });
 }
 
-it(`the nats CLI ${natsCliVersion} restores a captured stream too`, async (t) => {
+const needsCli = { skip: !isLong && "may have to compile the nats CLI: npm run test:long" };
+
+it(`the nats CLI ${natsCliVersion} restores a captured stream too`, needsCli, async (t) => {
   await using story = await StoryServer.start("2.14");
   await using v215 = await StoryServer.start("2.15");
   const home = story.path("home");

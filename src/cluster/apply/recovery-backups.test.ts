@@ -16,6 +16,7 @@ import {
   withSpare,
 } from "../../../test/support/sketch-situation.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
+import { isLong } from "../../../test/support/tested-versions.ts";
 import { backupStream } from "../../backup/stream/backup-stream.ts";
 import { noteBegun } from "../plan/note-done.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
@@ -26,8 +27,8 @@ import { planWithDoubts } from "./plan-recovery.ts";
 import { RecoveryBackups } from "./recovery-backups.ts";
 import { selectForCluster } from "./usable-backups.ts";
 
-// 2.9 does not name the account, so its backups fit the sketched cluster.
-const story = await RepositoryStory.start("2.9");
+// The sketched cluster has the account APP. 2.9 names no account, so its backups fit as well.
+const story = await RepositoryStory.start(isLong ? "2.9" : "2.10", { systemAccount: true });
 const { server, repository } = story;
 await createStream(server.nc, { name: "ONE", subjects: ["ONE.>"] });
 await story.publish("ONE", 20);

@@ -16,7 +16,7 @@ const tool = "relight test";
 const bytesOfAllKinds = Uint8Array.from({ length: 512 }, (_, i) => i % 256);
 
 // The test of `cluster apply` covers streams without a leader. This one reads in the same way and compares.
-for (const version of testedVersions(["2.9", "2.15"], "2.10")) {
+for (const version of testedVersions(["2.10", "2.15"], "2.9")) {
   describe(`a stream that is read by direct get, nats-server ${version}`, () => {
     it("is restored on the same server with exact headers, payloads, gaps, sequences and times", async () => {
       await using story = await StoryServer.start(version);

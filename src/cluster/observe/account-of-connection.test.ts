@@ -1,11 +1,14 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { connect } from "@nats-io/transport-node";
+import { isLong } from "../../../test/support/tested-versions.ts";
 import { LocalServer } from "../../drill/servers/local-server.ts";
 import { accountOfConnection } from "./account-view.ts";
 
-it("the server tells the account of a connection, even on 2.9; without an answer it is not known", async () => {
-  await using server = await LocalServer.start({ version: "2.9", systemAccount: true });
+const version = isLong ? "2.9" : "2.10";
+
+it(`nats-server ${version} tells the account of a connection; without an answer it is not known`, async () => {
+  await using server = await LocalServer.start({ version, systemAccount: true });
   const nc = await connect({ servers: server.url });
   const system = await connect({ servers: server.url, user: "sys", pass: "sys" });
   try {

@@ -13,7 +13,7 @@ import type { PlanRequest } from "./plan-request.ts";
 // These say what must never be, from the cluster state alone: they share no code with the planner.
 
 const schemas = new ShippedSchemas();
-const numRuns = isLong ? 100_000 : 3_000;
+const numRuns = isLong ? 100_000 : 1_500;
 
 const probes = ({ clusterState }: PlanRequest): readonly Probe[] =>
   clusterState.earlier === null ? [clusterState.later] : [clusterState.earlier, clusterState.later];
@@ -97,7 +97,7 @@ function checkRemoval(request: PlanRequest, plan: ClusterPlan, removal: PlanStep
     const alive = (home ?? []).filter((peer) => servesFor(later, plan, removal, peer));
     const text: string = `${account}/${name} on ${home?.join()}, without ${server}`;
     if (alive.length === 0) {
-      assert.ok(coveredOrReleased(request, account, name), `${text}: its last replica, without cover`);
+      assert.ok(coveredOrReleased(request, account, name), `${text}: its last replica, without a usable backup`);
       continue;
     }
     if (alive.length >= Math.floor((home ?? []).length / 2) + 1) continue;

@@ -23,7 +23,7 @@ import { sequencesIn, type VerifiedStream } from "./verified-stream.ts";
 import { type VerifiedCluster, type VerifyClusterOptions, verifyCluster } from "./verify-cluster.ts";
 
 /** More than one block of 8 MB, because a server may notice damage in the last one when it starts. */
-const messages = isLong ? 10_000 : 2_500;
+const messages = isLong ? 10_000 : 1_000;
 const size = 10_000_000 / messages;
 const kept = (retention: "workqueue" | "interest") => ({ retention, num_replicas: 3, allow_direct: true });
 const rounds = isLong ? 10 : 1;

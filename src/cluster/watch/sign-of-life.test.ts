@@ -5,6 +5,7 @@ import { describe, it } from "node:test";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { connectAsSystem } from "../../../test/support/recovery-cluster.ts";
 import { pauseServer, resumeServer } from "../../../test/support/server-signals.ts";
+import { testedVersions } from "../../../test/support/tested-versions.ts";
 import { LocalCluster } from "../../drill/servers/local-cluster.ts";
 import { ServerAddresses } from "./server-addresses.ts";
 import { signOfLife } from "./sign-of-life.ts";
@@ -64,7 +65,7 @@ async function learnt(cluster: LocalCluster, system: NatsConnection): Promise<Se
 }
 
 describe("the addresses of servers", () => {
-  for (const version of ["2.9", "2.15"]) {
+  for (const version of testedVersions(["2.10", "2.15"], "2.9")) {
     it(`${version}: are known for each, and remain for a server that was suspended or died later`, async () => {
       await using cluster = await LocalCluster.start({ version });
       const system = await connectAsSystem(cluster.url);

@@ -51,7 +51,7 @@ describe("what may be done unasked, whatever the cluster state", () => {
           }
         }
       }),
-      { numRuns: isLong ? 100_000 : 3_000 },
+      { numRuns: isLong ? 100_000 : 1_500 },
     );
     assert.ok(done > 30, `only ${done} of the random cluster states may be acted on, so that this proves little`);
   });

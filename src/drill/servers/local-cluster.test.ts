@@ -4,6 +4,7 @@ import { describe, it } from "node:test";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { awaitInterest } from "../../../test/support/await-interest.ts";
 import { eventually } from "../../../test/support/eventually.ts";
+import { isLong } from "../../../test/support/tested-versions.ts";
 import { isRelightError } from "../../errors.ts";
 import { LocalCluster } from "./local-cluster.ts";
 
@@ -39,7 +40,7 @@ function allCurrent(connection: NatsConnection, replicas: number): Promise<Strea
 
 describe("LocalCluster.start", () => {
   for (const [version, size] of [
-    ["2.9", 3],
+    [isLong ? "2.9" : "2.10", 3],
     ["2.15", 5],
   ] as const) {
     it(`starts ${size} nodes of ${version} that take a stream with ${size} replicas at once`, async () => {

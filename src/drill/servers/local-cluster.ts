@@ -182,7 +182,7 @@ export class LocalCluster implements AsyncDisposable {
           context: { logs: this.servers.map(({ logPath }) => logPath) },
         });
       }
-      await sleep(50);
+      await sleep(100);
     }
   }
 

@@ -11,6 +11,7 @@ import { wsconnect } from "@nats-io/nats-core";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { eventually } from "../../../test/support/eventually.ts";
 import { pauseServer, resumeServer } from "../../../test/support/server-signals.ts";
+import { isLong, testedVersions } from "../../../test/support/tested-versions.ts";
 import { isRelightError } from "../../errors.ts";
 import { LocalServer, longestEndMs } from "./local-server.ts";
 
@@ -44,7 +45,7 @@ const alive = (pid: number): boolean => {
 };
 
 describe("LocalServer", () => {
-  for (const version of ["2.9", "2.10", "2.15"]) {
+  for (const version of testedVersions(["2.10", "2.15"], "2.9")) {
     it(`starts ${version} on a loopback port with JetStream ready, and leaves no files`, async () => {
       const server = await LocalServer.start({ version });
       try {
@@ -148,7 +149,7 @@ describe("LocalServer", () => {
   });
 
   it("accepts clients without credentials when only the system account is configured", async () => {
-    await using server = await LocalServer.start({ version: "2.9", systemAccount: true });
+    await using server = await LocalServer.start({ version: isLong ? "2.9" : "2.10", systemAccount: true });
     await connected(server, (connection) => api(connection, "INFO"));
     await connected(server, (connection) => connection.request("$SYS.REQ.SERVER.PING", ""), {
       user: "sys",

@@ -8,6 +8,7 @@ import { nkeys } from "@nats-io/nats-core";
 import { type ConfiguredServer, startConfiguredServer } from "../../../test/support/configured-server.ts";
 import { openTestSession } from "../../../test/support/open-test-session.ts";
 import { TcpProxy } from "../../../test/support/tcp-proxy.ts";
+import { testedVersions } from "../../../test/support/tested-versions.ts";
 import { LocalServer } from "../../drill/servers/local-server.ts";
 import { isRelightError } from "../../errors.ts";
 import { WireConnection } from "../wire/wire-connection.ts";
@@ -39,7 +40,7 @@ async function whoAmI(flags: ConnectionFlags): Promise<string> {
   return JSON.parse(Buffer.from(data).toString("utf8")).data.user;
 }
 
-for (const version of ["2.9", "2.15"]) {
+for (const version of testedVersions(["2.10", "2.15"], "2.9")) {
   describe(`a connection without garbage, to nats-server ${version}`, () => {
     let server: LocalServer;
     before(async () => {

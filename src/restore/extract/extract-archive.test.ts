@@ -201,7 +201,7 @@ describe("a stream that is extracted into the store of a stopped server", () => 
       // A process id that does not exist.
       const left = (await partialName("ORDERS")).replace(`-${process.pid}-`, "-4194305-");
       await mkdir(join(account, left, "msgs"), { recursive: true });
-      for (const version of ["2.9", "2.10", "2.14", "2.15"]) {
+      for (const version of testedVersions(["2.10", "2.14", "2.15"], "2.9")) {
         await using server = await LocalServer.start({ version, storeDirectory: directory });
         await using session = await openTestSession(server.url);
         assert.deepEqual(await session.api.streamNames(), []);

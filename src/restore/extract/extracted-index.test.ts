@@ -8,6 +8,7 @@ import { openTestSession } from "../../../test/support/open-test-session.ts";
 import { readStream, type StreamContents } from "../../../test/support/read-stream.ts";
 import { StoryServer } from "../../../test/support/story-server.ts";
 import { deleteMessage } from "../../../test/support/stream-setup.ts";
+import { needs29, testedVersions } from "../../../test/support/tested-versions.ts";
 import { readBackup } from "../../archive/read-backup.ts";
 import { backupStream } from "../../backup/stream/backup-stream.ts";
 import { LocalServer } from "../../drill/servers/local-server.ts";
@@ -46,7 +47,7 @@ describe("the index.db of an extraction", () => {
     await extractArchive(stored, options);
   };
 
-  for (const release of ["2.10", "2.12", "2.14", "2.15"]) {
+  for (const release of testedVersions(["2.10", "2.15"], "2.12", "2.14")) {
     it(`V1-76: gives ${release} the same state as without it, and new messages survive a kill -9`, async () => {
       await using server = await LocalServer.start({ version: release });
       await server.terminate("SIGTERM");
@@ -95,7 +96,7 @@ describe("the index.db of an extraction", () => {
     });
   }
 
-  it("is not written for 2.9, which does not read it, or if the version is unknown", async () => {
+  it("is not written for 2.9, which does not read it, or if the version is unknown", needs29, async () => {
     await using server = await LocalServer.start({ version: "2.9" });
     await server.terminate("SIGTERM");
     await extract({ storeDirectory: server.storeDirectory });
@@ -124,7 +125,7 @@ describe("the index.db of an extraction", () => {
     await server.launch();
   });
 
-  it("does no harm to nats-server 2.9", async () => {
+  it("does no harm to nats-server 2.9", needs29, async () => {
     await using server = await LocalServer.start({ version: "2.9" });
     await server.terminate("SIGTERM");
     await extract({

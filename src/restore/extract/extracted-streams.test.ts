@@ -17,7 +17,7 @@ const all = ["2.9", "2.10", "2.14", "2.15"];
 /** Pairs of source and target version. */
 const pairs: Readonly<Record<string, readonly string[]>> = isLong
   ? { "2.9": all, "2.10": all, "2.14": all, "2.15": all }
-  : { "2.14": ["2.15"], "2.15": ["2.9"] };
+  : { "2.14": ["2.15"], "2.15": ["2.10"] };
 const sources = Object.keys(pairs);
 
 /** Only 2.15 can snapshot memory streams. The short run takes every second kind from each of its two sources. */

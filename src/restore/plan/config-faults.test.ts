@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { openTestSession } from "../../../test/support/open-test-session.ts";
+import { testedVersions } from "../../../test/support/tested-versions.ts";
 import { LocalServer } from "../../drill/servers/local-server.ts";
 import { configFaults } from "./config-faults.ts";
 
@@ -91,7 +92,7 @@ const cases: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
 
 // Before it stops, a server waits some seconds for restores without data.
 describe("whether a server refuses a configuration", { concurrency: 5 }, () => {
-  for (const version of ["2.9", "2.10", "2.12", "2.14", "2.15"]) {
+  for (const version of testedVersions(["2.10", "2.12", "2.14", "2.15"], "2.9")) {
     it(`is known before nats-server ${version} is asked`, async () => {
       await using server = await LocalServer.start({ version });
       await using session = await openTestSession(server.url);

@@ -39,7 +39,7 @@ const madeAnew: Tolerances = {
 };
 
 /** For the speed, which is only reported. */
-const many = isLong ? 100_000 : 20_000;
+const many = isLong ? 100_000 : 10_000;
 
 for (const version of testedVersions(["2.10", "2.14"], "2.9", "2.11", "2.12")) {
   const mirrors = versionAtLeast(`${version}.0`, "2.12.0");

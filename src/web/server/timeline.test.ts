@@ -4,6 +4,7 @@ import { eventually } from "../../../test/support/eventually.ts";
 import { PageClient } from "../../../test/support/page-client.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
+import { isLong } from "../../../test/support/tested-versions.ts";
 import { reportOf } from "../../maintenance/overview/facts.ts";
 import { restoreDrill } from "../../maintenance/overview/restore-drill-report.ts";
 import { writeReport } from "../../repository/reports.ts";
@@ -11,8 +12,11 @@ import type { RestorePlanDocument, StreamDocument } from "./api.ts";
 import { StreamHistories } from "./stream-histories.ts";
 
 describe("the page of a stream", () => {
-  it("shows deletions, purges, past alarms and failed drills, also for an account without a name", async () => {
-    await using story = await RepositoryStory.start("2.9");
+  // Only 2.9 does not name the account.
+  const [version, account] = isLong ? ["2.9", ""] : ["2.10", "$G"];
+
+  it(`shows deletions, purges, past alarms and failed drills, for the account "${account}"`, async () => {
+    await using story = await RepositoryStory.start(version);
     const { repository, server } = story;
     await createStream(server.nc, { name: "ORDERS", subjects: ["ORDERS.>"] });
     await story.publish("ORDERS", 20);
@@ -25,25 +29,26 @@ describe("the page of a stream", () => {
     await story.backUp();
     const since = await story.moment();
     const ended = [
-      { id: "1", kind: "no-backup", account: "", stream: null, until: null, text: "", cure: "", since },
+      { id: "1", kind: "no-backup", account, stream: null, until: null, text: "", cure: "", since },
     ] as const;
     await reportOf(repository, "alarms", { lasting: [], ended });
     await writeReport(repository, restoreDrill, {
-      streams: [{ account: "", stream: "ORDERS", differences: ["a gap"] }],
+      streams: [{ account, stream: "ORDERS", differences: ["a gap"] }],
     });
 
     await using page = await PageClient.ofStory(story);
     const { events } = await eventually(async () => {
-      const document = await page.get<StreamDocument>("/api/streams//ORDERS");
+      const document = await page.get<StreamDocument>(`/api/streams/${encodeURIComponent(account)}/ORDERS`);
       assert.equal(document.backups.length, 3);
       return document;
     });
     assert.deepEqual(events.map(({ kind }) => kind).sort(), ["alarm", "deleted", "failed-drill", "purge"]);
     const { before } = events.find(({ kind }) => kind === "purge") ?? {};
     assert.equal(before, snapshot.streams[0]?.takenAt, "the last backup before the purge, which found no change");
-    const request = { account: "", stream: "ORDERS", at: since, as: "COPY" };
+    const request = { account, stream: "ORDERS", at: since, as: "COPY" };
     const { steps } = await page.post<RestorePlanDocument>("/api/restore/plan", request);
-    assert.match(steps[0] ?? "", /^Create COPY, and restore 30 messages/);
+    const step = `Create COPY${account && ` in account ${account}`}, and restore 30 messages`;
+    assert.equal(steps[0]?.slice(0, step.length), step);
   });
 
   it("forgets the backups that retention has deleted", async () => {

@@ -155,8 +155,8 @@ export const bigMessagesKind: StreamKind = {
     const random = new RandomBytes("big");
     const model = new LiveModel();
     const size = 10 * 1000 * 1000;
-    const payloads = [random.next(size), "small between", new Uint8Array(size).fill(0x61)];
-    if (inFull) payloads.push(random.next(size));
+    const payloads = [random.next(size), "small between"];
+    if (inFull) payloads.push(new Uint8Array(size).fill(0x61), random.next(size));
     for (const payload of payloads) {
       model.publish("big");
       await publishAll(nc, [{ subject: "big", payload, headers: [["X-Size", `${payload.length}`]] }]);
