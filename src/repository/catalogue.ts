@@ -18,6 +18,11 @@ export interface SnapshotName {
   readonly time: Date;
 }
 
+export interface WantedSnapshots {
+  /** The list may begin later, to save requests. It has at least the `newestRuns` last snapshots. */
+  readonly newest?: boolean | undefined;
+}
+
 /** A new time for a snapshot. */
 export interface Move {
   readonly name: SnapshotName;
@@ -40,12 +45,12 @@ export interface SnapshotOrder {
 
 /** The part of a repository that runs and prunes use: its lists of objects and its metadata. */
 export interface Catalogue {
-  readonly store: Pick<Store, "list" | "delete" | "now" | "renewLocks" | "history" | "asOf">;
+  readonly store: Pick<Store, "list" | "listEnds" | "lookUp" | "delete" | "now" | "renewLocks" | "history" | "asOf">;
   /** Without it, the times of snapshots are never corrected. */
   readonly timeline?: SnapshotOrder;
   packs(): Promise<readonly PackObject[]>;
   /** Oldest first. */
-  snapshots(): Promise<readonly SnapshotName[]>;
+  snapshots(wanted?: WantedSnapshots): Promise<readonly SnapshotName[]>;
   /** Throws OBJECT_MISSING, REPOSITORY_DAMAGED. */
   readSnapshot(name: SnapshotName): Promise<Snapshot>;
   /** Makes a run visible, and returns the object's name. All packs of the snapshot must already be durable. */

@@ -1,6 +1,6 @@
 import type { Catalogue } from "./catalogue.ts";
 import { isUnreadable, keyOf } from "./latest-entries.ts";
-import { listReports, readReport, writeReport } from "./reports.ts";
+import { listReports, type ReportName, readReport, writeReport } from "./reports.ts";
 import type { StreamEntry } from "./snapshot.ts";
 
 /** Backups of a stream that the server contradicts. Snapshots never change, so a report marks them. */
@@ -51,8 +51,14 @@ export async function reportSuspects(repository: Reports, suspects: readonly Sus
 }
 
 /** Returns a function that says whether a stream must be compared in full. Throws the store's errors. */
-export async function readSuspects(repository: Reports): Promise<(entry: StreamEntry) => boolean> {
-  const reports = await readAll<{ readonly suspects: readonly Suspect[] }>(repository, suspectsKind, suspectReports);
+export async function readSuspects(
+  repository: Reports,
+  listed?: readonly ReportName[],
+): Promise<(entry: StreamEntry) => boolean> {
+  const reports = await readAll<{ readonly suspects: readonly Suspect[] }>(repository, suspectsKind, {
+    most: suspectReports,
+    listed,
+  });
   const byStream = Map.groupBy(
     reports.flatMap(({ suspects }) => suspects),
     ({ stream }) => stream,
@@ -61,9 +67,13 @@ export async function readSuspects(repository: Reports): Promise<(entry: StreamE
 }
 
 /** A damaged report must stop neither a backup nor a restore. `verify` lists it. */
-export async function readAll<Content>(repository: Reports, kind: string, most = 10_000): Promise<readonly Content[]> {
+export async function readAll<Content>(
+  repository: Reports,
+  kind: string,
+  { most = 10_000, listed }: { readonly most?: number; readonly listed?: readonly ReportName[] | undefined } = {},
+): Promise<readonly Content[]> {
   const contents: Content[] = [];
-  for (const report of (await listReports(repository, kind)).slice(-most)) {
+  for (const report of (listed ?? (await listReports(repository))).filter((one) => one.kind === kind).slice(-most)) {
     try {
       contents.push((await readReport(repository, report)) as Content);
     } catch (error) {

@@ -12,7 +12,7 @@ export async function findSnapshot(
   wanted: string,
   { exactTime = false } = {},
 ): Promise<SnapshotName> {
-  const all = await catalogue.snapshots();
+  const all = await catalogue.snapshots({ newest: wanted === "latest" });
   const at = timeIn(wanted);
   if (at) return snapshotAt(all, at, exactTime);
   const exact = all.filter(({ id }) => id === wanted);

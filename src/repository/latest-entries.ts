@@ -9,17 +9,15 @@ import { isWithheld } from "./store/store.ts";
 export const newestRuns = 4;
 
 /** The last readable backup of each stream, by "ACCOUNT/STREAM". `until`: as of that moment. */
-export async function latestEntries(
-  repository: Catalogue,
-  until = new Date(8.64e15),
-): Promise<Map<string, StreamEntry>> {
+export async function latestEntries(repository: Catalogue, until = endOfTime): Promise<Map<string, StreamEntry>> {
   return await retryIfForgotten(async () => {
+    const read = (name: SnapshotName): Promise<Snapshot | undefined> => readUndamaged(repository, name);
+    const last = await lastUpTo(repository, until);
+    let snapshots = await readRuns(last, read);
+    if (snapshots.length > 0 || last.length < newestRuns) return mergeEntries(snapshots);
     const names = (await repository.snapshots()).filter(({ time }) => time <= until);
-    while (names.length > 0) {
-      const snapshots = await readRuns(names.splice(-newestRuns), (name) => readUndamaged(repository, name));
-      if (snapshots.length > 0) return mergeEntries(snapshots);
-    }
-    return new Map();
+    while (names.length > 0 && snapshots.length === 0) snapshots = await readRuns(names.splice(-newestRuns), read);
+    return mergeEntries(snapshots);
   });
 }
 
@@ -42,10 +40,21 @@ export async function readRuns(
   return snapshots;
 }
 
+const endOfTime = new Date(8.64e15);
+
+/** The last `newestRuns` snapshots up to a time. */
+async function lastUpTo(catalogue: Catalogue, until: Date): Promise<readonly SnapshotName[]> {
+  const last = (names: readonly SnapshotName[]): readonly SnapshotName[] =>
+    names.filter(({ time }) => time <= until).slice(-newestRuns);
+  const newest = await catalogue.snapshots({ newest: true });
+  const isEnough = newest.length < newestRuns || last(newest).length === newestRuns;
+  return last(isEnough ? newest : await catalogue.snapshots());
+}
+
 /** Like {@link latestEntries}, but throws REPOSITORY_DAMAGED: a restore must not silently use an older state. */
-export async function exactEntries(repository: Catalogue, until?: Date): Promise<Map<string, StreamEntry>> {
+export async function exactEntries(repository: Catalogue, until = endOfTime): Promise<Map<string, StreamEntry>> {
   await retryIfForgotten(async () => {
-    const newest = (await repository.snapshots()).findLast(({ time }) => until === undefined || time <= until);
+    const newest = (await lastUpTo(repository, until)).at(-1);
     if (newest) await repository.readSnapshot(newest);
   });
   return await latestEntries(repository, until);

@@ -1,5 +1,5 @@
 import { claimSuffix } from "./claims.ts";
-import type { Store, StoredObject } from "./store/store.ts";
+import { isDated, type Store, type StoredObject } from "./store/store.ts";
 
 const time = String.raw`\d{8}T\d{6}\.\d+Z`;
 const snapshot = `${time}-[0-9a-f]+`;
@@ -28,5 +28,25 @@ export async function listOwn(
   prefix: string,
   after?: string,
 ): Promise<readonly StoredObject[]> {
-  return (await store.list(prefix, after)).filter(({ name }) => ownNames.test(name));
+  return (await store.list(prefix, after)).filter(isOwn);
+}
+
+const isOwn = ({ name }: StoredObject): boolean => ownNames.test(name);
+
+/** How many names each end of a short listing has. */
+const endNames = 16;
+
+export interface ListedEnds {
+  readonly objects: readonly StoredObject[];
+  /** Names with a time before this one may be left out. Undefined if nothing is left out. */
+  readonly wholeFrom?: string | undefined;
+}
+
+/** Like `listOwn`, but of the names with a time it may give only the oldest and the newest few. */
+export async function listOwnEnds(store: Pick<Store, "list" | "listEnds">, prefix: string): Promise<ListedEnds> {
+  if (store.listEnds === undefined) return { objects: await listOwn(store, prefix) };
+  const listed = await store.listEnds(prefix, endNames);
+  const dated = listed.filter(({ name }) => isDated(name, prefix));
+  // An object that is deleted during the listing makes it a little shorter.
+  return { objects: listed.filter(isOwn), wholeFrom: dated.length > endNames ? dated.at(-endNames)?.name : undefined };
 }

@@ -18,10 +18,14 @@ const manyPieces = 3;
 const gapBytes = 1024 * 1024;
 /** The maximum size of one read, unless a single piece is larger. */
 const runBytes = 16 * 1024 * 1024;
+/** Runs up to this number are requested at once, if together they are no larger than one run may be. */
+const waveRuns = 16;
+/** How many whole packs may be on their way. */
+const packsAtOnce = 4;
 /** Smaller reads, such as the streams of a restore of thousands, share one request for their whole pack. */
 const smallBytes = 256 * 1024;
 /** Requests and decoded pieces that are under way, so that neither the store nor the second core waits. */
-const ahead = { runs: 2, pieces: 3 };
+const ahead = { waves: 2, pieces: 3 };
 
 interface KnownPack {
   readonly head: Promise<ObjectReader>;
@@ -76,9 +80,7 @@ export class PackReader {
     places: readonly Place[],
     isShared = false,
   ): AsyncGenerator<readonly [Place, Uint8Array]> {
-    for await (const { run, head, bytes } of readAhead(runsOf(places), ahead.runs, (run) =>
-      this.#readRun(run, isShared),
-    )) {
+    for await (const { run, head, bytes } of this.#readRuns(runsOf(places), isShared)) {
       const decode = async (place: Place & { readonly bytes?: number }): Promise<readonly [Place, Uint8Array]> => {
         const from = place.offset - run.start;
         return [place, await head.read(place.offset, bytes.subarray(from, from + place.length), place.bytes)];
@@ -92,6 +94,17 @@ export class PackReader {
     }
   }
 
+  /** Small runs are requested together, because a stream's last backups have each left one. */
+  async *#readRuns<Place>(runs: readonly PieceRun<Place>[], isShared: boolean): AsyncGenerator<ReadRun<Place>> {
+    const request = async (wave: readonly PieceRun<Place>[]): Promise<readonly Promise<ReadRun<Place>>[]> => {
+      const requests = wave.map((run) => this.#readRun(run, isShared));
+      // A failure is met in its turn, if that comes.
+      for (const one of requests) one.catch(() => {});
+      return requests;
+    };
+    for await (const requests of readAhead(wavesOf(runs), ahead.waves, request)) yield* requests;
+  }
+
   async #readRun<Place>(run: PieceRun<Place>, isShared: boolean): Promise<ReadRun<Place>> {
     const { pack, start, end } = run;
     const length = end - start;
@@ -102,7 +115,9 @@ export class PackReader {
   }
 
   async #piece(pack: string, offset: number, length: number): Promise<Uint8Array> {
-    if (++this.#know(pack).pieces < manyPieces) return await this.#part(pack, offset, length);
+    const isRare = ++this.#know(pack).pieces < manyPieces;
+    const isBusy = (): boolean => [...this.#contents.values()].filter(({ bytes }) => bytes === 0).length >= packsAtOnce;
+    if (isRare || (!this.#contents.has(pack) && isBusy())) return await this.#part(pack, offset, length);
     return (await this.#content(pack)).subarray(offset, offset + length);
   }
 
@@ -146,6 +161,9 @@ export class PackReader {
       if (pack === latest || bytes === 0) continue;
       this.#contents.delete(pack);
       total -= bytes;
+      // The packs in use do not fit. Reading this one again pays only after as many requests as it is worth.
+      const known = this.#known.get(pack);
+      if (known) known.pieces = -bytes / gapBytes;
     }
   }
 }
@@ -163,6 +181,21 @@ function runsOf<Place extends PiecePlace>(places: readonly Place[]): readonly Pi
     } else runs.push({ pack, places: [place], start: offset, end });
   }
   return runs;
+}
+
+function wavesOf<Place>(runs: readonly PieceRun<Place>[]): readonly (readonly PieceRun<Place>[])[] {
+  const waves: PieceRun<Place>[][] = [];
+  let bytes = 0;
+  for (const run of runs) {
+    const wave = waves.at(-1);
+    bytes += run.end - run.start;
+    if (wave && wave.length < waveRuns && bytes <= runBytes) wave.push(run);
+    else {
+      waves.push([run]);
+      bytes = run.end - run.start;
+    }
+  }
+  return waves;
 }
 
 /** Looks up a key in an LRU cache, and creates the value if it is missing. */

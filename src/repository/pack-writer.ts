@@ -12,6 +12,9 @@ export interface PiecePlace {
   readonly length: number;
 }
 
+/** Identifies a piece. */
+export const placeOf = ({ pack, offset }: PiecePlace): string => `${pack} ${offset}`;
+
 /** Sorts pieces into the order that a store reads fastest. */
 export const byPlace = (a: PiecePlace, b: PiecePlace): number =>
   a.pack === b.pack ? a.offset - b.offset : a.pack < b.pack ? -1 : 1;

@@ -1,7 +1,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import { ignoring, isRelightError, RelightError } from "../errors.ts";
 import { shellCommand } from "../shell-command.ts";
-import type { Catalogue, PackObject, SnapshotName } from "./catalogue.ts";
+import type { Catalogue, PackObject, SnapshotName, WantedSnapshots } from "./catalogue.ts";
 import { claimPlace, refuseUsedPlace } from "./claim-place.ts";
 import { compress } from "./compress.ts";
 import { KeyRing } from "./key-ring.ts";
@@ -10,6 +10,7 @@ import type { KeyHolder, KeyPair, Unlock } from "./keys.ts";
 import { listOwn } from "./object-names.ts";
 import { PackReader } from "./pack-reader.ts";
 import { PackWriter, type PiecePlace, packPrefix } from "./pack-writer.ts";
+import { withSegments } from "./record-index.ts";
 import { ObjectReader, ObjectWriter } from "./sealed-object.ts";
 import { decodeSnapshot, encodeSnapshot, type Snapshot } from "./snapshot.ts";
 import type { Store } from "./store/store.ts";
@@ -110,8 +111,8 @@ export class Repository implements Catalogue {
   }
 
   /** Oldest first. */
-  snapshots(): Promise<readonly SnapshotName[]> {
-    return this.timeline.list();
+  snapshots({ newest }: WantedSnapshots = {}): Promise<readonly SnapshotName[]> {
+    return newest ? this.timeline.newest() : this.timeline.list();
   }
 
   async readSnapshot({ id, name }: SnapshotName): Promise<Snapshot> {
@@ -166,7 +167,8 @@ export class Repository implements Catalogue {
   }
 
   async readRecord(place: PiecePlace): Promise<StreamRecord> {
-    return this.timeline.corrections.record(place, decodeRecord(await this.readPiece(place)));
+    const record = await withSegments(decodeRecord(await this.readPiece(place)), (page) => this.readPiece(page));
+    return this.timeline.corrections.record(place, record);
   }
 
   /** Throws OBJECT_MISSING, REPOSITORY_DAMAGED, WRONG_KEY. */

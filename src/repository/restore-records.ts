@@ -69,7 +69,7 @@ export async function recordRestore(
   restored: RestoredStream | readonly RestoredStream[],
 ): Promise<void> {
   const entries = await latestEntries(repository);
-  const newest = (await repository.snapshots()).at(-1);
+  const newest = (await repository.snapshots({ newest: true })).at(-1);
   const site = newest && (await readUndamaged(repository, newest))?.site;
   const now = (await repository.store.now()).toISOString();
   const streams: RestoreRecord[] = [];

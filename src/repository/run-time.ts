@@ -22,10 +22,10 @@ export interface RunTime {
  */
 export async function chooseRunTime(catalogue: Catalogue, serverClock?: ServerClock): Promise<RunTime> {
   const { timeline } = catalogue;
-  const names = await catalogue.snapshots();
+  const newest = await catalogue.snapshots({ newest: true });
   const storeTime = await catalogue.store.now();
   await timeline?.correct([]);
-  const last = names.at(-1)?.time ?? new Date(0);
+  const last = newest.at(-1)?.time ?? new Date(0);
   const next = new Date(Math.max(storeTime.getTime(), last.getTime() + 1));
   const store = `the store's clock says ${storeTime.toISOString()}`;
   if (timeline === undefined || !isInFuture(last, storeTime)) {
@@ -37,6 +37,7 @@ export async function chooseRunTime(catalogue: Catalogue, serverClock?: ServerCl
   const behind = `${store}, which is before the last backup`;
   const other = new Date() > last ? new Date() : await serverClock?.();
   if (other && other > last) return { started: other, storeTime, warning: `${behind}; another clock dates this one` };
+  const names = await catalogue.snapshots();
   const future = names.filter(({ time }) => time >= storeTime);
   if (await wasTimeRight(timeline, future, storeTime)) {
     return { started: next, storeTime, warning: `${behind}; this one is dated just after that` };

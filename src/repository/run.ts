@@ -1,15 +1,16 @@
 import { randomBytes } from "node:crypto";
 import { RelightError } from "../errors.ts";
 import { newestTime } from "../newest-time.ts";
-import type { Catalogue, PackObject, PieceWriter } from "./catalogue.ts";
+import type { Catalogue, PieceWriter } from "./catalogue.ts";
 import { isUnreadable, keyOf, latestEntries } from "./latest-entries.ts";
 import { listOwn } from "./object-names.ts";
-import { pendingMs, pendingPrefix, readPruneNotes } from "./prune-notes.ts";
+import { pendingMs, pendingPrefix } from "./prune-notes.ts";
 import { chooseRunTime, type RunTime, type ServerClock } from "./run-time.ts";
 import { packsOf, type Snapshot, type StreamEntry, snapshotId } from "./snapshot.ts";
-import { decodeRecord, encodeRecord, packsOfRecord, type StreamRecord } from "./stream-record.ts";
+import { decodeRecord, encodeRecord, packsOfRecord, type Segment, type StreamRecord } from "./stream-record.ts";
 import { isInFuture } from "./times.ts";
 import { removeTruncatedObjects } from "./truncated-objects.ts";
+import { isArchived, type UsablePacks, usablePacks } from "./usable-packs.ts";
 
 /** The state of the repository at the start of a run. */
 interface RunStart {
@@ -17,8 +18,8 @@ interface RunStart {
   readonly working: string;
   readonly known: ReadonlyMap<string, StreamEntry>;
   readonly interrupted: { readonly parts: ReadonlyMap<string, StreamRecord>; readonly abandoned: readonly string[] };
-  readonly packBytes: ReadonlyMap<string, number>;
-  readonly archived: ReadonlySet<string>;
+  readonly packs: UsablePacks;
+  readonly checkedFrom: string;
 }
 
 /**
@@ -37,6 +38,8 @@ export class Run implements AsyncDisposable {
   /** Stores compacted messages. They get separate packs, because they are likely to outlive new messages. */
   readonly survivors: PieceWriter;
   readonly records: PieceWriter;
+  /** Store the two copies of index pages. They get separate packs, because they outlive records. */
+  readonly pages: readonly PieceWriter[];
 
   /** Usually by the store's clock. It is after every snapshot, even if that clock is behind. */
   readonly started: Date;
@@ -45,17 +48,22 @@ export class Run implements AsyncDisposable {
   /** The start by the clock that dates packs. */
   readonly #since: string;
   readonly #began = performance.now();
-  /** The size of each pack that was there at the start and is not due to be pruned. */
-  readonly packBytes: ReadonlyMap<string, number>;
-  readonly isUsable = (pack: string): boolean => this.packBytes.has(pack);
+  /** The usable ones among the packs that earlier runs have left to this one. */
+  readonly packs: UsablePacks;
+  /** Each run looks for other old packs. It looks for the same ones twice, because at its end it cannot replace one. */
+  readonly #checkedFrom: string;
+  readonly isUsable = (pack: string): boolean => this.packs.has(pack);
   /** Packs of the last backups that lie in an archive tier. A thawed one counts, because it does not stay readable. */
   readonly archived: ReadonlySet<string>;
   #publishedBytes = 0;
 
-  private constructor(repository: Catalogue, { time, working, known, interrupted, packBytes, archived }: RunStart) {
-    this.archived = archived;
+  private constructor(repository: Catalogue, { time, working, known, interrupted, packs, checkedFrom }: RunStart) {
+    this.#checkedFrom = checkedFrom;
+    this.archived = new Set(
+      [...packsOf({ streams: [...known.values()] })].filter((pack) => isArchived(packs.get(pack))),
+    );
     this.#interrupted = interrupted;
-    this.packBytes = packBytes;
+    this.packs = packs;
     this.#working = working;
     this.#repository = repository;
     this.started = time.started;
@@ -65,6 +73,7 @@ export class Run implements AsyncDisposable {
     this.messages = repository.messageWriter();
     this.survivors = repository.messageWriter();
     this.records = repository.recordWriter();
+    this.pages = [repository.recordWriter(), repository.recordWriter()];
   }
 
   static async begin(repository: Catalogue, serverClock?: ServerClock): Promise<Run> {
@@ -75,16 +84,16 @@ export class Run implements AsyncDisposable {
     await repository.writeNote(working, { packs: [], since: storeTime.toISOString() });
     const interrupted = await readProgress(repository, storeTime);
     const known = await latestEntries(repository);
+    const latest = packsOf({ streams: [...known.values()] });
     for (const entry of interrupted.entries) {
       // A killed run with a wrong clock must not hide the backups that came after it.
       if (isInFuture(entry.takenAt, started)) continue;
       if ((known.get(keyOf(entry))?.takenAt ?? "") < entry.takenAt) known.set(keyOf(entry), entry);
     }
-    const packs = await usablePacks(repository, storeTime);
-    const packBytes = new Map([...packs].map(([id, { bytes }]) => [id, bytes]));
-    const needed = [...packsOf({ streams: [...known.values()] })];
-    const archived = new Set(needed.filter((pack) => packs.get(pack)?.archiveTier?.isCertain));
-    const isUsable = (pack: string): boolean => packBytes.has(pack);
+    const left = new Set([...packsOf({ streams: [...known.values()] }), ...interrupted.parts.flatMap(packsOfRecord)]);
+    const checkedFrom = randomBytes(4).toString("hex");
+    const packs = await usablePacks(repository, left, { now: storeTime, from: checkedFrom, latest });
+    const isUsable = (pack: string): boolean => packs.has(pack);
     const usable = [...known].filter(([, { record, packs }]) => [record.pack, ...packs].every(isUsable));
     const parts = [...interrupted.parts]
       .filter((part) => packsOfRecord(part).every(isUsable))
@@ -94,8 +103,8 @@ export class Run implements AsyncDisposable {
     return new Run(repository, {
       time,
       working,
-      packBytes,
-      archived,
+      packs,
+      checkedFrom,
       known: new Map(usable),
       interrupted: { parts: new Map(parts), abandoned },
     });
@@ -169,7 +178,7 @@ export class Run implements AsyncDisposable {
   }
 
   async #finishPacks(): Promise<number> {
-    const writers = [this.messages, this.survivors, this.records];
+    const writers = [this.messages, this.survivors, this.records, ...this.pages];
     for (const writer of writers) await writer.finish();
     return writers.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
   }
@@ -181,31 +190,20 @@ export class Run implements AsyncDisposable {
     await this.#repository.store.delete(this.#working).catch(() => {});
   }
 
+  /** Finds the usable ones among any packs. Throws the store's errors. */
+  async findUsable(packs: ReadonlySet<string>): Promise<UsablePacks> {
+    const now = await this.#repository.store.now();
+    return await usablePacks(this.#repository, packs, { now, from: this.#checkedFrom });
+  }
+
   async #checkPacks(snapshot: Snapshot): Promise<void> {
-    const usable = await usablePacks(this.#repository, await this.#repository.store.now());
+    const usable = await this.findUsable(packsOf(snapshot));
     const lost = [...packsOf(snapshot)].filter((pack) => !usable.has(pack));
     if (lost.length === 0) return;
     throw new RelightError("PACKS_PRUNED", `${lost.length} packs were pruned while the backup ran`, {
       context: { packs: lost },
     });
   }
-}
-
-/** The packs that no prune may delete yet, by their ids. */
-async function usablePacks(repository: Catalogue, now: Date): Promise<ReadonlyMap<string, PackObject>> {
-  const unread: Date[] = [];
-  const notes = await readPruneNotes(repository, ({ modified }) => unread.push(modified));
-  const due = notes.filter((note) => note.due <= now);
-  const doomed = new Set(due.flatMap(({ packs }) => packs));
-  const all = await repository.packs();
-  if (unread.length > 0) {
-    // Such a note may list any older pack. But no prune deletes one that the latest backups need.
-    const needed = new Set(
-      [...(await latestEntries(repository)).values()].flatMap(({ record, packs }) => [record.pack, ...packs]),
-    );
-    for (const { id, modified } of all) if (!needed.has(id) && unread.some((noted) => modified < noted)) doomed.add(id);
-  }
-  return new Map(all.filter(({ id }) => !doomed.has(id)).map((pack) => [pack.id, pack]));
 }
 
 const newNoteName = (): string => `${pendingPrefix}${randomBytes(8).toString("hex")}`;
@@ -247,7 +245,11 @@ async function readProgress(
       const lastsMs = stored.since ? abandonedMs : pendingMs;
       if (Math.abs(now.getTime() - modified.getTime()) > lastsMs) abandoned.push(name);
       for (const entry of stored.entries ?? []) entries.push(entry);
-      parts.push(...(stored.parts ?? []).map((part) => decodeRecord(Buffer.from(part, "base64"))));
+      for (const part of stored.parts ?? []) {
+        // A checkpoint has no index pages.
+        const { listed, ...record } = decodeRecord(Buffer.from(part, "base64"));
+        parts.push({ ...record, segments: listed as readonly Segment[] });
+      }
     } catch (error) {
       // That run has ended since, or its work is done again.
       if (!isUnreadable(error)) throw error;

@@ -131,12 +131,13 @@ export function rollupsOf({ first, rollups = [] }: Outlined): readonly Rollup[] 
 }
 
 /** Leaves out what a stream with this configuration does not need, because every backup writes its record again. */
-export function withNeededOutlines(
-  segments: readonly SegmentOutline[],
+export function withNeededOutlines<Segment extends SegmentOutline>(
+  segments: readonly Segment[],
   config: StreamConfig,
-): readonly SegmentOutline[] {
+): readonly Segment[] {
   const hasLimits = Number.isFinite(Math.min(limitOf(config.max_age), limitOf(config.max_bytes)));
   if (hasLimits && segments.length <= mostSlicedSegments) return segments;
-  if (hasLimits || config.allow_rollup_hdrs) return segments.map(({ slices: _slices, ...segment }) => segment);
-  return segments.map(({ slices: _slices, largest: _largest, rollups: _rollups, ...segment }) => segment);
+  if (hasLimits || config.allow_rollup_hdrs)
+    return segments.map(({ slices: _slices, ...segment }) => segment as Segment);
+  return segments.map(({ slices: _slices, largest: _largest, rollups: _rollups, ...segment }) => segment as Segment);
 }

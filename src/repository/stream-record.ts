@@ -43,6 +43,8 @@ export interface StreamRecord {
   readonly consumers: readonly StoredConsumer[];
   /** Sorted by sequence. Segments may contain messages that have since been deleted. */
   readonly segments: readonly Segment[];
+  /** The index pages that list some of these segments. They may list others, too. */
+  readonly pages?: readonly IndexPage[] | undefined;
   /** The last sequence covered. The next run continues after it. */
   readonly through: number;
   /** The messages that the stream had at that moment. */
@@ -56,6 +58,29 @@ export interface StreamRecord {
   readonly marks: readonly MessageMark[];
   /** The last records before each loss or restore, newest first. They are kept until a person releases them. */
   readonly before: readonly EarlierStream[];
+}
+
+/** A list of segments that several records share. */
+export interface IndexPage {
+  readonly copies: readonly PiecePlace[];
+  readonly segments: readonly Segment[];
+}
+
+/** Stands for consecutive segments of an index page. */
+export interface PageSlice {
+  /** The copies of the page. */
+  readonly page: readonly PiecePlace[];
+  readonly from: number;
+  readonly count: number;
+  /** The stored size of these segments. */
+  readonly length: number;
+}
+
+export const isSlice = (listed: Segment | PageSlice): listed is PageSlice => "page" in listed;
+
+/** A record whose index pages were not read. */
+export interface StoredRecord extends Omit<StreamRecord, "segments" | "pages"> {
+  readonly listed: readonly (Segment | PageSlice)[];
 }
 
 export interface EarlierStream {
@@ -88,20 +113,34 @@ export const isOtherBranch = (one: StreamRecord, other: StreamRecord): boolean =
 const replaces = (later: StreamRecord, earlier: StreamRecord): boolean =>
   later.before.some(({ isContinued, takenAt }) => !isContinued && takenAt >= earlier.takenAt);
 
-/** Encodes JSON, a line feed, and the live sequences. The sequences make up most of a large bucket's record. */
-export function encodeRecord({ live, ...record }: StreamRecord): Uint8Array {
-  const segments = withNeededOutlines(record.segments, record.config);
-  const stored = { format: "relight-stream", formatVersion: 1, ...record, segments };
-  return Buffer.concat([Buffer.from(`${JSON.stringify(stored)}\n`), live.toBytes()]);
+/** Earlier versions fail on this line before they can misread a record with index pages. Their error shows 20 characters. */
+const pagedLine = Buffer.from("Upgrade Relight\n");
+
+/**
+ * Encodes JSON, a line feed, and the live sequences. The sequences make up most of a large bucket's record. By default
+ * the record lists every segment itself.
+ */
+export function encodeRecord(
+  { live, pages: _pages, ...record }: StreamRecord,
+  segments: StoredRecord["listed"] = withNeededOutlines(record.segments, record.config),
+): Uint8Array {
+  const isPaged = segments.some(isSlice);
+  const stored = { format: "relight-stream", formatVersion: isPaged ? 2 : 1, ...record, segments };
+  return Buffer.concat([...(isPaged ? [pagedLine] : []), Buffer.from(`${JSON.stringify(stored)}\n`), live.toBytes()]);
 }
 
-export function decodeRecord(bytes: Uint8Array): StreamRecord {
-  const border = bytes.indexOf(10);
-  const record = JSON.parse(Buffer.from(bytes.subarray(0, border)).toString()) as Omit<StreamRecord, "live">;
-  return { ...record, live: SequenceRanges.fromBytes(bytes.subarray(border + 1)) };
+export function decodeRecord(bytes: Uint8Array): StoredRecord {
+  const start = pagedLine.equals(bytes.subarray(0, pagedLine.length)) ? pagedLine.length : 0;
+  const border = bytes.indexOf(10, start);
+  const stored = JSON.parse(Buffer.from(bytes.subarray(start, border)).toString());
+  const { format: _format, formatVersion: _version, segments: listed, ...record } = stored;
+  return { ...record, listed, live: SequenceRanges.fromBytes(bytes.subarray(border + 1)) };
 }
 
-/** Returns the packs that hold a stream's messages, including those of earlier streams with the same name. */
-export const packsOfRecord = ({ segments, before }: StreamRecord): readonly string[] => [
-  ...new Set([...segments.map(({ pack }) => pack), ...before.flatMap(({ record, packs }) => [record.pack, ...packs])]),
+/** Returns the packs that hold a stream's messages and index pages, also those of earlier streams with the same name. */
+export const packsOfRecord = ({ segments, pages = [], before }: StreamRecord): readonly string[] => [
+  ...new Set([
+    ...[...segments, ...pages.flatMap(({ copies }) => copies)].map(({ pack }) => pack),
+    ...before.flatMap(({ record, packs }) => [record.pack, ...packs]),
+  ]),
 ];

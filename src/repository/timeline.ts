@@ -1,20 +1,25 @@
 import { randomBytes } from "node:crypto";
 import { isRelightError } from "../errors.ts";
 import type { Move, SnapshotName, SnapshotOrder } from "./catalogue.ts";
-import { isUnreadable } from "./latest-entries.ts";
+import { isUnreadable, newestRuns } from "./latest-entries.ts";
 import { placeByContent } from "./misdated-snapshots.ts";
-import { listOwn } from "./object-names.ts";
+import { listOwn, listOwnEnds } from "./object-names.ts";
 import { byPlace, type PiecePlace } from "./pack-writer.ts";
 import { decodeSnapshot, type Snapshot, timeOf } from "./snapshot.ts";
-import type { Store } from "./store/store.ts";
+import type { Store, StoredObject } from "./store/store.ts";
 import { decodeRecord } from "./stream-record.ts";
 import { correctionOf, type TimeCorrection, TimeCorrections } from "./time-corrections.ts";
 import { isInFuture } from "./times.ts";
 
-export const correctionPrefix = "snapshots/clock-";
+const prefix = "snapshots/";
+export const correctionPrefix = `${prefix}clock-`;
+
+type ByTrust = Partial<Record<"past" | "trusted" | "future", readonly SnapshotName[]>>;
+
+const noneFound = { key: "", corrections: [] };
 
 interface Objects {
-  readonly store: Pick<Store, "list">;
+  readonly store: Pick<Store, "list" | "listEnds">;
   readNote(name: string): Promise<unknown>;
   writeNote(name: string, content: object): Promise<void>;
   readPieces(places: readonly PiecePlace[]): AsyncIterable<readonly [PiecePlace, Uint8Array]>;
@@ -30,7 +35,7 @@ export class Timeline implements SnapshotOrder {
   /** The stored corrections by the name of their object, in the order of writing. */
   #notes = new Map<string, readonly TimeCorrection[]>();
   /** Corrections that follow from the content of snapshots and are not stored yet, and for which list they hold. */
-  #found: { readonly key: string; readonly corrections: readonly TimeCorrection[] } = { key: "", corrections: [] };
+  #found: { readonly key: string; readonly corrections: readonly TimeCorrection[] } = noneFound;
   corrections = new TimeCorrections();
 
   constructor(objects: Objects, created: Date) {
@@ -40,24 +45,55 @@ export class Timeline implements SnapshotOrder {
 
   /** Oldest first. It writes nothing. Throws the store's errors. */
   async list(): Promise<readonly SnapshotName[]> {
-    const objects = await listOwn(this.#objects.store, "snapshots/");
+    return await this.#order(await listOwn(this.#objects.store, prefix));
+  }
+
+  /** The end of `list`. It lists all snapshots only if a wrong clock may have put a recent one elsewhere. */
+  async newest(): Promise<readonly SnapshotName[]> {
+    const { objects, wholeFrom } = await listOwnEnds(this.#objects.store, prefix);
+    if (wholeFrom === undefined) return await this.#order(objects);
+    const noted = await this.#readNotes(objects);
+    const corrections = new TimeCorrections(noted);
+    const names = sorted(namesOf(objects), corrections);
+    const from = Number(timeOf(wholeFrom.slice(prefix.length)));
+    const newest = names.filter(({ time }) => Number(time) >= from);
+    const ids = new Set(names.map(({ id }) => id));
+    const { past = [], future = [] } = this.#byTrust(names, objects);
+    const isUnlisted = noted.some(({ id, time }) => Date.parse(time) >= from && !ids.has(id));
+    if (past.length + future.length > 0 || isUnlisted || newest.length < newestRuns) return await this.list();
+    this.#found = noneFound;
+    this.corrections = corrections;
+    return newest;
+  }
+
+  async #order(objects: readonly StoredObject[]): Promise<readonly SnapshotName[]> {
+    const noted = await this.#readNotes(objects);
+    const named = namesOf(objects);
+    const found = await this.#find(this.#byTrust(sorted(named, new TimeCorrections(noted)), objects));
+    this.corrections = new TimeCorrections([...noted, ...found]);
+    return sorted(named, this.corrections);
+  }
+
+  async #readNotes(objects: readonly StoredObject[]): Promise<readonly TimeCorrection[]> {
     const notes = new Map<string, readonly TimeCorrection[]>();
     for (const { name } of objects.filter((one) => one.name.startsWith(correctionPrefix))) {
       const content = this.#notes.get(name) ?? (await this.#read<{ corrections: TimeCorrection[] }>(name))?.corrections;
       notes.set(name, content ?? []);
     }
     this.#notes = notes;
-    const named = objects.flatMap(({ name }) => {
-      const id = name.slice("snapshots/".length);
-      const time = timeOf(id);
-      return time === undefined ? [] : [{ id, name, time }];
-    });
-    const noted = [...notes.values()].flat();
+    return [...notes.values()].flat();
+  }
+
+  #byTrust(names: readonly SnapshotName[], objects: readonly StoredObject[]): ByTrust {
     // Imports and copies are older than the repository too, but their objects are not.
-    const tooOld = objects.filter(({ modified }) => isInFuture(this.created, modified)).map(({ name }) => name);
-    const found = await this.#find(sorted(named, new TimeCorrections(noted)), new Set(tooOld));
-    this.corrections = new TimeCorrections([...noted, ...found]);
-    return sorted(named, this.corrections);
+    const tooOld = new Set(
+      objects.filter(({ modified }) => isInFuture(this.created, modified)).map(({ name }) => name),
+    );
+    const now = Date.now();
+    return Object.groupBy(names, ({ name, time }) => {
+      if (isInFuture(time, now)) return "future";
+      return tooOld.has(name) && isInFuture(this.created, time) ? "past" : "trusted";
+    });
   }
 
   async correct(moves: readonly Move[]): Promise<void> {
@@ -89,13 +125,7 @@ export class Timeline implements SnapshotOrder {
   }
 
   /** Earlier versions wrote snapshots whatever the clock said, and a reader may not be allowed to store corrections. */
-  async #find(names: readonly SnapshotName[], tooOld: ReadonlySet<string>): Promise<readonly TimeCorrection[]> {
-    const now = Date.now();
-    const groups = Object.groupBy(names, ({ name, time }) => {
-      if (isInFuture(time, now)) return "future";
-      return tooOld.has(name) && isInFuture(this.created, time) ? "past" : "trusted";
-    });
-    const { past = [], trusted = [], future = [] } = groups;
+  async #find({ past = [], trusted = [], future = [] }: ByTrust): Promise<readonly TimeCorrection[]> {
     const doubted = [...past, ...future].map(({ id }) => id);
     const key = doubted.length === 0 ? "" : [...doubted, trusted.at(-1)?.id].join();
     if (key === this.#found.key) return this.#found.corrections;
@@ -127,6 +157,13 @@ export class Timeline implements SnapshotOrder {
 }
 
 const isNoEvidence = (error: unknown): boolean => isUnreadable(error) || isRelightError(error, "WRONG_KEY");
+
+const namesOf = (objects: readonly StoredObject[]): readonly SnapshotName[] =>
+  objects.flatMap(({ name }) => {
+    const id = name.slice(prefix.length);
+    const time = timeOf(id);
+    return time === undefined ? [] : [{ id, name, time }];
+  });
 
 /** Snapshots of the same time keep the order of their ids. */
 const sorted = (names: readonly SnapshotName[], corrections: TimeCorrections): readonly SnapshotName[] =>

@@ -1,6 +1,6 @@
 import { ignoring, isRelightError } from "../errors.ts";
 import type { Catalogue } from "./catalogue.ts";
-import { listOwn } from "./object-names.ts";
+import { listOwn, listOwnEnds } from "./object-names.ts";
 import { isWithheld } from "./store/store.ts";
 
 const prefix = "snapshots/";
@@ -11,11 +11,11 @@ const isNote = /^snapshots\/(?:pending|prune|release)-/;
  * has reported that snapshot, and the data of all other snapshots is complete.
  */
 export async function removeTruncatedObjects(catalogue: Catalogue): Promise<void> {
-  const names = (await listOwn(catalogue.store, prefix)).map(({ name }) => name);
-  for (const name of names.filter((one) => isNote.test(one))) {
-    const note = await readUnlessTruncated(catalogue, name);
-    const written = prefix + String((note as { readonly snapshot?: string } | undefined)?.snapshot);
-    const isWritten = names.includes(written);
+  const { objects } = await listOwnEnds(catalogue.store, prefix);
+  for (const { name } of objects.filter((one) => isNote.test(one.name))) {
+    const note = (await readUnlessTruncated(catalogue, name)) as { readonly snapshot?: string } | undefined;
+    const written = `${prefix}${note?.snapshot}`;
+    const isWritten = note?.snapshot !== undefined && (await listOwn(catalogue.store, written)).length > 0;
     if (isWritten && (await readUnlessTruncated(catalogue, written)) === undefined)
       await catalogue.store.delete(written);
     // A note is obsolete once its snapshot exists.

@@ -6,13 +6,22 @@ import type { SnapshotName } from "./catalogue.ts";
 import { type Damage, type Finding, sortFindings, toFinding, type Unavailable } from "./findings.ts";
 import { isUnreadable, readableSnapshots } from "./latest-entries.ts";
 import { listOwn } from "./object-names.ts";
-import { type PiecePlace, packPrefix } from "./pack-writer.ts";
-import { ifWritable, listReports, readIntactReport, readReport, reportPrefix, writeReport } from "./reports.ts";
+import { type PiecePlace, packPrefix, placeOf } from "./pack-writer.ts";
+import { withSegments } from "./record-index.ts";
+import {
+  ifWritable,
+  listReports,
+  type ReportName,
+  readIntactReport,
+  readReport,
+  reportPrefix,
+  writeReport,
+} from "./reports.ts";
 import type { Repository } from "./repository.ts";
 import { SegmentReader } from "./segment-reader.ts";
 import { objectArchived } from "./store/store.ts";
 import type { OriginalObject } from "./store/versions.ts";
-import type { Segment } from "./stream-record.ts";
+import { decodeRecord, isSlice, type Segment } from "./stream-record.ts";
 import { correctionPrefix } from "./timeline.ts";
 
 export interface VerifyOptions {
@@ -135,13 +144,21 @@ async function readCatalogue(
     segments.set(pack, known);
     return known;
   };
+  const isNew = (place: PiecePlace): boolean => !visited.has(placeOf(place)) && Boolean(visited.add(placeOf(place)));
+  const checkPiece = async (place: PiecePlace): Promise<Uint8Array | undefined> =>
+    (await repository.readPiece(place).catch((error) => report(toFinding(error, `packs/${place.pack}`)))) ?? undefined;
   const visit = async (place: PiecePlace): Promise<void> => {
-    const key = `${place.pack} ${place.offset}`;
-    if (visited.has(key)) return;
-    visited.add(key);
-    const record = await repository.readRecord(place).catch((error) => report(toFinding(error, `packs/${place.pack}`)));
+    const content = isNew(place) && (await checkPiece(place));
+    if (!content) return;
+    const stored = decodeRecord(content);
+    const copies = stored.listed.filter(isSlice).flatMap(({ page }) => page);
+    for (const copy of copies.filter(isNew)) await checkPiece(copy);
+    const record = await withSegments(stored, (page) => repository.readPiece(page)).catch((error: unknown) => {
+      // The copies of such a page were reported above.
+      if (!isUnreadable(error)) report(toFinding(error, `packs/${place.pack}`));
+    });
     for (const segment of record?.segments ?? []) inPack(segment.pack).set(segment.offset, segment);
-    for (const earlier of record?.before ?? []) await visit(earlier.record);
+    for (const earlier of stored.before) await visit(earlier.record);
   };
   const names = await repository.snapshots();
   let done = 0;
@@ -191,8 +208,11 @@ export async function verifyAndReport(
  * Packs that the last verification found damaged or could not get. A refusal of this user does not count, because new
  * packs would be refused too.
  */
-export async function damagedPacks(repository: Repository): Promise<ReadonlySet<string>> {
-  const { damages = [], unavailable = [] } = (await lastVerification(repository)) ?? {};
+export async function damagedPacks(
+  repository: Repository,
+  listed?: readonly ReportName[],
+): Promise<ReadonlySet<string>> {
+  const { damages = [], unavailable = [] } = (await lastVerification(repository, listed)) ?? {};
   const objects = [
     ...damages.map(({ object }) => object),
     ...unavailable.flatMap(({ code, objects }) => (code === "STORE_DENIED" ? [] : objects)),
@@ -200,7 +220,10 @@ export async function damagedPacks(repository: Repository): Promise<ReadonlySet<
   return new Set(objects.map((object) => object.replace(/^packs\//, "")));
 }
 
-async function lastVerification(repository: Repository): Promise<VerifiedRepository | undefined> {
-  const last = (await listReports(repository, kind)).at(-1);
+async function lastVerification(
+  repository: Repository,
+  listed?: readonly ReportName[],
+): Promise<VerifiedRepository | undefined> {
+  const last = (listed ?? (await listReports(repository))).findLast((one) => one.kind === kind);
   return last && (await readIntactReport(repository, last));
 }

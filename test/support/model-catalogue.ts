@@ -57,6 +57,9 @@ export class ModelCatalogue implements Catalogue {
       await this.#world.turn();
       return listed.sort((a, b) => (a.name < b.name ? -1 : 1));
     },
+    // It looks for as little as it may, so that snapshots must vouch for the other packs.
+    lookUp: async ([name = ""]: readonly string[]): Promise<ReadonlyMap<string, StoredObject | undefined>> =>
+      new Map([[name, (await this.store.list(name)).find((object) => object.name === name)]]),
     delete: async (name: string): Promise<void> => {
       await this.#world.turn();
       this.#world.objects.delete(name);

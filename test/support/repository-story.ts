@@ -63,10 +63,10 @@ export class RepositoryStory implements AsyncDisposable {
   }
 
   /** Opens the repository with a new key that cannot read messages. */
-  async openWriteOnly(): Promise<Repository> {
+  async openWriteOnly(repository = this.repository): Promise<Repository> {
     const { identity, recipient } = await newKeyPair();
-    await this.repository.keyRing.add({ recipients: [recipient] }, { messages: false });
-    return await Repository.open(this.store, { identities: [identity as string] });
+    await repository.keyRing.add({ recipients: [recipient] }, { messages: false });
+    return await Repository.open(repository.store, { identities: [identity as string] });
   }
 
   async publish(stream: string, count: number): Promise<void> {

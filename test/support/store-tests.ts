@@ -75,6 +75,26 @@ export function itIsAStore(open: () => Promise<{ readonly store: Store } & Async
     }
   });
 
+  it("lists the ends of many names with times, and looks for single names", async (context) => {
+    await using opened = await open();
+    const { store } = opened;
+    if (!store.listEnds || !store.lookUp) return context.skip("this store lists everything");
+    const dated = Array.from({ length: 7 }, (_, day) => `snapshots/2026010${day + 1}T000000.000Z-00`);
+    for (const name of [...dated, "snapshots/prune-1", "packs/b"]) await store.put(name, Buffer.from(name));
+    const ends = (await store.listEnds("snapshots/", 2)).map(({ name }) => name);
+    assert.deepEqual(
+      [ends.slice(0, 2), ends.slice(-3)],
+      [dated.slice(0, 2), [...dated.slice(-2), "snapshots/prune-1"]],
+    );
+    for (const names of [["packs/a"], ["packs/b"], ["packs/b", "packs/c", "packs/a"]]) {
+      const found: unknown = [...(await store.lookUp(names))].map(([name, object]) => [name, object?.bytes]);
+      assert.deepEqual(
+        found,
+        names.map((name) => [name, name === "packs/b" ? 7 : undefined]),
+      );
+    }
+  });
+
   it("says that an object is missing, and deletes one that is not there", async () => {
     await using opened = await open();
     const { store } = opened;

@@ -13,9 +13,14 @@ export type Watch = <Result>(request: StoreRequest, work: () => Promise<Result>)
 
 /** A store of which every request goes through `watch`, which can count, wait and fail. */
 export function watchedStore(store: Store, watch: Watch): Store {
+  const { listEnds, lookUp } = store;
   return {
     address: store.address,
     list: (prefix, after) => watch({ kind: "list", name: prefix }, () => store.list(prefix, after)),
+    ...(listEnds && {
+      listEnds: (prefix, count) => watch({ kind: "list", name: prefix }, () => listEnds.call(store, prefix, count)),
+    }),
+    ...(lookUp && { lookUp: (names) => watch({ kind: "list", name: "packs/" }, () => lookUp.call(store, names)) }),
     get: (name, range) => watch({ kind: "get", name }, () => store.get(name, range)),
     put: (name, bytes) => watch({ kind: "put", name, bytes }, () => store.put(name, bytes)),
     delete: (name) => watch({ kind: "delete", name }, () => store.delete(name)),

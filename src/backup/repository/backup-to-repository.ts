@@ -22,6 +22,7 @@ import {
   selectedLosses,
 } from "./account-streams.ts";
 import { defaultCompareWithinMs } from "./due-slice.ts";
+import { MergeBudget } from "./merge-levels.ts";
 import { type FailedAccount, inEachAccount, missingStreams, nameAccounts, vanishedSince } from "./named-accounts.ts";
 import { PackUsage } from "./pack-usage.ts";
 import { ProgressNotes, type ProgressOptions } from "./progress-notes.ts";
@@ -90,18 +91,21 @@ export async function backupToRepository(
     now,
     isSafety: options.listed !== undefined,
   });
+  await restores.refresh();
+  const { reports } = restores;
   const [damaged, isSuspect] = await Promise.all([
-    damagedPacks(repository),
-    readSuspects(repository),
-    restores.refresh(),
+    damagedPacks(repository, reports),
+    readSuspects(repository, reports),
   ]);
   const outOfReach = new Set([...damaged, ...run.archived]);
   const progress = new ProgressNotes(run, options);
   const packUsage = new PackUsage(repository, run);
+  // A restore waits for its safety backup.
+  const mergeBudget = options.listed ? undefined : new MergeBudget();
   const { done, failedAccounts } = await inEachAccount(accounts, options, (one) => {
     const context = {
       ...{ ...one, repository, signal, started: run.started.toISOString(), now, restores },
-      ...{ run, progress, damaged: outOfReach, packUsage, expectPurges: options.expectPurges ?? [] },
+      ...{ run, progress, damaged: outOfReach, packUsage, mergeBudget, expectPurges: options.expectPurges ?? [] },
       ...{ isSuspect, compareWithinMs: options.compareWithinMs ?? defaultCompareWithinMs },
       scratch: options.scratch ?? tmpdir(),
     };

@@ -1,10 +1,12 @@
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { unlessTooLarge } from "../../jetstream/link-limit.ts";
 import { onlySequences } from "../../repository/segment-reader.ts";
 import type { Segment } from "../../repository/stream-record.ts";
+import { liveShare, type SegmentGroup } from "./merge-levels.ts";
 import { sparseShare } from "./pack-usage.ts";
-import { endingAt, readFromSequence } from "./read-messages.ts";
+import { endingAt, type MessageSink, readFromSequence } from "./read-messages.ts";
 import { SegmentStore, smallSegmentBytes } from "./segment-store.ts";
 import type { StoreContext } from "./store-context.ts";
 import type { StoredMessages } from "./store-messages.ts";
@@ -14,12 +16,6 @@ const mostBytes = 256 * 1024 * 1024;
 /** The work on a group is lost if one of its messages is deleted meanwhile, so groups are small. */
 const groupBytes = 2 * 1024 * 1024;
 
-/** Neighbouring segments whose live messages are written again together. */
-interface Group {
-  readonly segments: Segment[];
-  liveBytes: number;
-}
-
 /**
  * Returns the segments for a new record. It drops segments without live messages, and rewrites sparse ones. A prune
  * frees the old segments once no snapshot refers to them.
@@ -28,8 +24,7 @@ export async function compactSegments(context: StoreContext, stored: StoredMessa
   const { live, info } = stored;
   const needed = stored.segments.filter((segment) => liveShare(segment, live) > 0);
   // Limits are about to remove the rest of the oldest pack anyway.
-  const hasLimits = [info.config.max_age, info.config.max_msgs, info.config.max_bytes].some((one) => Number(one) > 0);
-  const lasting = hasLimits ? needed.filter(({ pack }) => pack !== needed[0]?.pack) : needed;
+  const lasting = hasLimits(info.config) ? needed.filter(({ pack }) => pack !== needed[0]?.pack) : needed;
   const sparsePacks = await context.packUsage.sparsePacks(lasting);
   const isSparse = (segment: Segment): boolean =>
     context.run.isUsable(segment.pack) && (sparsePacks.has(segment.pack) || liveShare(segment, live) < sparseShare);
@@ -45,19 +40,19 @@ export async function compactSegments(context: StoreContext, stored: StoredMessa
   return needed.flatMap((segment) => replacements.get(segment) ?? segment);
 }
 
-const liveShare = ({ first, last, messages }: Segment, live: SequenceRanges): number =>
-  (live.countUpTo(last) - live.countUpTo(first - 1)) / messages;
+export const hasLimits = ({ max_age, max_msgs, max_bytes }: StreamConfig): boolean =>
+  [max_age, max_msgs, max_bytes].some((one) => Number(one) > 0);
 
 /** Small neighbours join a group, so that the remains of many segments merge into one. */
 function groupsOf(
   segments: readonly Segment[],
   live: SequenceRanges,
   isSparse: (segment: Segment) => boolean,
-): readonly Group[] {
-  const groups: Group[] = [];
-  let open: Group | undefined;
+): readonly SegmentGroup[] {
+  const groups: SegmentGroup[] = [];
+  let open: SegmentGroup | undefined;
   for (const segment of segments) {
-    // Every backup writes a small last segment again.
+    // The last segment is still growing.
     const isSmall = segment.bytes < smallSegmentBytes && segment !== segments.at(-1);
     if (!isSmall && !isSparse(segment)) {
       open = undefined;
@@ -75,18 +70,23 @@ function groupsOf(
 
 /**
  * Reads the messages from the server, because a write-only key cannot read them in the repository. Returns undefined
- * if one of them is gone by now.
+ * if one of them is gone by now. `witness` gets the messages too.
  */
-async function writeAgain(
+export async function writeAgain(
   { session, repository, run, signal }: StoreContext,
-  { info, live }: StoredMessages,
+  { info, live }: Pick<StoredMessages, "info" | "live">,
   segments: readonly Segment[],
+  witness?: MessageSink,
 ): Promise<readonly Segment[] | undefined> {
   const [first, last] = [(segments[0] as Segment).first, (segments.at(-1) as Segment).last];
   const store = new SegmentStore(run.survivors, repository.hash, { known: [] });
   const sink = {
-    messages: (batch: EntryBatch) => store.messages(onlySequences(batch, live)),
-    room: () => store.room(),
+    messages: (batch: EntryBatch) => {
+      const alive = onlySequences(batch, live);
+      store.messages(alive);
+      witness?.messages(alive);
+    },
+    room: async () => void (await Promise.all([store.room(), witness?.room()])),
   };
   await unlessTooLarge(readFromSequence(session, endingAt(info, last), first, { sink, signal }));
   return store.taken.count === live.countUpTo(last) - live.countUpTo(first - 1) ? await store.finish() : undefined;

@@ -68,7 +68,11 @@ export class SegmentComparer implements SegmentComparison {
   /** Segments are compared one after another, while the next ones arrive. */
   #comparing = Promise.resolve();
 
-  constructor({ repository }: Context, { segments, live }: StreamRecord, range: ComparedRange) {
+  constructor(
+    { repository }: Context,
+    { segments, live }: Pick<StreamRecord, "segments" | "live">,
+    range: ComparedRange,
+  ) {
     this.#repository = repository;
     this.#live = live;
     this.#range = range;

@@ -5,7 +5,6 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { type KeyedHash, marked, markOf } from "../../repository/keyed-hash.ts";
 import type { Segment, StreamRecord } from "../../repository/stream-record.ts";
 import { endingAt, readFromSequence } from "./read-messages.ts";
-import { smallSegmentBytes } from "./segment-store.ts";
 import type { StoreContext } from "./store-context.ts";
 
 /** Where to continue a stream that was stored before. */
@@ -17,6 +16,9 @@ export interface Continuation {
   /** Messages up to this sequence are only compared, not stored. */
   readonly keptThrough: number;
 }
+
+/** A smaller last segment is written again with the new messages, so that a small stream stays in one piece. */
+const tinySegmentBytes = 32 * 1024;
 
 /** Keeps nothing. */
 export const fromTheStart: Continuation = { kept: [], from: 0, keptThrough: 0 };
@@ -32,7 +34,7 @@ export function continuationOf(known: StreamRecord, live: SequenceRanges): Conti
   const anchor = known.marks.findLast(({ sequence }) => live.has(sequence))?.sequence;
   const doubtful = survivors.above(anchor ?? 0).union(survivors.difference(known.live));
   const last = known.segments.at(-1);
-  const small = last && last.bytes < smallSegmentBytes ? last.first : Number.POSITIVE_INFINITY;
+  const small = last && last.bytes < tinySegmentBytes ? last.first : Number.POSITIVE_INFINITY;
   const end = Math.min(small, doubtful.count > 0 ? doubtful.first : known.through + 1);
   const kept = known.segments.filter((segment) => segment.last < end);
   const keptThrough = Math.min(end, known.segments[kept.length]?.first ?? end) - 1;

@@ -36,6 +36,13 @@ describe("the slice that a backup compares with the server", () => {
     fc.assert(property, { seed: 23, numRuns: 60 });
   });
 
+  it("RP-49: begins with the whole of a segment that a merge has joined with compared ones", () => {
+    const record = { segments: [{ first: 1, last: 9, bytes: mebibyte }], through: 9 } as unknown as StreamRecord;
+    const entry = entryOf("S", 0, { ...comparedInFull(timeOf(0)), next: 5 });
+    const { first, last } = dueSlice(record, entry, { now: timeOf(week), withinMs: week });
+    assert.deepEqual([first, last], [1, 9]);
+  });
+
   it("is large for a stream that was never compared, and goes on after a clock was ahead", () => {
     const times = { now: timeOf(60_000), withinMs: week };
     const never = dueSlice(recordOf(1000), entryOf("S", 0), times);

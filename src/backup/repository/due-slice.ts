@@ -25,6 +25,9 @@ export interface SliceTimes {
 
 export const comparedInFull = (now: string): Compared => ({ at: now, since: now, next: 0 });
 
+/** Makes the next backup compare the whole stream. */
+export const overdue = ({ at }: Compared): Compared => ({ at, since: new Date(0).toISOString(), next: 0 });
+
 export const wholeSlice = ({ through }: StreamRecord, now: string): Slice => ({
   first: 0,
   last: through,
@@ -55,8 +58,10 @@ export function dueSlice(record: StreamRecord, entry: StreamEntry, { now, within
     budget -= bytes;
     count++;
   }
-  const first = compared.next;
+  // A merge may have joined a compared segment with the next one.
+  const first = Math.min(compared.next, left[0]?.first ?? compared.next);
   if (count === left.length) return { first, last: through, compared: comparedInFull(now) };
-  const last = left[count - 1]?.last ?? first - 1;
+  const last = left[count - 1]?.last;
+  if (last === undefined) return { first: compared.next, last: compared.next - 1, compared };
   return { first, last, compared: { ...compared, next: last + 1 } };
 }

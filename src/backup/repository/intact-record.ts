@@ -1,7 +1,7 @@
 import { isOutOfReach } from "../../repository/latest-entries.ts";
 import type { PiecePlace } from "../../repository/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { StreamRecord } from "../../repository/stream-record.ts";
+import { decodeRecord, type StreamRecord } from "../../repository/stream-record.ts";
 
 export interface IntactRecord {
   readonly record: StreamRecord;
@@ -10,23 +10,36 @@ export interface IntactRecord {
 }
 
 /**
- * Reads the last record of a stream, up to its first segment in a damaged pack. The next backup stores the rest again.
- * Returns undefined if the record itself is damaged.
+ * Reads the last record of a stream, up to its first segment in a damaged pack. The next backup stores the rest again,
+ * and also an index page with a damaged copy. Returns undefined if the record itself is damaged.
  */
 export async function readIntact(
   repository: Repository,
   place: PiecePlace,
   damaged: ReadonlySet<string>,
 ): Promise<IntactRecord | undefined> {
-  const record = await repository.readRecord(place).catch((error: unknown) => {
-    if (isOutOfReach(error)) return undefined;
-    throw error;
-  });
-  if (record === undefined) return undefined;
-  const end = record.segments.findIndex(({ pack }) => damaged.has(pack));
-  const first = record.segments[end]?.first;
-  if (first === undefined) return { record, isWhole: !damaged.has(place.pack) };
-  const through = first - 1;
-  const intact = { segments: record.segments.slice(0, end), live: record.live.upTo(through), through };
-  return { record: { ...record, ...intact }, isWhole: false };
+  const record = await repository.readRecord(place).catch(unlessOutOfReach);
+  if (record === undefined) return await withoutSegments(repository, place);
+  const pages = record.pages?.filter(({ copies }) => !copies.some(({ pack }) => damaged.has(pack)));
+  const first = record.segments.find(({ pack }) => damaged.has(pack))?.first;
+  if (first !== undefined) return upTo({ ...record, pages }, first - 1);
+  return { record: { ...record, pages }, isWhole: !damaged.has(place.pack) && pages?.length === record.pages?.length };
+}
+
+/** A record whose index pages are lost still says which backups are kept because of losses. */
+async function withoutSegments(repository: Repository, place: PiecePlace): Promise<IntactRecord | undefined> {
+  const content = await repository.readPiece(place).catch(unlessOutOfReach);
+  if (content === undefined) return undefined;
+  const { listed: _listed, ...stored } = decodeRecord(content);
+  const record = repository.timeline.corrections.record(place, { ...stored, segments: [] });
+  return upTo(record, Math.max(0, record.live.first - 1));
+}
+
+function upTo(record: StreamRecord, through: number): IntactRecord {
+  const segments = record.segments.filter(({ last }) => last <= through);
+  return { record: { ...record, segments, live: record.live.upTo(through), through }, isWhole: false };
+}
+
+function unlessOutOfReach(error: unknown): undefined {
+  if (!isOutOfReach(error)) throw error;
 }

@@ -31,7 +31,7 @@ export class PackUsage {
   }
 
   #isSparse(pack: string, used = Number.POSITIVE_INFINITY): boolean {
-    const bytes = this.#run.packBytes.get(pack) ?? 0;
+    const bytes = this.#run.packs.get(pack)?.bytes ?? 0;
     return bytes >= leastBytes && used < sparseShare * bytes;
   }
 

@@ -1,6 +1,6 @@
 import { isOtherSite } from "../../jetstream/site-of.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
-import { listReports } from "../../repository/reports.ts";
+import { listReports, type ReportName } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { type RestoreRecord, readRestores, restoresSince } from "../../repository/restore-records.ts";
 import { readUnderWay } from "../../repository/restores-under-way.ts";
@@ -35,6 +35,7 @@ export class RestoreWatch {
   #next: Promise<void> | undefined;
   /** As of the last refresh. */
   records: readonly RestoreRecord[] = [];
+  reports: readonly ReportName[] = [];
   /** The restores of a stream between this backup of it and the first refresh, oldest first. */
   since = restoresSince([]);
   /** Streams that this run leaves as they were at their last backups. */
@@ -96,6 +97,7 @@ export class RestoreWatch {
       if (underWay) break;
       reports = await listReports(this.#repository);
     }
+    this.reports = reports;
     this.records = await readRestores(this.#repository, { after: [...known.values()], reports });
     if (this.#earlier === undefined) {
       this.#earlier = new Set(this.records);

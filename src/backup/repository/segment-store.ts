@@ -7,7 +7,7 @@ import { type CutSegment, SegmentCutter } from "../../repository/segment-cutter.
 import type { MessageMark, Segment } from "../../repository/stream-record.ts";
 import type { ProgressNotes } from "./progress-notes.ts";
 
-/** A smaller last segment is rewritten, so that frequent backups do not leave thousands of small segments. */
+/** A smaller segment joins its neighbours when they are written. */
 export const smallSegmentBytes = 256 * 1024;
 /** How many segments may wait to be compressed and written. */
 const waitingAtMost = 4;

@@ -2,6 +2,7 @@ import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Run } from "../../repository/run.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
+import type { MergeBudget } from "./merge-levels.ts";
 import type { PackUsage } from "./pack-usage.ts";
 import type { ProgressNotes } from "./progress-notes.ts";
 import type { RestoreWatch } from "./restore-watch.ts";
@@ -21,6 +22,8 @@ export interface StoreContext {
   /** Every stored message is compared with the server once in this time. */
   readonly compareWithinMs: number;
   readonly packUsage: PackUsage;
+  /** Without it, small segments are not merged. */
+  readonly mergeBudget?: MergeBudget | undefined;
   /** Names of streams whose messages are deleted on purpose. */
   readonly expectPurges: readonly string[];
   /** When the run began, by the store's clock; RFC 3339. */

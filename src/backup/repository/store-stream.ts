@@ -3,19 +3,21 @@ import { withoutAside } from "../../jetstream/aside.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import { unlessTooLarge } from "../../jetstream/link-limit.ts";
 import { markDifference } from "../../repository/differences.ts";
+import { storedBytesOf, storeRecord } from "../../repository/record-index.ts";
 import { ifWritable } from "../../repository/reports.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshot.ts";
-import { encodeRecord, packsOfRecord, type StreamRecord } from "../../repository/stream-record.ts";
+import { packsOfRecord, type StreamRecord } from "../../repository/stream-record.ts";
 import { type CheckedBackup, checkBackup, type LastBackup } from "./check-backup.ts";
 import { compactSegments } from "./compact-segments.ts";
 import { compareWithBackup } from "./compare-with-backup.ts";
 import { readConsumerStates } from "./consumer-states.ts";
 import { compareEnd } from "./continue-stream.ts";
 import { sizeDisagrees } from "./disagreement.ts";
-import { comparedInFull } from "./due-slice.ts";
+import { comparedInFull, overdue } from "./due-slice.ts";
 import { readIntact } from "./intact-record.ts";
 import { hasOpenLoss, judgeHistory } from "./judge-history.ts";
 import { type SeenStream, seeStream } from "./live-messages.ts";
+import { mergeSegments } from "./merge-segments.ts";
 import type { StoreContext } from "./store-context.ts";
 import { type StoredMessages, storeAllMessages, storeNewMessages } from "./store-messages.ts";
 
@@ -82,21 +84,24 @@ export async function storeStream(
     const packs = intact.isWhole ? packsOfRecord({ ...known, before: [] }) : before.packs;
     earlier.unshift({ record: before.record, packs, takenAt: known.takenAt, ...pinned });
   }
+  const segments = await compactSegments(context, stored);
+  const merged = await mergeSegments(context, { ...stored, segments }, known);
   const record: StreamRecord = {
     ...{ account, stream: name, created: info.created, serverVersion: session.api.serverVersion.text },
     ...{ config: withoutAside(info.config), state: withoutDeleted(info.state), consumers: exactConsumers ?? consumers },
     ...{ takenAt, live, through, exactThrough, marks },
-    segments: await compactSegments(context, stored),
-    before: earlier,
+    ...{ segments: merged.segments, pages: known?.pages, before: earlier },
   };
+  const addedBytes = storedBytesOf(stored.segments.filter(({ pack }) => !context.run.isUsable(pack)));
+  const written = await storeRecord(context.run, record, addedBytes);
+  const compared =
+    !stored.isAllRead && checked && "compared" in checked ? checked.compared : comparedInFull(context.started);
   const entry: StreamEntry = {
-    ...{ account, stream: name, takenAt, vanishedAt: null, packs: packsOfRecord(record) },
-    record: await context.run.records.add(encodeRecord(record)),
+    ...{ account, stream: name, takenAt, vanishedAt: null, record: written.record, packs: written.packs },
     beforeLosses: beforeLosses?.length ? beforeLosses : undefined,
     messages: exactThrough !== undefined && overwritesMessages(info.config) ? info.state.messages : live.count,
     lastSequence: through,
-    compared:
-      !stored.isAllRead && checked && "compared" in checked ? checked.compared : comparedInFull(context.started),
+    compared: merged.differs ? overdue(compared) : compared,
   };
   context.progress.finish(entry);
   return { entry, how, unexpected };

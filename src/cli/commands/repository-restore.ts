@@ -1,6 +1,7 @@
 import { dirname, join, resolve } from "node:path";
 import { type Command, Option } from "commander";
 import { ExitCode } from "../../errors.ts";
+import type { SnapshotName } from "../../repository/catalogue.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import { timeIn } from "../../repository/times.ts";
@@ -185,10 +186,14 @@ export function registerExportDirectory(parent: Command): void {
 
 /** "latest" must not mean the state that a replacement took away: the same command is run again after a kill. */
 async function latestTime(repository: Repository, withSafety: boolean): Promise<Date | undefined> {
-  const names = (await repository.snapshots()).toReversed();
-  for (const name of names) {
-    // The restore itself reports a snapshot that cannot be read.
-    if (withSafety || !(await repository.readSnapshot(name).catch(() => undefined))?.beforeReplacing) return name.time;
+  let names: readonly SnapshotName[] = [];
+  for (const newest of [true, false]) {
+    names = (await repository.snapshots({ newest })).toReversed();
+    for (const name of names) {
+      // The restore itself reports a snapshot that cannot be read.
+      if (withSafety || !(await repository.readSnapshot(name).catch(() => undefined))?.beforeReplacing)
+        return name.time;
+    }
   }
   return names[0]?.time;
 }

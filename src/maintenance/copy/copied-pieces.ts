@@ -3,10 +3,11 @@ import { ignoring } from "../../errors.ts";
 import type { SnapshotName } from "../../repository/catalogue.ts";
 import { isOutOfReach, keyOf } from "../../repository/latest-entries.ts";
 import { listOwn } from "../../repository/object-names.ts";
-import type { PiecePlace } from "../../repository/pack-writer.ts";
+import { type PiecePlace, placeOf } from "../../repository/pack-writer.ts";
 import { pendingPrefix } from "../../repository/prune-notes.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { Segment } from "../../repository/stream-record.ts";
+import { packsOf } from "../../repository/snapshot.ts";
+import type { IndexPage, Segment } from "../../repository/stream-record.ts";
 
 export interface CopiedRecord {
   readonly record: PiecePlace;
@@ -24,23 +25,26 @@ interface Progress {
 
 const progressPrefix = `${pendingPrefix}copy-`;
 
-export const placeOf = ({ pack, offset }: PiecePlace): string => `${pack} ${offset}`;
+/** Finds those of the packs that the target can use. */
+type FindUsable = (packs: ReadonlySet<string>) => Promise<ReadonlySet<string>>;
 
 /** Maps the location of each piece in the source to its location in the target. */
 export class CopiedPieces {
   readonly #source: Repository;
   readonly #target: Repository;
-  readonly #isUsable: (pack: string) => boolean;
+  readonly #findUsable: FindUsable;
   readonly records = new Map<string, CopiedRecord>();
   readonly segments = new Map<string, Segment>();
   /** Marks of messages are keyed hashes, so each repository has its own. */
   readonly marks = new Map<string, string>();
+  /** The index pages of each stream's last record in the target, by "ACCOUNT/STREAM". */
+  readonly pages = new Map<string, readonly IndexPage[]>();
   #notes: readonly string[] = [];
 
-  constructor(source: Repository, target: Repository, isUsable: (pack: string) => boolean) {
+  constructor(source: Repository, target: Repository, findUsable: FindUsable) {
     this.#source = source;
     this.#target = target;
-    this.#isUsable = isUsable;
+    this.#findUsable = findUsable;
   }
 
   /** Fills the map from a snapshot that both repositories have. Both list the same pieces in the same order. */
@@ -52,10 +56,13 @@ export class CopiedPieces {
   }
 
   async #compare(name: SnapshotName): Promise<void> {
-    const copies = new Map((await this.#target.readSnapshot(name)).streams.map((entry) => [keyOf(entry), entry]));
+    const snapshot = await this.#target.readSnapshot(name);
+    const usable = await this.#findUsable(packsOf(snapshot));
+    const copies = new Map(snapshot.streams.map((entry) => [keyOf(entry), entry]));
     for (const entry of (await this.#source.readSnapshot(name)).streams) {
       const copy = copies.get(keyOf(entry));
-      if (copy && [copy.record.pack, ...copy.packs].every(this.#isUsable)) await this.#pair(entry.record, copy);
+      if (copy && [copy.record.pack, ...copy.packs].every((pack) => usable.has(pack)))
+        await this.#pair(entry.record, copy);
     }
   }
 
@@ -74,6 +81,7 @@ export class CopiedPieces {
       const copied = to.before[index];
       if (copied) await this.#pair(earlier.record, copied);
     }
+    if (to.pages) this.pages.set(keyOf(to), to.pages);
   }
 
   /** Loads the checkpoints of killed copies. */
@@ -87,7 +95,8 @@ export class CopiedPieces {
       const { source, segments = [] } = (note ?? {}) as Partial<Progress>;
       if (source !== this.#source.config.id) continue;
       this.#notes = [...this.#notes, name];
-      for (const [place, copy] of segments) if (this.#isUsable(copy.pack)) this.segments.set(place, copy);
+      const usable = await this.#findUsable(new Set(segments.map(([, { pack }]) => pack)));
+      for (const [place, copy] of segments) if (usable.has(copy.pack)) this.segments.set(place, copy);
     }
   }
 

@@ -6,6 +6,7 @@ import { keepLatest, publishEarlier } from "../../repository/keep-latest.ts";
 import { isDamage, newestRuns, readableSnapshots, readUndamaged } from "../../repository/latest-entries.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { Run } from "../../repository/run.ts";
+import { isArchived } from "../../repository/usable-packs.ts";
 import { CopiedPieces } from "./copied-pieces.ts";
 import { copyPieces, planSnapshotCopy, type SnapshotCopyPlan } from "./snapshot-copy.ts";
 
@@ -58,8 +59,10 @@ export async function copySnapshots(source: Repository, target: Repository, opti
     results.push(result);
     options.onResult?.(result);
   };
-  const isUsable = (pack: string): boolean => run === undefined || (run.isUsable(pack) && !run.archived.has(pack));
-  const copied = new CopiedPieces(source, target, isUsable);
+  const copied = new CopiedPieces(source, target, async (packs) => {
+    const usable = await run?.findUsable(packs);
+    return new Set([...packs].filter((pack) => !usable || (usable.has(pack) && !isArchived(usable.get(pack)))));
+  });
   for (const name of near) await copied.compare(name);
   await copied.continue();
   if (run === undefined) {

@@ -1,19 +1,15 @@
 import { RelightError } from "../../errors.ts";
 import { inParallel } from "../../in-parallel.ts";
 import { markOf } from "../../repository/keyed-hash.ts";
-import type { PiecePlace } from "../../repository/pack-writer.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
+import { type PiecePlace, placeOf } from "../../repository/pack-writer.ts";
+import { storeRecord } from "../../repository/record-index.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Run } from "../../repository/run.ts";
 import { SegmentReader } from "../../repository/segment-reader.ts";
 import type { Snapshot, StreamEntry } from "../../repository/snapshot.ts";
-import {
-  encodeRecord,
-  type MessageMark,
-  packsOfRecord,
-  type Segment,
-  type StreamRecord,
-} from "../../repository/stream-record.ts";
-import { type CopiedPieces, type CopiedRecord, placeOf } from "./copied-pieces.ts";
+import type { MessageMark, Segment, StreamRecord } from "../../repository/stream-record.ts";
+import type { CopiedPieces, CopiedRecord } from "./copied-pieces.ts";
 
 /** The pieces of a snapshot that the target lacks. */
 export interface SnapshotCopyPlan {
@@ -141,6 +137,7 @@ async function copySegment(
 async function copyRecord({ run, copied }: SnapshotCopyContext, record: StreamRecord): Promise<CopiedRecord> {
   const copy: StreamRecord = {
     ...record,
+    pages: copied.pages.get(keyOf(record)),
     segments: record.segments.map((segment) => copied.segments.get(placeOf(segment)) as Segment),
     // A deleted message may be in no segment. Its mark is dropped, because it cannot be computed.
     marks: record.marks.flatMap(({ sequence, mark }) => {
@@ -149,7 +146,10 @@ async function copyRecord({ run, copied }: SnapshotCopyContext, record: StreamRe
     }),
     before: record.before.map((earlier) => ({ ...earlier, ...copyOf(copied, earlier.record) })),
   };
-  return { record: await run.records.add(encodeRecord(copy)), packs: packsOfRecord(copy) };
+  // The copy has index pages only where the original has them.
+  const { pages, ...written } = await storeRecord(run, copy, record.pages ? 0 : Number.POSITIVE_INFINITY);
+  copied.pages.set(keyOf(record), pages);
+  return written;
 }
 
 const copyOf = (copied: CopiedPieces, place: PiecePlace): CopiedRecord =>

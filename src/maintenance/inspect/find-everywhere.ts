@@ -4,7 +4,7 @@ import { MessageFilter, type MessageSelection } from "../../formats/edit/message
 import { didYouMean } from "../../nearest-name.ts";
 import type { SnapshotName } from "../../repository/catalogue.ts";
 import { keyOf, readableSnapshots } from "../../repository/latest-entries.ts";
-import type { PiecePlace } from "../../repository/pack-writer.ts";
+import { type PiecePlace, placeOf } from "../../repository/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { SegmentReader } from "../../repository/segment-reader.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
@@ -66,8 +66,8 @@ async function versionsOf(
       for (const one of found) missing.delete(one);
       const versions = streams.get(keyOf(entry)) ?? new Map<string, Version>();
       streams.set(keyOf(entry), versions);
-      const version = versions.get(placeText(entry.record)) ?? { place: entry.record, snapshots: [] };
-      versions.set(placeText(entry.record), version);
+      const version = versions.get(placeOf(entry.record)) ?? { place: entry.record, snapshots: [] };
+      versions.set(placeOf(entry.record), version);
       version.snapshots.push(snapshot.id);
     }
   }
@@ -76,8 +76,6 @@ async function versionsOf(
     throw new RelightError("STREAM_NOT_FOUND", `no snapshot has a stream ${first}${didYouMean(first, newest)}`);
   return new Map([...streams].map(([stream, versions]) => [stream, [...versions.values()]]));
 }
-
-const placeText = ({ pack, offset }: PiecePlace): string => `${pack} ${offset}`;
 
 async function* findInStream(
   repository: Repository,
@@ -91,8 +89,8 @@ async function* findInStream(
     for (const segment of record.segments) {
       if (segment.last < (select.firstSequence ?? 0)) continue;
       if (segment.first > (select.lastSequence ?? Number.POSITIVE_INFINITY)) continue;
-      const known = segments.get(placeText(segment)) ?? { segment, owners: [] };
-      segments.set(placeText(segment), known);
+      const known = segments.get(placeOf(segment)) ?? { segment, owners: [] };
+      segments.set(placeOf(segment), known);
       known.owners.push([record, version]);
     }
   }
@@ -103,7 +101,7 @@ async function* findInStream(
   let done = 0;
   const inOrder = [...segments.values()].map(({ segment }) => segment).sort((a, b) => a.first - b.first);
   for await (const [segment, entries] of repository.readPieces(inOrder)) {
-    const { owners = [] } = segments.get(placeText(segment)) ?? {};
+    const { owners = [] } = segments.get(placeOf(segment)) ?? {};
     signal?.throwIfAborted();
     yield* ready(segment.first);
     const found = reader.read(entries, (batch) => {

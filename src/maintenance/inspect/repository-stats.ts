@@ -1,7 +1,8 @@
 import { dayMs } from "../../duration.ts";
 import { keyOf, latestEntries, readableSnapshots } from "../../repository/latest-entries.ts";
-import { byPlace, type PiecePlace } from "../../repository/pack-writer.ts";
+import { byPlace, type PiecePlace, placeOf } from "../../repository/pack-writer.ts";
 import { splitPacks } from "../../repository/prune.ts";
+import { withSegments } from "../../repository/record-index.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { decodeRecord, type Segment } from "../../repository/stream-record.ts";
 
@@ -46,8 +47,8 @@ export async function repositoryStats(repository: Repository, signal?: AbortSign
     if (days < 7) added.week += addedBytes;
     if (days < 30) added.month += addedBytes;
     for (const { record, vanishedAt } of streams) {
-      const known = records.get(placeText(record)) ?? { place: record, uses: 0 };
-      records.set(placeText(record), known);
+      const known = records.get(placeOf(record)) ?? { place: record, uses: 0 };
+      records.set(placeOf(record), known);
       if (vanishedAt === null) known.uses++;
     }
   }
@@ -56,11 +57,11 @@ export async function repositoryStats(repository: Repository, signal?: AbortSign
   const places = [...records.values()].map(({ place }) => place).sort(byPlace);
   for await (const [place, content] of repository.readPieces(places)) {
     signal?.throwIfAborted();
-    const record = decodeRecord(content);
+    const record = await withSegments(decodeRecord(content), (page) => repository.readPiece(page));
     const segments = streams.get(keyOf(record)) ?? new Map<string, Segment>();
     streams.set(keyOf(record), segments);
-    for (const segment of record.segments) segments.set(placeText(segment), segment);
-    fullBytes += record.state.bytes * (records.get(placeText(place))?.uses ?? 0);
+    for (const segment of record.segments) segments.set(placeOf(segment), segment);
+    fullBytes += record.state.bytes * (records.get(placeOf(place))?.uses ?? 0);
   }
   const latest = await latestEntries(repository);
   const counted = [...streams].map(([stream, segments]): StreamStats => {
@@ -80,5 +81,3 @@ export async function repositoryStats(repository: Repository, signal?: AbortSign
 
 const total = (sized: readonly { readonly bytes: number }[]): number =>
   sized.reduce((sum, { bytes }) => sum + bytes, 0);
-
-const placeText = ({ pack, offset }: PiecePlace): string => `${pack} ${offset}`;

@@ -165,7 +165,7 @@ export class FactReader {
       if (content !== undefined) needed.set(name, content);
       return content as Content;
     };
-    const names = (await repository.snapshots()).slice(-newestRuns);
+    const names = (await repository.snapshots({ newest: true })).slice(-newestRuns);
     const snapshots = await readRuns(names, (name) =>
       once<Snapshot | undefined>(`${name.name} ${Number(name.time)}`, () => readUndamaged(repository, name)),
     );

@@ -2,11 +2,11 @@ import { RelightError } from "../../errors.ts";
 import { didYouMean } from "../../nearest-name.ts";
 import { lastBackups } from "../../repository/forget.ts";
 import { keyOf, latestEntries } from "../../repository/latest-entries.ts";
+import { storeRecord } from "../../repository/record-index.ts";
 import { isReleased, readReleases, writeRelease } from "../../repository/releases.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { Run } from "../../repository/run.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
-import { encodeRecord, packsOfRecord, type StreamRecord } from "../../repository/stream-record.ts";
 
 /** The last backup of a stream that the account no longer has. */
 export interface KeptStream {
@@ -82,11 +82,6 @@ async function release(repository: Repository, run: Run, { entry, isGone }: Rele
 }
 
 async function withoutEarlier(repository: Repository, run: Run, entry: StreamEntry): Promise<StreamEntry> {
-  const record: StreamRecord = { ...(await repository.readRecord(entry.record)), before: [] };
-  return {
-    ...entry,
-    beforeLosses: undefined,
-    record: await run.records.add(encodeRecord(record)),
-    packs: packsOfRecord(record),
-  };
+  const { record, packs } = await storeRecord(run, { ...(await repository.readRecord(entry.record)), before: [] });
+  return { ...entry, beforeLosses: undefined, record, packs };
 }

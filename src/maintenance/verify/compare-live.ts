@@ -40,7 +40,9 @@ export async function compareLive(
   { exclude = [], onMessages, onResult, onUnreported, ...options }: CompareLiveOptions,
 ): Promise<readonly LiveStream[]> {
   const entries = await latestEntries(repository);
-  const runs = await Array.fromAsync(readableSnapshots(repository, (await repository.snapshots()).slice(-2)));
+  const runs = await Array.fromAsync(
+    readableSnapshots(repository, (await repository.snapshots({ newest: true })).slice(-2)),
+  );
   const lastRun = Math.max(0, ...runs.map(({ started }) => Date.parse(started)));
   const results: LiveStream[] = [];
   const settle = (result: Pick<LiveStream, "stream" | "verdict"> & Partial<LiveStream>): void => {

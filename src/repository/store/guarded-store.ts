@@ -3,10 +3,12 @@ import { putBrief, type Store } from "./store.ts";
 
 /** Wraps a store and overrides the given methods. */
 export function changedStore(store: Store, methods: Partial<Store>): Store {
-  const { renewLocks } = store;
+  const { renewLocks, listEnds, lookUp } = store;
   return {
     address: store.address,
     list: (prefix, after) => store.list(prefix, after),
+    ...(listEnds && { listEnds: listEnds.bind(store) }),
+    ...(lookUp && { lookUp: lookUp.bind(store) }),
     get: (name, range, pace) => store.get(name, range, pace),
     put: (name, bytes, pace) => store.put(name, bytes, pace),
     // No write may pass by a changed `put`.

@@ -66,6 +66,16 @@ export interface Store {
   /** Lists all objects whose names begin with `prefix`, sorted by name. It may leave out the names up to `after`. */
   list(prefix: string, after?: string): Promise<readonly StoredObject[]>;
   /**
+   * Like `list`, but of the names that go on with a time ("20261218T170500.123Z") it may leave out all but the first and
+   * the last `count`. Its effort must not depend on how many it leaves out.
+   */
+  listEnds?(prefix: string, count: number): Promise<readonly StoredObject[]>;
+  /**
+   * Looks for objects of one folder: the first name, and as many others as a fixed effort allows. The result has each
+   * name that was looked for, with undefined for a missing object.
+   */
+  lookUp?(names: readonly string[]): Promise<ReadonlyMap<string, StoredObject | undefined>>;
+  /**
    * Reads an object or a range of it. A range past the end returns fewer bytes. If somebody has put another version over
    * the object, it reads the original, as long as the store has that. Throws OBJECT_MISSING, OBJECT_ARCHIVED.
    */
@@ -99,6 +109,9 @@ export interface Store {
 
 export const putBrief = (store: Pick<Store, "put" | "putBrief">, name: string, bytes: Uint8Array): Promise<void> =>
   store.putBrief?.(name, bytes) ?? store.put(name, bytes);
+
+/** Whether a name goes on with a time after the prefix. Such names sort before those of notes. */
+export const isDated = (name: string, prefix: string): boolean => /^\d{8}T\d{6}\./.test(name.slice(prefix.length));
 
 export const objectMissing = ({ address }: Pick<Store, "address">, name: string): RelightError =>
   new RelightError("OBJECT_MISSING", `${address} has no object ${name}`, { context: { name } });

@@ -2,6 +2,7 @@ import { hourMs } from "../../duration.ts";
 import type { SnapshotName } from "../../repository/catalogue.ts";
 import { isUnreadable, keyOf, readableSnapshots } from "../../repository/latest-entries.ts";
 import { byPlace, type PiecePlace } from "../../repository/pack-writer.ts";
+import { storedBytesOf } from "../../repository/record-index.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { isLoss, type Snapshot, type Unexpected } from "../../repository/snapshot.ts";
 import { decodeRecord } from "../../repository/stream-record.ts";
@@ -143,7 +144,7 @@ export class StreamHistories {
     });
     for await (const [{ stream }, content] of this.#repository.readPieces(open.sort(byPlace))) {
       signal.throwIfAborted();
-      stream.bytes = decodeRecord(content).segments.reduce((sum, { length }) => sum + length, 0);
+      stream.bytes = storedBytesOf(decodeRecord(content).listed);
     }
   }
 }

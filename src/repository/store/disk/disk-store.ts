@@ -10,6 +10,7 @@ import { isSystemEntry } from "../../../system/files/system-entries.ts";
 import {
   type ByteRange,
   gatherPaced,
+  isDated,
   objectExists,
   objectMissing,
   type Pace,
@@ -23,6 +24,8 @@ import { accessOf, giveAccess, giveFolderAccess } from "./disk-access.ts";
 const partial = ".partial";
 /** A partial file of this age is abandoned: an active writer changes it more often. */
 const abandonedMs = 24 * 3_600_000;
+/** How many files one look-up touches. */
+const mostLookedUp = 500;
 
 /** Objects as files in a directory. New ones get the owner and mode of the repository. */
 export class DiskStore implements Store {
@@ -33,10 +36,32 @@ export class DiskStore implements Store {
     this.address = directory;
   }
 
-  async list(prefix: string, after = ""): Promise<readonly StoredObject[]> {
+  list(prefix: string, after = ""): Promise<readonly StoredObject[]> {
+    return this.#list(prefix, (names) => names.filter((name) => name > after));
+  }
+
+  listEnds(prefix: string, count: number): Promise<readonly StoredObject[]> {
+    return this.#list(prefix, (names) => {
+      const first = names.findIndex((name) => isDated(name, prefix));
+      const end = names.findLastIndex((name) => isDated(name, prefix)) + 1;
+      return names.filter((_, index) => index < first + count || index >= end - count);
+    });
+  }
+
+  async lookUp(names: readonly string[]): Promise<ReadonlyMap<string, StoredObject | undefined>> {
+    const found = names.slice(0, mostLookedUp).map(async (name) => [name, await this.#stat(name)] as const);
+    return new Map(
+      await Promise.all(found).catch((error: unknown) => {
+        throw this.#error(`cannot list ${join(this.address, dirname(names[0] ?? ""))}`, error);
+      }),
+    );
+  }
+
+  /** Looks only at the files that `choose` takes from the sorted names. */
+  async #list(prefix: string, choose: (names: string[]) => readonly string[]): Promise<readonly StoredObject[]> {
     const folder = prefix.slice(0, prefix.lastIndexOf("/") + 1);
     try {
-      const names = (await this.#names(folder, prefix)).filter((name) => name > after).sort();
+      const names = choose((await this.#names(folder, prefix)).toSorted());
       const found = await Promise.all(names.map((name) => this.#stat(name)));
       return found.filter((one) => one !== undefined);
     } catch (error) {

@@ -1,4 +1,5 @@
 import { type ErrorCode, RelightError } from "../../../errors.ts";
+import type { ListPage } from "../list-pages.ts";
 import {
   type ByteRange,
   gatherPaced,
@@ -66,6 +67,19 @@ export class RemoteBucket {
       // Consoles make an object for each folder.
       pages.push(objects.filter(({ key }) => !key.endsWith("/")));
       if (!next) return { objects: pages.flat(), date };
+      token = next;
+    }
+  }
+
+  /** The first page that has objects after `after`. */
+  async page(prefix: string, after = ""): Promise<ListPage> {
+    const from = after ? this.#prefix + after : undefined;
+    for (let token: string | undefined; ; ) {
+      const query = { prefix: this.#prefix + prefix, from, token, size: this.#pageSize };
+      const { objects, next } = await this.connection.run(({ service, signal }) => service.list(query, signal));
+      const found = objects.map(this.stored).filter(({ name }) => name > after && !name.endsWith("/"));
+      if (found.length > 0 || !next)
+        return { objects: found.sort((a, b) => (a.name < b.name ? -1 : 1)), isLast: !next };
       token = next;
     }
   }

@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { Readable } from "node:stream";
 import { RelightError } from "../../../errors.ts";
 import { type Clock, systemClock } from "../../../system/clock.ts";
+import { PagedListing } from "../list-pages.ts";
 import {
   type ByteRange,
   objectExists,
@@ -23,17 +24,28 @@ export class RemoteStore implements Store {
   readonly address: string;
   readonly history: RemoteHistory;
   readonly archive: StoreArchive;
+  readonly listEnds?: NonNullable<Store["listEnds"]>;
+  readonly lookUp?: NonNullable<Store["lookUp"]>;
   readonly #bucket: RemoteBucket;
   readonly #clock: Clock;
   /** The last time that `now` returned, in ms. */
   #lastNow = 0;
 
-  constructor(place: BucketAddress, connect: () => Promise<RemoteService>, options: RemoteOptions = {}) {
+  /** `listsFrom`: the service can begin a listing at any key. */
+  constructor(
+    place: BucketAddress,
+    connect: () => Promise<RemoteService>,
+    options: RemoteOptions & { readonly listsFrom?: boolean } = {},
+  ) {
     this.address = place.address;
     this.#bucket = new RemoteBucket(place, connect, options);
     this.history = new RemoteHistory(this.#bucket);
     this.archive = archiveOf(this.#bucket);
     this.#clock = options.clock ?? systemClock;
+    if (!options.listsFrom) return;
+    const paged = new PagedListing((prefix, after) => this.#bucket.page(prefix, after).catch(this.#bucket.fail()));
+    this.listEnds = (prefix, count) => paged.ends(prefix, count);
+    this.lookUp = (names) => paged.lookUp(names);
   }
 
   async list(prefix: string, after = ""): Promise<readonly StoredObject[]> {

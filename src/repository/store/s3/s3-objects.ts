@@ -1,5 +1,6 @@
 import type { Readable } from "node:stream";
 import type { _Object, GetObjectCommandOutput, HeadObjectCommandOutput } from "@aws-sdk/client-s3";
+import type { ListPage } from "../list-pages.ts";
 import { type ArchiveTier, type ByteRange, gatherPaced, type Pace, type StoredObject } from "../store.ts";
 import type { S3Connection } from "./s3-connection.ts";
 import { areCredentialsRefused, NotS3, statusOf, TruncatedBody } from "./s3-errors.ts";
@@ -67,4 +68,20 @@ export async function headObject(
       return await client.send(new sdk.HeadObjectCommand(input));
     }
   }, name);
+}
+
+/** Reads the first page of a listing that has objects. Many deletions in a row can make pages empty. */
+export function listPage(connection: S3Connection, prefix: string, after: string | undefined): Promise<ListPage> {
+  return connection.run(async (sdk, client) => {
+    const StartAfter = after === undefined ? undefined : connection.prefix + after;
+    const input = { Bucket: connection.bucket, Prefix: connection.prefix + prefix, StartAfter };
+    for await (const { Contents = [], IsTruncated } of sdk.paginateListObjectsV2({ client }, input)) {
+      // A server may ignore where the listing is to begin.
+      const objects = Contents.map((entry) => listedObject(connection, entry)).filter(
+        ({ name }) => name > (after ?? ""),
+      );
+      if (objects.length > 0) return { objects, isLast: !IsTruncated };
+    }
+    return { objects: [], isLast: true };
+  });
 }

@@ -1,13 +1,14 @@
 import { randomBytes } from "node:crypto";
 import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
 import { type Clock, systemClock } from "../../../system/clock.ts";
-import type { ByteRange, Pace, Store, StoredObject } from "../store.ts";
+import { PagedListing } from "../list-pages.ts";
+import { type ByteRange, isDated, type Pace, type Store, type StoredObject } from "../store.ts";
 import { S3Archive } from "./s3-archive.ts";
 import { S3BriefObjects } from "./s3-brief-objects.ts";
 import { S3Connection, type S3Options } from "./s3-connection.ts";
 import { S3History } from "./s3-history.ts";
 import { renewLocks } from "./s3-locks.ts";
-import { headObject, listedObject } from "./s3-objects.ts";
+import { headObject, listedObject, listPage } from "./s3-objects.ts";
 import { S3Writer } from "./s3-writer.ts";
 
 /** The prefix of objects that are written only to read the store's clock. */
@@ -27,6 +28,7 @@ export class S3Store implements Store {
   readonly #writer: S3Writer;
   readonly #brief: S3BriefObjects;
   readonly #clock: Clock;
+  readonly #paged = new PagedListing((prefix, after) => listPage(this.#connection, prefix, after));
   /** Names that this store wrote or deleted a short while ago, with the time. */
   readonly #changed = new Map<string, { readonly at: number; readonly deleted: boolean }>();
   /** The last time that `now` returned, in ms. */
@@ -54,10 +56,34 @@ export class S3Store implements Store {
       }
       return listed;
     });
+    return await this.#withChanges([...found.values()], (name) => name.startsWith(prefix) && name > (after ?? ""));
+  }
+
+  async listEnds(prefix: string, count: number): Promise<readonly StoredObject[]> {
+    const listed = await this.#paged.ends(prefix, count);
+    const from = listed.filter(({ name }) => isDated(name, prefix)).at(-count)?.name ?? "";
+    return await this.#withChanges(listed, (name) => name.startsWith(prefix) && name > from);
+  }
+
+  async lookUp(names: readonly string[]): Promise<ReadonlyMap<string, StoredObject | undefined>> {
+    if (names.length === 1) return new Map([[names[0] as string, await this.#stat(names[0] as string)]]);
+    const listed = await this.#paged.lookUp(names);
+    const objects = [...listed.values()].filter((object) => object !== undefined);
+    const found = await this.#withChanges(objects, (name) => listed.has(name));
+    const byName = new Map(found.map((object) => [object.name, object]));
+    return new Map([...listed.keys()].map((name) => [name, byName.get(name)]));
+  }
+
+  /** Adds the changes that a listing may not show yet. `isListed`: whether the listing covers a name. */
+  async #withChanges(
+    listed: readonly StoredObject[],
+    isListed: (name: string) => boolean,
+  ): Promise<readonly StoredObject[]> {
+    const found = new Map(listed.map((object) => [object.name, object]));
     for (const [name, { at, deleted }] of this.#changed) {
       if (this.#clock.now() - at > listedAfterMs) this.#changed.delete(name);
       else if (deleted) found.delete(name);
-      else if (name.startsWith(prefix) && name > (after ?? "") && !found.has(name)) {
+      else if (isListed(name) && !found.has(name)) {
         const object = await this.#stat(name);
         if (object) found.set(name, object);
       }

@@ -1,0 +1,83 @@
+import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { Segment } from "../../repository/stream-record.ts";
+
+const kib = 1024;
+const mib = 1024 * kib;
+
+/** A level merges batches `below` a size into `together` or more. Highest first: see docs/design/growth.md. */
+const levels = [
+  { below: 32 * mib, together: 128 * mib },
+  { below: 8 * mib, together: 16 * mib },
+  { below: mib, together: 2 * mib },
+  { below: 128 * kib, together: 256 * kib },
+] as const;
+/** Merging fewer batches is not worth writing them again. */
+const leastBatches = 8;
+
+/** Neighbouring segments whose live messages are written again together. */
+export interface SegmentGroup {
+  readonly segments: Segment[];
+  liveBytes: number;
+}
+
+export const liveShare = ({ first, last, messages }: Segment, live: SequenceRanges): number =>
+  (live.countUpTo(last) - live.countUpTo(first - 1)) / messages;
+
+/** A segment of full size in a large pack is fast to read, also if other streams share that pack. */
+const isSettled = ({ bytes, offset, length }: Segment): boolean => bytes >= mib && offset + length >= 4 * mib;
+
+/** Chooses the segments to merge, among those that `mayMerge`. Pure. */
+export function planMerges(
+  segments: readonly Segment[],
+  live: SequenceRanges,
+  mayMerge: (segment: Segment) => boolean,
+): readonly SegmentGroup[] {
+  const batches = batchesOf(segments, live);
+  const free = new Set(batches.filter((batch) => !batch.segments.some(isSettled) && batch.segments.every(mayMerge)));
+  const groups: SegmentGroup[] = [];
+  for (const { below, together } of levels) {
+    let open: SegmentGroup[] = [];
+    let liveBytes = 0;
+    for (const batch of batches) {
+      if (free.has(batch) && batch.liveBytes < below) {
+        open.push(batch);
+        liveBytes += batch.liveBytes;
+        if (open.length < leastBatches || liveBytes < together) continue;
+        groups.push({ segments: open.flatMap((one) => one.segments), liveBytes });
+        for (const one of open) free.delete(one);
+      }
+      open = [];
+      liveBytes = 0;
+    }
+  }
+  return groups;
+}
+
+/** A batch is the consecutive segments in one pack. */
+function batchesOf(segments: readonly Segment[], live: SequenceRanges): readonly SegmentGroup[] {
+  const batches: SegmentGroup[] = [];
+  for (const segment of segments) {
+    if (batches.at(-1)?.segments[0]?.pack !== segment.pack) batches.push({ segments: [], liveBytes: 0 });
+    const batch = batches.at(-1) as SegmentGroup;
+    batch.segments.push(segment);
+    batch.liveBytes += segment.bytes * liveShare(segment, live);
+  }
+  return batches;
+}
+
+/** How much a run may merge, so that new messages are not committed late. */
+export class MergeBudget {
+  #bytes = 128 * mib;
+
+  /** Merging keeps up with any rate of new messages, because each of them passes a level only once. */
+  earn(newBytes: number): void {
+    this.#bytes += levels.length * newBytes;
+  }
+
+  /** Returns false if nothing is left. */
+  spend(bytes: number): boolean {
+    if (this.#bytes <= 0) return false;
+    this.#bytes -= bytes;
+    return true;
+  }
+}

@@ -1,0 +1,84 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { verifyRepository } from "../../src/repository/verify-repository.ts";
+import { assertSameStream } from "../support/compare-streams.ts";
+import { fillStream } from "../support/fill.ts";
+import { assertRestores, cutIntoSegments, lastBackup, pagesIn } from "../support/grown-repository.ts";
+import { readStream } from "../support/read-stream.ts";
+import { type RelightRun, startRelight } from "../support/relight-process.ts";
+import { RepositoryStory } from "../support/repository-story.ts";
+import { createStream } from "../support/stream-setup.ts";
+
+const program = process.env.RELIGHT_TEST_RELEASED;
+const skip = program ? false : "npm run test:released builds the released version for it";
+
+/** Runs the released version on the story's repository. */
+function released(story: RepositoryStory, ...words: readonly string[]): Promise<RelightRun> {
+  const server = ["backup", "restore"].includes(words[0] ?? "") ? ["-s", story.server.server.url] : [];
+  return startRelight(story.server.directory, [...words, "-r", story.store.address, ...server], program).ended;
+}
+
+async function succeeds(story: RepositoryStory, ...words: readonly string[]): Promise<void> {
+  const { code, stdout, stderr } = await released(story, ...words);
+  assert.equal(code, 0, `${words.join(" ")}: ${stdout}${stderr}`);
+}
+
+/** Lets the released version delete all that it will, and checks that it has deleted nothing needed. */
+async function thinOut(story: RepositoryStory): Promise<void> {
+  await succeeds(story, "forget", "--keep-last", "1");
+  for (let step = 0; step < 2; step++) await succeeds(story, "prune", "--grace", "0s");
+  assert.deepEqual((await verifyRepository(await story.open(), { share: 1 })).damages, []);
+}
+
+let seed = 0;
+
+async function grow(story: RepositoryStory, streams: readonly string[]): Promise<void> {
+  for (const name of streams) {
+    const batch = { messages: 4, size: 10_000, kind: "random", subjects: [`${name}.new`], seed: ++seed } as const;
+    await fillStream(story.server.nc, name, batch);
+  }
+}
+
+describe("the released version", { skip }, () => {
+  it("RP-96: continues and restores merged segments, keeps index pages, and refuses to read them", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const { nc, session } = story.server;
+    const streams = ["SHORT", "LONG"];
+    for (const name of streams) await createStream(nc, { name, subjects: [`${name}.>`] });
+    await fillStream(nc, "LONG", { messages: 110, size: 10_000, kind: "json", subjects: ["LONG.old"] });
+    await succeeds(story, "backup");
+    await cutIntoSegments(story.repository, "LONG");
+    for (let run = 0; run < 10; run++) {
+      await grow(story, streams);
+      assert.deepEqual((await story.backUp()).snapshot.unexpected, []);
+    }
+    const [short, long] = [await lastBackup(story.repository, "SHORT"), await lastBackup(story.repository, "LONG")];
+    assert.deepEqual([short.record.segments.length, pagesIn(long.record).length], [3, 2]);
+    const packs = (await story.repository.packs()).length;
+    await thinOut(story);
+    assert.ok((await story.repository.packs()).length < packs / 2);
+
+    const stored = await readStream(nc, "LONG");
+    await grow(story, streams);
+    const backup = await released(story, "backup");
+    assert.match(backup.stdout + backup.stderr, /LONG.*Upgrade Relight/);
+    assert.notEqual(backup.code, 0);
+    assert.deepEqual((await lastBackup(story.repository, "LONG")).entry.record, long.entry.record);
+    await thinOut(story);
+    await assertRestores(story, stored, { streams: ["LONG"] }, await story.open());
+
+    const refused = await released(story, "restore", "latest", "LONG", "--as", "COPY");
+    assert.match(refused.stdout + refused.stderr, /Upgrade Relight/);
+    await assert.rejects(session.api.streamInfo("COPY"), { code: "STREAM_NOT_FOUND" });
+    const before = await readStream(nc, "SHORT");
+    await session.api.deleteStream("SHORT");
+    await succeeds(story, "restore", "latest", "SHORT");
+    assertSameStream(before, await readStream(nc, "SHORT"));
+
+    // Its report calls the records with pages damaged, which must not make this version lose anything.
+    assert.notEqual((await released(story, "verify")).code, 0);
+    const { results } = await story.backUp(await story.open());
+    assert.ok(results.every((one) => "how" in one && one.how !== "whole"));
+    for (const name of streams) await assertRestores(story, await readStream(nc, name), { streams: [name] });
+  });
+});
