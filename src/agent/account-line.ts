@@ -1,4 +1,5 @@
 import { accountName } from "../backup/repository/account-name.ts";
+import type { NamedSession } from "../backup/repository/named-accounts.ts";
 import { backupObstacles } from "../cluster/observe/backup-obstacles.ts";
 import { isRelightError } from "../errors.ts";
 import type { StreamList } from "../jetstream/jetstream-api.ts";
@@ -26,6 +27,11 @@ export class AccountLine implements AsyncDisposable {
 
   constructor(settings: AccountSettings) {
     this.settings = settings;
+  }
+
+  /** The connection that the last backup has used. */
+  get connected(): readonly NamedSession[] {
+    return this.#session && this.name !== null ? [{ session: this.#session, account: this.name }] : [];
   }
 
   /** Connects where there is no connection. Throws what `openAccount` throws. */

@@ -7,6 +7,7 @@ import { ifWritable } from "../repository/reports.ts";
 import { countText, groupDigits, shortNameList, shortTextList } from "../text.ts";
 import type { AccountLine } from "./account-line.ts";
 import { backUpRound } from "./backup-round.ts";
+import type { Following } from "./following.ts";
 import type { JobContext, JobName } from "./job-context.ts";
 import { request } from "./notifications/request.ts";
 
@@ -21,6 +22,7 @@ export class Backups {
   readonly #context: JobContext;
   readonly #signal: AbortSignal;
   readonly #begin: BeginJob;
+  readonly #following: Following | undefined;
   /** Accounts whose cluster is in trouble, since when, and whether that was said. */
   readonly #troubled = new Map<AccountLine, { readonly since: number; isSaid: boolean }>();
   /** Large streams whose first backup is under way. */
@@ -34,7 +36,8 @@ export class Backups {
   restsUntil = 0;
 
   /** `begin`: begins a job beside this one. */
-  constructor(context: JobContext, signal: AbortSignal, begin: BeginJob) {
+  constructor(context: JobContext, signal: AbortSignal, begin: BeginJob, following?: Following) {
+    this.#following = following;
     this.#context = context;
     this.#signal = signal;
     this.#begin = begin;
@@ -47,7 +50,7 @@ export class Backups {
   /** Backs up these accounts. Returns whether all went well. Throws what `backUpRound` throws. */
   async run(lines: readonly AccountLine[]): Promise<boolean> {
     const { repository, settings, view, tool } = this.#context;
-    const began = view.now.toISOString();
+    const [began, since] = [view.now.toISOString(), performance.now()];
     const round = await backUpRound(lines, {
       ...{ repository, facts: view.facts, targets: settings.targets, tool, signal: this.#signal },
       mayWait: (line) => this.#mayWait(line),
@@ -61,28 +64,25 @@ export class Backups {
     this.#sayTrouble(lines, round.obstacles);
     if (round.waiting.size > 0) this.restsUntil = performance.now() + obstacleMs;
     if (round.large.length > 0) this.#begin("first-backup", () => this.#runLarge(round.large, round.beginLarge));
-    return round.backup === undefined || (await this.#say(round.backup));
+    return round.backup === undefined || (await this.#say(round.backup, since));
   }
 
   async #runLarge(streams: readonly string[], begin: () => Promise<RepositoryBackup>): Promise<boolean> {
     for (const stream of streams) this.#first.add(stream);
     try {
-      return await this.#say(await begin());
+      const since = performance.now();
+      return await this.#say(await begin(), since);
     } finally {
       for (const stream of streams) this.#first.delete(stream);
     }
   }
 
-  async #say({
-    snapshot,
-    results,
-    failedAccounts,
-    clockWarning,
-    archiveWarning,
-    postponed,
-  }: RepositoryBackup): Promise<boolean> {
+  /** `since`: before the run, by `performance.now()`. */
+  async #say(backup: RepositoryBackup, since: number): Promise<boolean> {
+    const { snapshot, results, failedAccounts, clockWarning, archiveWarning, postponed } = backup;
     const { report, settings, view } = this.#context;
     view.learn(snapshot);
+    await this.#following?.learn(backup, since);
     if (clockWarning !== undefined && !this.#isClockWrong) report("trouble", clockWarning);
     this.#isClockWrong = clockWarning !== undefined;
     if (archiveWarning !== undefined && !this.#hasMetArchive) {

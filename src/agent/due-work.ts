@@ -130,14 +130,16 @@ function isDrillDue(when: Schedule, stream: StreamOverview, drills: StreamDrills
 
 /** When the whole account was last backed up, or when that was last tried. */
 function lastAttempt(
-  { unexpected }: RepositoryFacts,
+  { unexpected, streams: entries }: RepositoryFacts,
   { streams, at: now }: RepositoryOverview,
   { label, name, triedAt }: DueAccount,
 ): string | undefined {
   // The oldest backup counts: a person who backs up one stream must not postpone the others.
+  // Nor must a follower postpone snapshots.
+  const takenAt = new Map(entries.map((entry) => [keyOf(entry), entry.takenAt]));
   const [oldest] = streams
     .filter(({ account, vanishedAt }) => account === name && vanishedAt === null)
-    .map(({ safeUntil }) => safeUntil)
+    .map((stream) => takenAt.get(keyOf(stream)) ?? stream.safeUntil)
     .sort();
   const failures = unexpected.filter(
     ({ account, stream }) => stream === "*" && (account === name || account === label),

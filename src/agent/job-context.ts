@@ -17,6 +17,8 @@ export interface AgentEvent {
     | "page"
     | "backup"
     | "backup-failed"
+    /** How a stream is followed between backups, or why it is not. */
+    | "following"
     /** Backups wait until the cluster is well again. */
     | "paused"
     | "verification"

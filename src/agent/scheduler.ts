@@ -13,6 +13,7 @@ import { Copies } from "./copies.ts";
 import { drill } from "./drills.ts";
 import { type DueAccount, dueWork, nextBackup } from "./due-work.ts";
 import { endsWithin } from "./ends-within.ts";
+import { Following } from "./following.ts";
 import type { JobContext, JobName } from "./job-context.ts";
 import { AlarmRound } from "./notifications/alarm-round.ts";
 import { retain, type UpkeepResult, verify } from "./upkeep.ts";
@@ -29,6 +30,7 @@ export class Scheduler implements AgentWork {
   readonly #signal: AbortSignal;
   readonly #alarms: AlarmRound;
   readonly #backups: Backups;
+  readonly #following: Following;
   readonly #copies: Copies;
   /** Undefined without a user of the system account. */
   readonly #watch: ClusterWatch | undefined;
@@ -48,7 +50,8 @@ export class Scheduler implements AgentWork {
     this.#watch = settings.systemContext === undefined ? undefined : new ClusterWatch(context);
     this.#alarms = new AlarmRound(context, this.#watch, signal);
     this.#againAfterMs = Math.min(againAfterMs, strictestLossMs(settings.targets) / 4);
-    this.#backups = new Backups(context, signal, (job, work) => this.#begin(job, work));
+    this.#following = new Following(context, signal);
+    this.#backups = new Backups(context, signal, (job, work) => this.#begin(job, work), this.#following);
     this.#copies = new Copies(context, signal);
   }
 
@@ -83,8 +86,12 @@ export class Scheduler implements AgentWork {
   async run(): Promise<void> {
     const { view } = this.#context;
     view.failures = this.#failures;
-    await this.#run().finally(() => {
+    const stop = new AbortController();
+    const following = this.#following.run(AbortSignal.any([this.#signal, stop.signal]));
+    await this.#run().finally(async () => {
       view.failures = undefined;
+      stop.abort();
+      await following;
     });
   }
 
@@ -127,6 +134,7 @@ export class Scheduler implements AgentWork {
     const { settings, view, lines, repository } = this.#context;
     await view.refresh();
     await this.#record("targets", () => this.#promise());
+    if (this.#following.wantsBackup()) this.#isAsked = true;
     const due = dueWork(settings, this.#accounts, view.facts, view.overview);
     const late = lines.filter(({ settings: { label } }) => this.#isAsked || due.backups.includes(label));
     const isResting = !this.#isAsked && performance.now() < this.#backups.restsUntil;

@@ -52,6 +52,13 @@ export class BuildArea {
     return copy;
   }
 
+  /** Like `take`, but the result is the caller's own. */
+  takeCopy(): Uint8Array {
+    const built = this.#kernels.bytes.slice(this.#at, this.#at + this.#used);
+    this.#used = 0;
+    return built;
+  }
+
   #make(room: number): void {
     const wanted = this.#used + room;
     if (wanted <= this.#capacity) return;

@@ -3,6 +3,7 @@ import type { Catalogue, SnapshotName } from "./catalogue.ts";
 import { retryIfForgotten } from "./find-snapshot.ts";
 import { heldSnapshots } from "./holds.ts";
 import { keyOf, readableSnapshots, readUndamaged } from "./latest-entries.ts";
+import { defaultMomentsMs, type LogExpiry, planExpiry } from "./log/expire-log.ts";
 import { isReleased, readReleases } from "./releases.ts";
 import type { StreamEntry } from "./snapshot.ts";
 import { isInFuture } from "./times.ts";
@@ -19,6 +20,8 @@ export interface ForgetPolicy {
   readonly monthly?: number | undefined;
   /** Keep all snapshots up to this age, in milliseconds. */
   readonly withinMs?: number | undefined;
+  /** Keep every followed moment up to this age, and the snapshots that those need. Default: two days. */
+  readonly momentsMs?: number | undefined;
   /** Ids of snapshots to forget. All others are kept. */
   readonly only?: readonly string[] | undefined;
 }
@@ -80,7 +83,8 @@ export async function forgetSnapshots(
   { dryRun = false }: { readonly dryRun?: boolean | undefined } = {},
 ): Promise<readonly ForgetDecision[]> {
   if (!dryRun) await removeTruncatedObjects(catalogue);
-  const decisions = await retryIfForgotten(() => decide(catalogue, policy));
+  const { decisions, expired } = await retryIfForgotten(() => decide(catalogue, policy));
+  for (const name of dryRun ? [] : expired) await catalogue.store.delete(name);
   const forgotten = decisions.filter(({ reasons }) => reasons.length === 0);
   if (dryRun || forgotten.length === 0) return decisions;
   for (const { snapshot } of forgotten) await catalogue.store.delete(snapshot.name);
@@ -97,25 +101,35 @@ export async function earlierClock({ store }: Catalogue): Promise<Date> {
   return isInFuture(now, Date.now()) ? new Date() : now;
 }
 
-async function decide(catalogue: Catalogue, policy: ForgetPolicy): Promise<readonly ForgetDecision[]> {
+interface Decided extends Pick<LogExpiry, "expired"> {
+  readonly decisions: readonly ForgetDecision[];
+}
+
+async function decide(catalogue: Catalogue, policy: ForgetPolicy): Promise<Decided> {
   const names = await catalogue.snapshots();
   const held = await heldSnapshots(catalogue);
   const damaged = new Set<string>();
   const backups = await lastBackups(catalogue, names, (id) => damaged.add(id));
   // A damaged snapshot must not take the place of a good one. It stays, because somebody may have a copy of it.
   const judged = policy.only ? names : names.filter(({ id }) => !damaged.has(id));
-  const planned = planForget(judged, policy, { now: await earlierClock(catalogue), held });
+  const now = await earlierClock(catalogue);
+  const planned = planForget(judged, policy, { now, held });
   const reasonsOf = new Map(planned.map(({ snapshot, reasons }) => [snapshot, reasons]));
   const releases = await readReleases(catalogue);
   const kept = [...backups.values()].filter(({ entry }) => !isReleased(releases, entry));
-  const needed = new Map(kept.map(({ id }) => [id, "last backup of a stream"]));
+  const last = new Map(kept.map(({ entry }) => [keyOf(entry), entry]));
+  const before = now.getTime() - (policy.momentsMs ?? defaultMomentsMs);
+  const log = policy.only ? undefined : await planExpiry(catalogue, { before, snapshots: names, last });
+  const needed = new Map([...(log?.needed ?? [])].map((id) => [id, "followed moments"]));
+  for (const { id } of kept) needed.set(id, "last backup of a stream");
   for (const [id, stream] of await lastBeforeLosses(catalogue, names, kept))
     needed.set(id, `before a loss of ${stream}`);
-  return names.map((snapshot) => {
+  const decisions = names.map((snapshot) => {
     const reasons = reasonsOf.get(snapshot) ?? ["damaged"];
     const need = needed.get(snapshot.id);
     return { snapshot, reasons: reasons.length === 0 && need !== undefined ? [need] : reasons };
   });
+  return { decisions, expired: log?.expired ?? [] };
 }
 
 /** Finds the snapshots that hold the last backup before a loss, and one affected stream for each. */

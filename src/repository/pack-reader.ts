@@ -1,6 +1,6 @@
 import { readAhead } from "../in-parallel.ts";
 import type { KeyPair } from "./keys.ts";
-import { type PiecePlace, packPrefix } from "./pack-writer.ts";
+import { objectOf, type PiecePlace } from "./pack-writer.ts";
 import { ObjectReader } from "./sealed-object.ts";
 import type { Store } from "./store/store.ts";
 
@@ -122,7 +122,7 @@ export class PackReader {
   }
 
   #part(pack: string, offset: number, length: number): Promise<Uint8Array> {
-    return this.#store.get(packPrefix + pack, { offset, length });
+    return this.#store.get(objectOf(pack), { offset, length });
   }
 
   #know(pack: string): KnownPack {
@@ -135,13 +135,13 @@ export class PackReader {
   }
 
   async #open(pack: string): Promise<ObjectReader> {
-    return await ObjectReader.open(packPrefix + pack, await this.#part(pack, 0, headBytes), this.#keys);
+    return await ObjectReader.open(objectOf(pack), await this.#part(pack, 0, headBytes), this.#keys);
   }
 
   #content(pack: string): Promise<Uint8Array> {
     if ((this.#contents.get(pack)?.until ?? 0) < performance.now()) this.#contents.delete(pack);
     return keep(this.#contents, pack, Number.POSITIVE_INFINITY, () => {
-      const kept = { content: this.#store.get(packPrefix + pack), until: performance.now() + keptMs, bytes: 0 };
+      const kept = { content: this.#store.get(objectOf(pack)), until: performance.now() + keptMs, bytes: 0 };
       kept.content.then(
         ({ length }) => {
           kept.bytes = length;

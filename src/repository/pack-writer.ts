@@ -6,10 +6,20 @@ import type { Store } from "./store/store.ts";
 
 /** The location of a piece. */
 export interface PiecePlace {
-  /** The name of its pack, without "packs/". */
+  /** The name of its pack, without "packs/". For a piece of the log, the whole name of its object. */
   readonly pack: string;
   readonly offset: number;
   readonly length: number;
+  /** Set if a state of the log is meant, which continues the record at this place: see `followedEntry`. */
+  readonly followed?: FollowedPlace;
+}
+
+interface FollowedPlace {
+  readonly chain: string;
+  readonly number: number;
+  /** The times of the backup and of the state; RFC 3339. */
+  readonly since: string;
+  readonly at: string;
 }
 
 /** Identifies a piece. */
@@ -20,6 +30,8 @@ export const byPlace = (a: PiecePlace, b: PiecePlace): number =>
   a.pack === b.pack ? a.offset - b.offset : a.pack < b.pack ? -1 : 1;
 
 export const packPrefix = "packs/";
+/** The name of the object that holds a piece. */
+export const objectOf = (pack: string): string => (pack.includes("/") ? pack : packPrefix + pack);
 /** A pack is written when it reaches this size. */
 const packBytes = 16 * 1024 * 1024;
 /** How many packs may be uploaded in parallel. */

@@ -7,6 +7,7 @@ import { compress } from "./compress.ts";
 import { KeyRing } from "./key-ring.ts";
 import { KeyedHash } from "./keyed-hash.ts";
 import type { KeyHolder, KeyPair, Unlock } from "./keys.ts";
+import { LogReader } from "./log/log-reader.ts";
 import { listOwn } from "./object-names.ts";
 import { PackReader } from "./pack-reader.ts";
 import { PackWriter, type PiecePlace, packPrefix } from "./pack-writer.ts";
@@ -37,6 +38,7 @@ export class Repository implements Catalogue {
   readonly hash: KeyedHash;
   readonly keyRing: KeyRing;
   readonly timeline: Timeline;
+  readonly log = new LogReader(this);
   readonly #packs: PackReader;
 
   private constructor(store: Store, config: Config, keyRing: KeyRing) {
@@ -167,6 +169,7 @@ export class Repository implements Catalogue {
   }
 
   async readRecord(place: PiecePlace): Promise<StreamRecord> {
+    if (place.followed) return await this.log.record(place);
     const record = await withSegments(decodeRecord(await this.readPiece(place)), (page) => this.readPiece(page));
     return this.timeline.corrections.record(place, record);
   }

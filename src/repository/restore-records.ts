@@ -4,6 +4,7 @@ import { isOtherSite } from "../jetstream/site-of.ts";
 import { newestTime } from "../newest-time.ts";
 import type { Catalogue } from "./catalogue.ts";
 import { isUnreadable, keyOf, latestEntries, readUndamaged } from "./latest-entries.ts";
+import { withFollowed } from "./log/latest-followed.ts";
 import { listReports, type ReportName, readReport, writeReport } from "./reports.ts";
 import type { Repository } from "./repository.ts";
 import type { StreamEntry } from "./snapshot.ts";
@@ -52,7 +53,7 @@ export interface RestoreRecord extends RestoredStream {
 }
 
 type Reports = Pick<Catalogue, "store" | "readNote" | "writeNote" | "timeline">;
-type Looked = Pick<StreamEntry, "account" | "stream" | "takenAt" | "vanishedAt">;
+type Looked = Pick<StreamEntry, "account" | "stream" | "takenAt" | "vanishedAt"> & Partial<Pick<StreamEntry, "record">>;
 
 export const restoreKind = "restore";
 const atOnce = 16;
@@ -69,15 +70,18 @@ export async function recordRestore(
   restored: RestoredStream | readonly RestoredStream[],
 ): Promise<void> {
   const entries = await latestEntries(repository);
+  const followed = await withFollowed(repository, entries);
   const newest = (await repository.snapshots({ newest: true })).at(-1);
   const site = newest && (await readUndamaged(repository, newest))?.site;
   const now = (await repository.store.now()).toISOString();
   const streams: RestoreRecord[] = [];
   await inParallel([restored].flat(), atOnce, async (one) => {
-    const entry = entries.get(keyOf(one));
+    const entry = followed.get(keyOf(one));
     // A store's clock may tell whole seconds only.
     const at = entry ? newestTime([now, new Date(Date.parse(lookedAt(entry)) + 1).toISOString()]) : now;
-    const undoes = entry ? await undoneBy(repository, entry, one) : [];
+    // The next backup starts from the followed state if that shows a loss, and from the snapshot otherwise.
+    const lasts = [...new Set([entries.get(keyOf(one)), entry])].filter((last) => last !== undefined);
+    const undoes = [...new Set((await Promise.all(lasts.map((last) => undoneBy(repository, last, one)))).flat())];
     streams.push({ ...one, at, undoes, isElsewhere: isOtherSite(site, one.site) });
   });
   await writeReport(repository, restoreKind, { streams });
@@ -127,13 +131,16 @@ function oldestLook(entries: readonly Looked[]): string | undefined {
 
 const lookedAt = ({ takenAt, vanishedAt }: Looked): string => newestTime([takenAt, vanishedAt ?? ""]);
 
+/** A follower does not judge restores. */
+const judgedAt = (last: Looked): string => lookedAt({ ...last, takenAt: last.record?.followed?.since ?? last.takenAt });
+
 /**
  * Returns a function that gives the restores of a stream since its last backup, oldest first. Earlier ones no longer
  * count, because that backup has seen what became of them. Pure.
  */
 export function restoresSince(restores: readonly RestoreRecord[]): (last: Looked) => readonly RestoreRecord[] {
   const byStream = Map.groupBy(restores, keyOf);
-  return (last) => (byStream.get(keyOf(last)) ?? []).filter(({ at }) => at > lookedAt(last));
+  return (last) => (byStream.get(keyOf(last)) ?? []).filter(({ at }) => at > judgedAt(last));
 }
 
 /** The restores whose messages are still in the stream: a creation or a replacement ends all before it. Pure. */

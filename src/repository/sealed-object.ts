@@ -52,9 +52,9 @@ export class ObjectWriter {
     return { offset, length };
   }
 
-  /** Nothing can be added afterwards. */
-  finish(): Uint8Array {
-    const whole = Buffer.concat(this.#parts);
+  /** Nothing can be added afterwards. `trailers` follow the last piece as they are. */
+  finish(...trailers: readonly Uint8Array[]): Buffer {
+    const whole = Buffer.concat([...this.#parts, ...trailers]);
     for (const part of this.#parts) freeMemory(part);
     return whole;
   }

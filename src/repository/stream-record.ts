@@ -15,6 +15,8 @@ export interface Segment extends PiecePlace, SegmentOutline {
   readonly bytes: number;
   /** Keyed hash of the entries: the same messages have the same name. */
   readonly name: string;
+  /** Only in a followed state, never stored: the piece also has messages outside `first` to `last`, which do not count. */
+  readonly isPart?: true;
 }
 
 /** Distinguishes a message from any other message with the same sequence. */
@@ -58,6 +60,11 @@ export interface StreamRecord {
   readonly marks: readonly MessageMark[];
   /** The last records before each loss or restore, newest first. They are kept until a person releases them. */
   readonly before: readonly EarlierStream[];
+  /**
+   * Only in a followed state, never stored. `came`: all that was read since the backup, also what is gone again.
+   * `missed`: new messages that this state may have had, and that were gone before they were read.
+   */
+  readonly followed?: { readonly came: SequenceRanges; readonly missed: SequenceRanges } | undefined;
 }
 
 /** A list of segments that several records share. */

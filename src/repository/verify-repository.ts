@@ -1,10 +1,12 @@
 import { randomInt } from "node:crypto";
 import { isRelightError } from "../errors.ts";
+import { inParallel } from "../in-parallel.ts";
 import { groupDigits, timeText } from "../text.ts";
 import { archiveStates, listOriginals } from "./archived-objects.ts";
 import type { SnapshotName } from "./catalogue.ts";
 import { type Damage, type Finding, sortFindings, toFinding, type Unavailable } from "./findings.ts";
 import { isUnreadable, readableSnapshots } from "./latest-entries.ts";
+import { logChecks } from "./log/verify-log.ts";
 import { listOwn } from "./object-names.ts";
 import { type PiecePlace, packPrefix, placeOf } from "./pack-writer.ts";
 import { withSegments } from "./record-index.ts";
@@ -120,6 +122,15 @@ export async function verifyRepository(
       }
     }
   }
+  await inParallel(await logChecks(repository, share), 8, async ({ object, check }) => {
+    signal?.throwIfAborted();
+    try {
+      const count = await check();
+      messages += count;
+    } catch (error) {
+      if (!isRelightError(error, "OBJECT_MISSING")) report(toFinding(error, object));
+    }
+  });
   const besides = objects.filter(({ name }) => !name.startsWith(packPrefix));
   for (const finding of [...needed, ...besides].flatMap(overwriting)) report(finding);
   return { snapshots, packs: there.size, read, messages, ...(await sortFindings(repository, [...found.values()])) };

@@ -13,6 +13,7 @@ import type { ArchiveOverviewJson, ArchiveVerdictJson } from "./archive-json.ts"
 import type { BackupResultJson } from "./backup-result-json.ts";
 import type { ClusterStatusJson, NotSeenJson } from "./cluster-status-json.ts";
 import type { ConvertedStreamJson, ExtractedStreamJson } from "./edit-result-json.ts";
+import type { FollowEventJson } from "./follow-event-json.ts";
 import type { BucketEntryJson, MessageJson } from "./message-json.ts";
 import type { CopiedSnapshotJson, ImportedSetJson, RunResultJson } from "./repository-json.ts";
 import type { AccountRestoreJson, RestoreResultJson } from "./restore-result-json.ts";
@@ -69,6 +70,7 @@ export interface Documents {
   /** A summary. `backup`, `copy` and `import` print results before it. @title relight <command> -r <repository> --json */
   repository:
     | ({ readonly type: "result" } & (RunResultJson | CopiedSnapshotJson | ImportedSetJson))
+    | FollowEventJson
     | Summary<"init" | "backup" | "snapshots" | "show" | "ls" | "verify" | "forget" | "prune" | "export-dir" | "copy">
     | Summary<"key add" | "key remove" | "key list" | "key rotate" | "hold" | "release" | "diff" | "stats" | "import">
     | Summary<"thaw">

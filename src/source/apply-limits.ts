@@ -29,22 +29,24 @@ export async function overwritten({ config, live, added, gone, read }: BetweenBa
   const most = limitOf(config.max_msgs_per_subject);
   if (!Number.isFinite(most) && !config.allow_rollup_hdrs) return new SequenceRanges();
   const subjects = new Map<string, { room: number; readonly older: number[]; readonly newer: number[] }>();
-  let isAllRolledUp = false;
+  /** The last message that rolled up all, and the added ones that a rollup of their subject removed. */
+  let allRolledUpAt = 0;
+  const rolledUp: number[][] = [];
   await read(added, (batch) => {
     for (let row = 0; row < batch.count; row++) {
       const subject = textOf(batch, row, "subject");
       const rollup =
         config.allow_rollup_hdrs && /\r\nNats-Rollup: *(sub|all)\r/.exec(textOf(batch, row, "headers"))?.[1];
-      isAllRolledUp ||= rollup === "all";
+      if (rollup === "all") allRolledUpAt = batch.rows.sequence[row] as number;
       const values = subjects.get(subject) ?? { room: most, older: [], newer: [] };
       subjects.set(subject, values);
       values.room = rollup ? 0 : values.room - 1;
+      if (rollup) rolledUp.push(values.newer.splice(0));
       values.newer.push(batch.rows.sequence[row] as number);
     }
   });
-  if (isAllRolledUp) return gone.difference(added);
   // With one value for each key, the values that stay need not be counted.
-  await read((most === 1 ? gone : live).difference(added), (batch) => {
+  await read((most === 1 ? gone : live).difference(added).above(allRolledUpAt), (batch) => {
     for (let row = 0; row < batch.count; row++) {
       subjects.get(textOf(batch, row, "subject"))?.older.push(batch.rows.sequence[row] as number);
     }
@@ -53,7 +55,8 @@ export async function overwritten({ config, live, added, gone, read }: BetweenBa
     ...older.filter((sequence) => gone.has(sequence)).slice(0, Math.max(0, older.length - room)),
     ...newer.slice(0, -most),
   ]);
-  return SequenceRanges.from(removed.sort((a, b) => a - b).map((sequence) => [sequence, sequence]));
+  const all = [...removed, ...rolledUp.flat()].sort((a, b) => a - b);
+  return SequenceRanges.from(all.map((sequence) => [sequence, sequence])).union(gone.upTo(allRolledUpAt - 1));
 }
 
 /** Finds the messages that `max_bytes` removed. */

@@ -16,16 +16,20 @@ export interface MomentContent {
   readonly last: number;
   /** Where the atomic batch begins that was being stored at the moment. */
   readonly cut: number | undefined;
+  /** The messages after the earlier backup that the later one can give. */
+  readonly stored: SequenceRanges;
+  /** Messages that were certainly there, because later ones replaced them. */
+  readonly replaced: SequenceRanges;
 }
 
 /** Pure. */
 export function betweenRecords(
   { through }: StreamRecord,
   later: StreamRecord,
-  { live, last, cut }: MomentContent,
+  { live, last, cut, stored, replaced }: MomentContent,
 ): BetweenRecords {
   // What came after a message that is too new is too new as well.
-  const tooNew = cut ?? (later.live.above(Math.max(through, last)).first || later.through + 1);
+  const tooNew = cut ?? (stored.above(Math.max(through, last)).first || later.through + 1);
   const came = SequenceRanges.from(tooNew > through + 1 ? [[through + 1, tooNew - 1]] : []);
-  return { later, missed: came.difference(later.live), removed: live.upTo(through).difference(later.live) };
+  return { later, missed: came.difference(stored), removed: live.difference(later.live).difference(replaced) };
 }

@@ -1,20 +1,14 @@
-import { type Difference, readDifferences } from "../repository/differences.ts";
+import { readDifferences } from "../repository/differences.ts";
 import { findSnapshot } from "../repository/find-snapshot.ts";
 import { exactEntries, keyOf } from "../repository/latest-entries.ts";
+import { latestStates } from "../repository/log/latest-followed.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { StreamEntry } from "../repository/snapshot.ts";
 import { timeIn } from "../repository/times.ts";
+import { followedAt } from "./followed-moments.ts";
+import type { StreamState } from "./stream-state.ts";
 
-/** A stream as it was at one moment. */
-export interface StreamState {
-  readonly entry: StreamEntry;
-  /** The next backup, which may have more messages from before that time: see docs/design/repository.md, RP-41. */
-  readonly next?: StreamEntry | undefined;
-  /** Leave out messages that are newer than this. */
-  readonly until?: Date | undefined;
-  /** What a later comparison with the server found in these backups. */
-  readonly differences?: readonly Difference[] | undefined;
-}
+export type { StreamState };
 
 export interface Moment {
   /** "latest", the id of a snapshot or a unique part of it, or a time. */
@@ -32,7 +26,7 @@ export async function statesOf(
 ): Promise<ReadonlyMap<string, StreamState>> {
   const states: readonly (readonly [string, StreamState])[] = at
     ? [...(await statesAt(repository, at))]
-    : [...(await entriesOf(repository, snapshot, latestAt))].map(([key, entry]) => [key, { entry }]);
+    : await statesOfSnapshot(repository, snapshot, latestAt);
   const differencesOf = await readDifferences(repository);
   return new Map(
     states.map(([key, state]) => {
@@ -42,11 +36,27 @@ export async function statesOf(
   );
 }
 
+/** "latest" includes what a follower has stored since the last snapshot. */
+async function statesOfSnapshot(
+  repository: Repository,
+  snapshot: string,
+  latestAt: Date | undefined,
+): Promise<readonly (readonly [string, StreamState])[]> {
+  const entries = await entriesOf(repository, snapshot, latestAt);
+  if (snapshot !== "latest") return [...entries].map(([key, entry]) => [key, { entry }]);
+  const states = [...(await latestStates(repository, entries, { areLast: latestAt === undefined }))];
+  return states.map(([key, state]) => [key, state.warnings.length > 0 ? state : { entry: state.entry }]);
+}
+
 /**
- * Finds the state of each stream at a given time. Between two backups, new messages are exact, because the later backup
- * has them. Deletions are those that the earlier backup knows.
+ * Finds the state of each stream at a given time. Between two backups or followed states, new messages are exact,
+ * because the later one has them. Deletions are those that the earlier one knows.
  */
-export async function statesAt(repository: Repository, at: Date): Promise<ReadonlyMap<string, StreamState>> {
+export function statesAt(repository: Repository, at: Date): Promise<ReadonlyMap<string, StreamState>> {
+  return followedAt(repository, at, (time) => backupsAt(repository, time));
+}
+
+async function backupsAt(repository: Repository, at: Date): Promise<ReadonlyMap<string, StreamState>> {
   const moment = at.toISOString();
   const earlier = await exactEntries(repository, at);
   const later = new Map<string, StreamEntry>();

@@ -10,7 +10,18 @@ const mostRuns = 5;
 
 /** Says how the messages of a moment may differ from those that the stream had. Empty: they are exact. Pure. */
 export function momentWarnings(state: StreamState, reader: StreamReader): readonly string[] {
-  return [...differenceWarnings(state), ...timeWarnings(state, reader)];
+  return [...differenceWarnings(state), ...logWarnings(state, reader), ...timeWarnings(state, reader)];
+}
+
+function logWarnings({ warnings = [] }: StreamState, { record }: StreamReader): readonly string[] {
+  const { followed, live, state, takenAt } = record;
+  if (followed?.missed.count) {
+    const missed = named(followed.missed, "may be missing");
+    return [...warnings, `up to ${missed}: they were gone before they were read; older values may be included`];
+  }
+  if (!followed || live.count <= state.messages) return warnings;
+  const extra = countText(live.count - state.messages, "message");
+  return [...warnings, `it includes ${extra} that had been deleted by ${takenAt}: the server did not list which`];
 }
 
 export const differenceWarnings = ({ differences = [] }: StreamState): readonly string[] =>
@@ -51,7 +62,7 @@ export function restoreWarnings(state: StreamState, reader: StreamReader): reado
   const [beforeLoss] = entry.beforeLosses ?? [];
   if (until === undefined && beforeLoss !== undefined) {
     const lost = `the stream had lost messages before this backup; --if-exists merge brings them back too, and the backup before that is --at ${beforeLoss}`;
-    return [...differenceWarnings(state), lost];
+    return [...momentWarnings(state, reader), lost];
   }
   const { record, between } = reader;
   const changed = between ? differingFields(comparedStream(record.config), comparedStream(between.later.config)) : [];

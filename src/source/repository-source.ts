@@ -8,7 +8,8 @@ import type { StreamEnd } from "../formats/edit/stream-editor.ts";
 import { decodeConsumerState } from "../formats/filestore/consumer-state.ts";
 import { parseRfc3339 } from "../formats/rfc3339.ts";
 import type { SequenceRanges } from "../formats/sequence-ranges.ts";
-import { isDamage, keyOf, latestEntries } from "../repository/latest-entries.ts";
+import { isDamage, keyOf } from "../repository/latest-entries.ts";
+import { newestEntries } from "../repository/log/latest-followed.ts";
 import type { Repository } from "../repository/repository.ts";
 import { slicesOf } from "../repository/segment-outline.ts";
 import type { StreamEntry } from "../repository/snapshot.ts";
@@ -31,7 +32,7 @@ export function repositorySources(
 ): BackupSource[] {
   let entries: ReturnType<Latest> | undefined;
   const latest: Latest = () => {
-    entries ??= latestEntries(repository);
+    entries ??= newestEntries(repository);
     return entries;
   };
   return states.map((state) => new RepositorySource(repository, state, onLost, latest));
@@ -56,7 +57,7 @@ export class RepositorySource implements BackupSource {
     repository: Repository,
     state: StreamState,
     onLost?: OnLost,
-    latest: Latest = () => latestEntries(repository),
+    latest: Latest = () => newestEntries(repository),
   ) {
     const { entry, until } = state;
     this.stream = entry.stream;

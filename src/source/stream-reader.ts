@@ -1,12 +1,14 @@
 import type { ReadOptions } from "../archive/read/message-source.ts";
 import { batchCutAfter } from "../archive/read/whole-batches.ts";
-import { RelightError } from "../errors.ts";
+import { ignoring, isRelightError, RelightError } from "../errors.ts";
 import type { EntryBatch } from "../formats/archive/archive-sink.ts";
 import { MessageFilter } from "../formats/edit/message-filter.ts";
 import { moveRow } from "../formats/edit/move-row.ts";
 import { SequenceRanges } from "../formats/sequence-ranges.ts";
 import { limitOf } from "../jetstream/limit-of.ts";
 import { isDamage } from "../repository/latest-entries.ts";
+import { partOf } from "../repository/log/chains.ts";
+import { objectOf, type PiecePlace } from "../repository/pack-writer.ts";
 import type { Repository } from "../repository/repository.ts";
 import { onlySequences, SegmentReader } from "../repository/segment-reader.ts";
 import { isOtherBranch, type Segment, type StreamRecord } from "../repository/stream-record.ts";
@@ -29,6 +31,8 @@ const sharedScanner = (): SegmentReader => (scanner ??= new SegmentReader());
 interface Part {
   readonly segments: readonly Segment[];
   readonly live: SequenceRanges;
+  /** The record that names the segments. */
+  readonly place: PiecePlace;
 }
 
 /** The messages of a segment that cannot be read. */
@@ -62,11 +66,12 @@ export class StreamReader {
     const { next, until } = state;
     const later = next && until && (await StreamReader.#readRecord(repository, next));
     if (!later || isOtherBranch(record, later)) {
-      const alone = new StreamReader(repository, record, [record], until);
+      const part = { ...record, place: state.entry.record };
+      const alone = new StreamReader(repository, record, [part], until);
       if (until === undefined || record.config.allow_atomic !== true) return alone;
       try {
         const { live } = await alone.#inWholeBatches();
-        return new StreamReader(repository, record, [{ segments: record.segments, live }], undefined);
+        return new StreamReader(repository, record, [{ ...part, live }], undefined);
       } catch (error) {
         // Reading the messages reports the damage, and can go on after it.
         if (isDamage(error)) return alone;
@@ -74,19 +79,32 @@ export class StreamReader {
       }
     }
     const segments = later.segments.filter(({ last }) => last > record.through);
-    const newer = { segments, live: later.live.above(record.through) };
-    const both = new StreamReader(repository, record, [record, newer], until);
+    // A follower also has the messages that came and went between two states.
+    const stored = (later.followed ? later.live.union(later.followed.came) : later.live).above(record.through);
+    const older = { ...record, place: state.entry.record };
+    const newer = { segments, live: stored, place: next.record };
+    const both = new StreamReader(repository, record, [older, newer], until);
     const hasBatches = [record, later].some(({ config }) => config.allow_atomic === true);
     const { live: all, cut } = hasBatches ? await both.#inWholeBatches() : { live: await both.sequences() };
     const added = all.above(record.through);
     const config = added.count > 0 ? withHigherLimits(record.config, later.config) : record.config;
-    const live = await both.#withinLimits({ config, added, live: all, gone: record.live.difference(later.live) });
+    const ever = record.live.union(stored);
+    const gone = ever.difference(later.live);
+    const live = await both.#withinLimits({ config, added, live: all, gone });
     const parts = [
-      { segments: record.segments, live: live.upTo(record.through) },
-      { segments: segments.filter(({ first }) => first <= added.last), live: added },
+      { ...older, live: live.upTo(record.through) },
+      { ...newer, segments: segments.filter(({ first }) => first <= added.last), live: live.above(record.through) },
     ];
+    const timeless = new StreamReader(repository, record, [older, newer], undefined);
+    const left = later.followed ? await timeless.#withinLimits({ config, added: stored, live: ever, gone }) : ever;
     const reader = new StreamReader(repository, { ...record, config }, parts, undefined);
-    reader.between = betweenRecords(record, later, { live, last: all.last, cut });
+    reader.between = betweenRecords(record, later, {
+      live,
+      last: all.last,
+      cut,
+      stored,
+      replaced: ever.difference(left),
+    });
     return reader;
   }
 
@@ -103,7 +121,7 @@ export class StreamReader {
     const record = await repository.readRecord(entry.record);
     const { config, live, exactThrough } = record;
     if (exactThrough === undefined) return record;
-    const reader = new StreamReader(repository, record, [record], undefined);
+    const reader = new StreamReader(repository, record, [{ ...record, place: entry.record }], undefined);
     return {
       ...record,
       live: await reader.#withinLimits({ config, live, added: live.above(exactThrough), gone: live }),
@@ -153,19 +171,19 @@ export class StreamReader {
     let bytes = 0;
     for (const part of this.#parts) {
       const live = only ? part.live.intersection(only) : part.live;
-      const takeSelected = (batch: EntryBatch): void => {
-        const count = filter.keep(this.#select(batch, live));
+      const takeSelected = (batch: EntryBatch, own: SequenceRanges): void => {
+        const count = filter.keep(this.#select(batch, own));
         if (count > 0) take({ ...batch, count });
       };
-      const wanted = part.segments.filter(
-        ({ first, last }) =>
-          last >= firstSequence && first <= lastSequence && live.countUpTo(last) > live.countUpTo(first - 1),
-      );
+      const isWanted = ({ first, last }: Segment): boolean =>
+        last >= firstSequence && first <= lastSequence && live.countUpTo(last) > live.countUpTo(first - 1);
+      let wanted = part.segments.filter(isWanted);
       for (let next = 0; next < wanted.length; ) {
         try {
           for await (const [segment, entries] of this.#repository.readPieces(wanted.slice(next), { isShared: true })) {
             signal?.throwIfAborted();
-            const found = reader.read(entries, takeSelected);
+            const own = segment.isPart ? live.above(segment.first - 1).upTo(segment.last) : live;
+            const found = reader.read(entries, (batch) => takeSelected(batch, own));
             freeMemory(entries);
             if (found !== segment.messages) throw damagedSegment(this.record.stream, segment);
             next++;
@@ -174,6 +192,11 @@ export class StreamReader {
             yield;
           }
         } catch (error) {
+          const moved = isRelightError(error, "OBJECT_MISSING") && (await this.#moved(part, wanted.slice(next)));
+          if (moved) {
+            [wanted, next] = [moved.filter(isWanted), 0];
+            continue;
+          }
           if (!onLost || !isDamage(error)) throw error;
           const segment = wanted[next++] as Segment;
           const { first, last, count } = live.above(segment.first - 1).upTo(segment.last);
@@ -181,6 +204,15 @@ export class StreamReader {
         }
       }
     }
+  }
+
+  /** Where these segments are now, if the log was merged during the reading. */
+  async #moved({ place }: Part, rest: readonly Segment[]): Promise<readonly Segment[] | undefined> {
+    const [first, last] = [rest[0], rest.at(-1)];
+    if (!place.followed || !first || !last) return undefined;
+    const record = await this.#repository.log.record(place, { isFresh: true }).catch(ignoring("OBJECT_MISSING"));
+    const moved = record?.segments.flatMap((segment) => partOf(segment, first.first, last.last));
+    return moved?.[0]?.pack === first.pack ? undefined : moved;
   }
 
   /**
@@ -231,6 +263,6 @@ function withHigherLimits(config: StreamRecord["config"], later: StreamRecord["c
 }
 
 export function damagedSegment(stream: string, { first, last, pack }: Segment): RelightError {
-  const message = `messages ${first} to ${last} of "${stream}" in packs/${pack} have changed since they were stored`;
+  const message = `messages ${first} to ${last} of "${stream}" in ${objectOf(pack)} have changed since they were stored`;
   return new RelightError("REPOSITORY_DAMAGED", message, { context: { stream, first, last, pack } });
 }

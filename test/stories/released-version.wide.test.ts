@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { verifyRepository } from "../../src/repository/verify-repository.ts";
 import { assertSameStream } from "../support/compare-streams.ts";
 import { fillStream } from "../support/fill.ts";
+import { Following } from "../support/following.ts";
 import { assertRestores, cutIntoSegments, lastBackup, pagesIn } from "../support/grown-repository.ts";
 import { readStream } from "../support/read-stream.ts";
 import { type RelightRun, startRelight } from "../support/relight-process.ts";
@@ -80,5 +81,25 @@ describe("the released version", { skip }, () => {
     const { results } = await story.backUp(await story.open());
     assert.ok(results.every((one) => "how" in one && one.how !== "whole"));
     for (const name of streams) await assertRestores(story, await readStream(nc, name), { streams: [name] });
+  });
+
+  it("FO-12: leaves the log alone, and its backups are a base for it", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const { nc, session } = story.server;
+    await createStream(nc, { name: "S", subjects: ["S.>"] });
+    await story.publish("S", 10);
+    await succeeds(story, "backup");
+    await using following = await Following.start(story.repository, session);
+    await story.publish("S", 10);
+    await following.caughtUp("S");
+    await succeeds(story, "backup");
+    await story.publish("S", 10);
+    await following.caughtUp("S");
+    await following.stop();
+    const log = await story.store.list("logs/");
+    await thinOut(story);
+    await succeeds(story, "verify", "--read-data");
+    assert.deepEqual(await story.store.list("logs/"), log);
+    await assertRestores(story, await readStream(nc, "S"), {}, await story.open());
   });
 });

@@ -48,6 +48,7 @@ const keepKeys = {
   "keep daily": optional(of.count, "3650", "The same for days."),
   "keep weekly": optional(of.count, "52", "The same for weeks."),
   "keep monthly": optional(of.count, "24", "The same for months."),
+  "keep moments": optional(time.age, "7d", "Keeps every moment of followed streams for this long. Default: 2d."),
 } satisfies Keys;
 
 const targetKeys = {

@@ -124,14 +124,15 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
   const drilled = scheduleOf(drill, ["drill"], text) ?? { everyMs: 7 * dayMs };
   const retained = {
     when: scheduleOf(retention, ["retention"], text) ?? { everyMs: dayMs },
-    policy: policyOf(retention) ?? usualPolicy,
+    policy: withMoments(policyOf(retention) ?? usualPolicy, retention),
   };
   const copies = [...(given.copies ?? [])].map(([name, copy]): CopySettings => {
+    const policy = policyOf(copy) ?? (longestGap(retained.when, new Date()) < Infinity ? retained.policy : undefined);
     return {
       name,
       repository: copyRepositoryOf(copy, given),
       when: scheduleOf(copy, ["copies", name], text) ?? { everyMs: dayMs },
-      policy: policyOf(copy) ?? (longestGap(retained.when, new Date()) < Infinity ? retained.policy : undefined),
+      policy: policy && withMoments(policy, copy),
     };
   });
   return {
@@ -192,6 +193,9 @@ function policyOf(given: Omit<Configuration["retention"], keyof When>): ForgetPo
   };
   return Object.values(policy).every((rule) => rule === undefined) ? undefined : policy;
 }
+
+const withMoments = (policy: ForgetPolicy, given: Pick<Configuration["retention"], "keep moments">): ForgetPolicy =>
+  given["keep moments"] === undefined ? policy : { ...policy, momentsMs: given["keep moments"] };
 
 /** The time after which work is overdue, allowing for one missed run; null: the work never runs. */
 function twice(schedule: Schedule): number | null {

@@ -41,8 +41,10 @@ export interface AccountStreams {
   readonly blocked: readonly Pick<StreamEntry, "account" | "stream">[];
 }
 
-const isSelected = (one: Pick<StreamEntry, "account" | "stream">, { streams, exclude }: BackupSelection): boolean =>
-  (streams?.some((name) => isNamed(one, name)) ?? true) && !exclude?.some((name) => isNamed(one, name));
+export const isSelected = (
+  one: Pick<StreamEntry, "account" | "stream">,
+  { streams, exclude }: BackupSelection,
+): boolean => (streams?.some((name) => isNamed(one, name)) ?? true) && !exclude?.some((name) => isNamed(one, name));
 
 const largestFirst = (a: StreamInfo, b: StreamInfo): number => b.state.bytes - a.state.bytes;
 

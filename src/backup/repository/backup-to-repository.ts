@@ -22,6 +22,7 @@ import {
   selectedLosses,
 } from "./account-streams.ts";
 import { defaultCompareWithinMs } from "./due-slice.ts";
+import { FollowedLosses } from "./followed-losses.ts";
 import { MergeBudget } from "./merge-levels.ts";
 import { type FailedAccount, inEachAccount, missingStreams, nameAccounts, vanishedSince } from "./named-accounts.ts";
 import { PackUsage } from "./pack-usage.ts";
@@ -98,6 +99,7 @@ export async function backupToRepository(
     readSuspects(repository, reports),
   ]);
   const outOfReach = new Set([...damaged, ...run.archived]);
+  const followed = await FollowedLosses.read(repository, run.known);
   const progress = new ProgressNotes(run, options);
   const packUsage = new PackUsage(repository, run);
   // A restore waits for its safety backup.
@@ -109,10 +111,11 @@ export async function backupToRepository(
       ...{ isSuspect, compareWithinMs: options.compareWithinMs ?? defaultCompareWithinMs },
       scratch: options.scratch ?? tmpdir(),
     };
-    return storeAccount(context, run.known, options);
+    return storeAccount(context, run.known, { ...options, followed });
   });
   await progress.settled();
-  const vanished = await restores.reallyGone(done.flatMap((one) => one.vanished));
+  const gone = await restores.reallyGone(done.flatMap((one) => one.vanished));
+  const vanished = await Array.fromAsync(gone, (last) => followed.ofVanished({ repository, run, now, signal }, last));
   if (done.some(({ blocked }) => blocked.length > 0)) await restores.refresh();
   const postponed = [...restores.postponed.values()];
   const present = done.flatMap((one) => one.present);
@@ -189,6 +192,7 @@ interface AccountInRun extends Pick<AccountStreams, "present" | "vanished" | "bl
 }
 
 interface AccountOptions extends BackupSelection {
+  readonly followed: FollowedLosses;
   readonly onResult?: ((result: StreamInRun) => void) | undefined;
 }
 
@@ -222,7 +226,8 @@ async function storeAccount(
     signal?.throwIfAborted();
     const stream = info.config.name;
     try {
-      const stored = await storeStream(context, info, known.get(keyOf({ account, stream })));
+      const last = await options.followed.lastBackup(context, info, known.get(keyOf({ account, stream })));
+      const stored = await storeStream(context, info, last);
       if (stored) settle({ account, stream, status: "stored", ...stored });
     } catch (error) {
       signal?.throwIfAborted();

@@ -45,10 +45,11 @@ export async function compareWithBackup(
   };
 }
 
-async function readConsumers(
+/** Consumers that do not answer keep their state from `known`. Throws what the API throws. */
+export async function readConsumers(
   session: Session,
-  { config, state }: StreamInfo,
-  known: StreamRecord | undefined,
+  { config, state }: Pick<StreamInfo, "config" | "state">,
+  known: Pick<StreamRecord, "consumers"> | undefined,
 ): Promise<Pick<ComparedStream, "consumers" | "missing">> {
   if (state.consumer_count === 0) return { consumers: [], missing: [] };
   const { consumers, missing } = await session.api.consumers(config.name);

@@ -1,8 +1,8 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import type { StreamInRun } from "../../backup/repository/backup-to-repository.ts";
 import type { BackupPlan } from "../../backup/repository/plan-backup.ts";
 import { formatSeconds } from "../../duration.ts";
-import type { ExitCode } from "../../errors.ts";
+import { type ExitCode, RelightError } from "../../errors.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import { isLoss } from "../../repository/snapshot.ts";
 import { exitCodeOfRun } from "../../results/exit-code-of.ts";
@@ -25,6 +25,8 @@ interface Flags extends RepositoryFlags, ProgressFlags, DryRunFlags {
   readonly compareWithin: number;
   readonly failUntilReleased?: boolean;
   readonly allowEmpty?: boolean;
+  readonly follow?: boolean;
+  readonly snapshotEvery: number;
 }
 
 export function registerRepositoryBackup(parent: Command): void {
@@ -49,6 +51,13 @@ export function registerRepositoryBackup(parent: Command): void {
     )
     .option("--fail-until-released", "exit with 16 after earlier losses too, until they are undone or released")
     .option("--allow-empty", "succeed when the account has no streams, which is an error otherwise")
+    .addOption(
+      new Option("--follow", "keep running, and store new messages every second").conflicts([
+        "dryRun",
+        "failUntilReleased",
+      ]),
+    )
+    .addOption(durationOption("--snapshot-every <time>", "with --follow: the time between snapshots", "5m"))
     .option("--dry-run", "list the changed streams and estimate the new data; store nothing")
     .option("--no-progress", "log lines instead of a progress bar")
     .option("--json", "JSON lines on stdout, the last one a summary")
@@ -57,13 +66,24 @@ export function registerRepositoryBackup(parent: Command): void {
       "\nExamples:\n" +
         "  relight backup -r /backups/nats\n" +
         "  relight backup ORDERS INVOICES -r /backups/nats --json\n" +
+        "  relight backup --follow -r /backups/nats\n" +
         "  relight backup --context app --account-context billing audit -r /backups/nats\n" +
         "\nExit codes: 0 all backed up, 3 some failed, 1 all failed, 16 a stream has lost data, 14 server\n" +
         "unreachable, 12 wrong password, 10 no repository, 130 cancelled.\n",
     );
   addAccountOptions(addConnectionOptions(command)).action(async (streams: readonly string[], flags: Flags) => {
     keepHeapSmall();
-    await runCommand(command, {}, async ({ signal }) => {
+    const validate = (): void => {
+      if (command.getOptionValueSource("snapshotEvery") !== "cli") return;
+      if (!flags.follow) throw new RelightError("USAGE", "--snapshot-every needs --follow");
+      if (flags.snapshotEvery < 1_000) throw new RelightError("USAGE", "--snapshot-every cannot be less than 1s");
+    };
+    const stopping = flags.follow ? "storing the last changes" : undefined;
+    await runCommand(command, { validate, ...(stopping && { stopping }) }, async ({ signal }) => {
+      if (flags.follow) {
+        const [{ runFollow }, repository] = await Promise.all([import("../run-follow.ts"), openRepository(flags)]);
+        return await runFollow(command, repository, { ...flags, streams, signal });
+      }
       const load = () =>
         Promise.all([import("../open-session.ts"), import("../../backup/repository/backup-to-repository.ts")]);
       const repository = await openRepository(flags, { meanwhile: load });

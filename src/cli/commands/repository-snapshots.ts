@@ -123,6 +123,7 @@ interface ForgetFlags extends RepositoryFlags, DryRunFlags {
   readonly keepWeekly?: number;
   readonly keepMonthly?: number;
   readonly keepWithin?: number;
+  readonly keepMoments?: number;
 }
 
 export function registerForget(parent: Command): void {
@@ -149,6 +150,9 @@ export function registerForget(parent: Command): void {
     .option("--keep-weekly <n>", "the same for weeks", parsePositive)
     .option("--keep-monthly <n>", "the same for months", parsePositive)
     .addOption(durationOption("--keep-within <time>", "keep all snapshots up to this age, e.g. 48h, 30d or 6mo"))
+    .addOption(
+      durationOption("--keep-moments <time>", "keep every moment of followed streams up to this age (default: 2d)"),
+    )
     .option("--dry-run", "say what would be deleted; change nothing")
     .option("--json", "one JSON document on stdout")
     .addHelpText(
@@ -171,6 +175,7 @@ export function registerForget(parent: Command): void {
         only: ids.length > 0 ? ids : undefined,
         ...{ last: flags.keepLast, hourly: flags.keepHourly, daily: flags.keepDaily },
         ...{ weekly: flags.keepWeekly, monthly: flags.keepMonthly, withinMs: flags.keepWithin },
+        momentsMs: flags.keepMoments,
       };
       const all = await forgetSnapshots(repository, policy, { dryRun: flags.dryRun });
       const decisions = all.filter(({ snapshot }) => policy.only?.includes(snapshot.id) ?? true);

@@ -1,7 +1,8 @@
 import { splitAccountName } from "../../backup/repository/account-name.ts";
 import { inParallel } from "../../in-parallel.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
-import { isDamage, keyOf, latestEntries } from "../../repository/latest-entries.ts";
+import { isDamage, keyOf } from "../../repository/latest-entries.ts";
+import { newestEntries } from "../../repository/log/latest-followed.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
@@ -46,7 +47,7 @@ export async function findInRepository(
       refused.push(`${address} (${keyOf(entry)}): ${error.message}`);
     }
   };
-  const entries = [...(await latestEntries(repository)).values()];
+  const entries = [...(await newestEntries(repository)).values()];
   await inParallel(entries, atOnce, read);
   return { backups, refused };
 }

@@ -38,6 +38,8 @@ export interface CaptureRange {
   readonly inboxPrefix?: string | undefined;
   /** How long the server may be silent before the reading ends, in milliseconds. */
   readonly silenceMs: number;
+  /** A consumer waits for new messages, until the signal ends the reading. */
+  readonly isEndless?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 

@@ -12,6 +12,8 @@ import { headerOf, parseDelivery, rawMessage } from "./raw-message.ts";
 
 /** How often an idle server sends a heartbeat. */
 const heartbeatNs = 500_000_000;
+/** The same for an endless reading, of which there may be hundreds. */
+const endlessHeartbeatNs = 5_000_000_000;
 /** The server removes the consumer this long after we have stopped listening. */
 const inactiveNs = 2_000_000_000;
 /** After this many heartbeats without the message that is due, we assume that the server cannot read it. */
@@ -45,7 +47,7 @@ export async function readByConsumer(range: CaptureRange): Promise<CaptureEnd> {
     if (own) await own.rtt();
     const made = await createConsumer(range, inbox);
     if (made instanceof RelightError) return unsuitable(range.from, made);
-    if (made.num_pending === 0) return { outcome: "done", next: range.through + 1 };
+    if (made.num_pending === 0 && !range.isEndless) return { outcome: "done", next: range.through + 1 };
     return await reading.ended();
   } finally {
     reading.stop();
@@ -62,7 +64,7 @@ function unsuitable(next: number, why: RelightError): CaptureEnd {
 
 /** Returns the consumer, or why the server refused to create it. */
 async function createConsumer(
-  { api, stream, config, from, consumer }: CaptureRange,
+  { api, stream, config, from, consumer, isEndless }: CaptureRange,
   inbox: string,
 ): Promise<ConsumerInfo | RelightError> {
   try {
@@ -76,7 +78,7 @@ async function createConsumer(
         deliver_subject: inbox,
         max_deliver: 1,
         flow_control: true,
-        idle_heartbeat: heartbeatNs,
+        idle_heartbeat: isEndless ? endlessHeartbeatNs : heartbeatNs,
       },
     });
   } catch (error) {
@@ -142,7 +144,7 @@ class OrderedReading {
         const last = batch.rows.sequence[batch.count - 1] as number;
         sink.batch?.(batch);
         this.#next = last + 1;
-        if (last >= through || pending === 0) this.#done();
+        if (this.#isLast(last, pending)) this.#done();
         else this.#holdBack();
       } catch (cause) {
         this.stop();
@@ -197,7 +199,11 @@ class OrderedReading {
       sink.take(delivery.streamSequence, delivery.time, subject, headers, payload);
       this.#next = delivery.streamSequence + 1;
     }
-    if (delivery.streamSequence >= through || delivery.pending === 0) this.#done();
+    if (this.#isLast(delivery.streamSequence, delivery.pending)) this.#done();
+  }
+
+  #isLast(sequence: number, pending: number): boolean {
+    return sequence >= this.#range.through || (pending === 0 && !this.#range.isEndless);
   }
 
   /**
@@ -213,7 +219,7 @@ class OrderedReading {
     if (sent >= this.#delivery) {
       // Messages that were sent before a heartbeat also arrive before it.
       this.#interrupt(`deliveries up to ${sent} were sent, but delivery ${this.#delivery} did not arrive`);
-    } else if (this.#dueAtHeartbeat === this.#delivery) {
+    } else if (this.#dueAtHeartbeat === this.#delivery && !this.#range.isEndless) {
       void this.#askForTheRest(Number(headerOf(message, "Nats-Last-Stream") ?? 0));
     } else this.#dueAtHeartbeat = this.#delivery;
   }

@@ -4,10 +4,12 @@ import { findSnapshot } from "../../repository/find-snapshot.ts";
 import { earlierClock, type ForgetPolicy, planForget } from "../../repository/forget.ts";
 import { keepLatest, publishEarlier } from "../../repository/keep-latest.ts";
 import { isDamage, newestRuns, readableSnapshots, readUndamaged } from "../../repository/latest-entries.ts";
+import { defaultMomentsMs, planExpiry } from "../../repository/log/expire-log.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { Run } from "../../repository/run.ts";
 import { isArchived } from "../../repository/usable-packs.ts";
 import { CopiedPieces } from "./copied-pieces.ts";
+import { copyLog } from "./copy-log.ts";
 import { copyPieces, planSnapshotCopy, type SnapshotCopyPlan } from "./snapshot-copy.ts";
 
 export interface CopyOptions {
@@ -91,6 +93,10 @@ export async function copySnapshots(source: Repository, target: Repository, opti
   const { streams = [] } = (newest && (await readUndamaged(target, newest))) ?? {};
   await keepLatest(run, target, { streams, tool: options.tool });
   await copied.finish();
+  if (options.snapshots?.includes("latest") ?? true) {
+    const since = options.policy ? Date.now() - (options.policy.momentsMs ?? defaultMomentsMs) : 0;
+    await copyLog(source, target, { since, signal, onDamaged: (id, error) => settle({ id, status: "failed", error }) });
+  }
   return { results, there: there.length };
 }
 
@@ -158,7 +164,9 @@ async function keptBy(policy: ForgetPolicy, source: Repository): Promise<Readonl
   const kept = decisions.filter(({ reasons }) => reasons.length > 0).map(({ snapshot }) => snapshot.id);
   const last = await Array.fromAsync(readableSnapshots(source, all.slice(-newestRuns)));
   const began = last.at(-1)?.started ?? "";
-  return new Set([...kept, ...last.filter(({ finished }) => finished >= began).map(({ id }) => id)]);
+  const before = Date.now() - (policy.momentsMs ?? defaultMomentsMs);
+  const { needed } = await planExpiry(source, { before, snapshots: all, last: new Map() });
+  return new Set([...kept, ...needed, ...last.filter(({ finished }) => finished >= began).map(({ id }) => id)]);
 }
 
 /** Marks a plan's pieces as copied, so that a dry run does not count them again for the next snapshot. */

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { RelightError } from "../../errors.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { compareSettings, type SettingsChanges } from "../../jetstream/compare-settings.ts";
@@ -74,8 +75,7 @@ const isSameState = (a: StreamState, b: StreamState): boolean =>
   !a.until &&
   !b.until &&
   a.entry.vanishedAt === b.entry.vanishedAt &&
-  a.entry.record.pack === b.entry.record.pack &&
-  a.entry.record.offset === b.entry.record.offset;
+  isDeepStrictEqual(a.entry.record, b.entry.record);
 
 async function compare(
   stream: string,

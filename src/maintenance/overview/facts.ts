@@ -1,4 +1,6 @@
 import { keyOf, mergeEntries, newestRuns, readRuns, readUndamaged } from "../../repository/latest-entries.ts";
+import { withFollowed } from "../../repository/log/latest-followed.ts";
+import { listLog } from "../../repository/log/log-names.ts";
 import { type MergeNote, readMergeReports, unfinishedMerges } from "../../repository/merge-notes.ts";
 import { listReports, type ReportName, readIntactReport, writeReport } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -113,6 +115,8 @@ export interface StreamDrills {
 export interface RepositoryFacts {
   /** The last backup of each stream. */
   readonly streams: readonly StreamEntry[];
+  /** What a follower has stored: the streams with a state after their last backup, and since when it has every moment. */
+  readonly followed?: { readonly streams: ReadonlyMap<string, StreamEntry>; readonly since: string } | undefined;
   /** What the last runs did not expect. */
   readonly unexpected: readonly (Unexpected & { readonly at: string })[];
   /** The restores that no backup has followed yet, and maybe some earlier ones. Oldest first. */
@@ -194,12 +198,24 @@ export class FactReader {
     this.#known = needed;
     return {
       ...{ streams, drills, newest },
+      ...(await followedFacts(repository, streams)),
       restores: await readRestores(repository, { after: streams, reports }),
       abandoned: await abandonedMerges(repository, reports, now),
       blocked: snapshots.findLast(({ blocked }) => blocked)?.blocked ?? [],
       unexpected: snapshots.flatMap(({ finished, unexpected }) => unexpected.map((one) => ({ ...one, at: finished }))),
     };
   }
+}
+
+async function followedFacts(
+  repository: Repository,
+  last: readonly StreamEntry[],
+): Promise<Pick<RepositoryFacts, "followed">> {
+  const [oldest] = (await listLog(repository.store)).objects;
+  if (oldest === undefined) return {};
+  const entries = await withFollowed(repository, new Map(last.map((entry) => [keyOf(entry), entry])));
+  const streams = new Map([...entries].filter(([, { record }]) => record.followed));
+  return { followed: { streams, since: new Date(oldest.from).toISOString() } };
 }
 
 async function abandonedMerges(

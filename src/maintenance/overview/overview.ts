@@ -63,7 +63,9 @@ export function overviewOf(facts: RepositoryFacts, now: Date): RepositoryOvervie
     .sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
     .map((entry) => {
       const target = (targetOf as NonNullable<typeof targetOf>)(entry);
-      return streamOverview(entry, { target, drills: facts.drills.get(keyOf(entry)), now });
+      const followed = facts.followed?.streams.get(keyOf(entry));
+      const last = followed && followed.takenAt > entry.takenAt ? followed : entry;
+      return streamOverview(last, { target, drills: facts.drills.get(keyOf(entry)), now });
     });
   return {
     ...{ at: now.toISOString(), streams, total: totalOf(streams) },

@@ -14,6 +14,8 @@ export interface BucketOrigin {
   readonly lastSequence: number;
   /** When it was read from the server, if that is known; RFC 3339. */
   readonly takenAt: string | undefined;
+  /** It lacks no write from before the moment. */
+  readonly isOfMoment?: true | undefined;
 }
 
 /** The entries of a live bucket or of a backup. Memory grows with the number of keys, not with their values. */

@@ -12,6 +12,7 @@ export interface MomentGap {
 
 /** Undefined if every write before the moment is known. `backups`: oldest first. Pure. */
 export function momentGap(backups: readonly BucketContents[], live: BucketContents, to: Date): MomentGap | undefined {
+  if (backups.some(({ origin }) => origin.isOfMoment)) return undefined;
   const isOlder = (time: string | undefined): boolean => time !== undefined && Date.parse(time) <= to.getTime();
   const before = backups.findLast(({ origin }) => isOlder(origin.takenAt));
   // Sequences compare only within one stream, and the bucket may have been created again.

@@ -93,11 +93,13 @@ export interface BucketBackup {
   readonly source: BackupSource;
   /** RFC 3339. */
   readonly takenAt?: string | undefined;
+  /** It is the bucket exactly as it was at the wanted moment. */
+  readonly isOfMoment?: true | undefined;
 }
 
 /** Reads the whole backup, so that damage shows before anything is written. Throws what the source throws. */
 export async function readBackupContents(
-  { source, takenAt }: BucketBackup,
+  { source, takenAt, isOfMoment }: BucketBackup,
   { kind, moment, ...reading }: ContentsOptions,
 ): Promise<BucketContents> {
   const { signal } = reading;
@@ -106,7 +108,7 @@ export async function readBackupContents(
   const origin = { config: described.config, created: described.created, lastSequence: facts.streamLastSequence };
   // The time of a backup means all of it, although the server's clock may be ahead of the store's.
   const until = takenAt !== undefined && parseRfc3339(takenAt) === moment ? undefined : moment;
-  return await fill(new BucketContents(kind, { ...origin, takenAt }, until), backupFeed(source, reading));
+  return await fill(new BucketContents(kind, { ...origin, takenAt, isOfMoment }, until), backupFeed(source, reading));
 }
 
 async function fill(contents: BucketContents, feed: MessageFeed): Promise<BucketContents> {

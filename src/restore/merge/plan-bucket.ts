@@ -2,7 +2,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
-import { RepositorySource } from "../../source/repository-source.ts";
+import { RepositorySource, streamSource } from "../../source/repository-source.ts";
 import { shortNameList } from "../../text.ts";
 import { type PreparedKeys, prepareKeys } from "../keys/prepare-keys.ts";
 import type { BucketBackup } from "../keys/read-contents.ts";
@@ -29,7 +29,9 @@ export interface LiveBucket {
 export async function planBucket(session: Session, bucket: LiveBucket, options: RunOptions): Promise<PlannedBucket> {
   const { stream, sources, followsOrigin } = bucket;
   const { signal, liftMaxAge, repository, onEvent, bucket: { to, keys: patterns } = {} } = options;
-  const backups = sources.flatMap((source) => (to && repository ? aroundMoment(source, repository) : [{ source }]));
+  const backups = (
+    await Array.fromAsync(sources, (source) => (to && repository ? aroundMoment(source, repository, to) : [{ source }]))
+  ).flat();
   const described = await Array.fromAsync(backups, ({ source }) => source.describe(signal));
   const totalBytes = described.reduce((most, { storedBytes }) => Math.max(most, storedBytes), 0);
   const onRead = (bytes: number): void => onEvent?.({ kind: "checking", stream, bytes, totalBytes });
@@ -62,13 +64,18 @@ export async function planBucket(session: Session, bucket: LiveBucket, options: 
 }
 
 /** The whole backups before and after a moment. The plan needs to see which sequences came after it. */
-function aroundMoment(source: BackupSource, repository: Repository): readonly BucketBackup[] {
+async function aroundMoment(source: BackupSource, repository: Repository, to: Date): Promise<readonly BucketBackup[]> {
   if (!(source instanceof RepositorySource)) return [{ source }];
   const { entry, next } = source.state;
-  return [entry, ...(next ? [next] : [])].map((one) => ({
+  const around = [entry, ...(next ? [next] : [])].map((one) => ({
     source: new RepositorySource(repository, { entry: one }),
     takenAt: one.takenAt,
   }));
+  if (!entry.record.followed && !next?.record.followed) return around;
+  // A follower also has the values that came and went between two states.
+  const { warnings } = await streamSource(repository, source.state);
+  if (warnings.length === 0) return [{ source, takenAt: to.toISOString(), isOfMoment: true }];
+  return [...around.slice(0, 1), { source }, ...around.slice(1)];
 }
 
 /** Their positions mean nothing among the new revisions. */

@@ -6,6 +6,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { isOtherSite, siteOf } from "../../jetstream/site-of.ts";
 import { exactEntries, keyOf, readUndamaged } from "../../repository/latest-entries.ts";
+import { withFollowed } from "../../repository/log/latest-followed.ts";
 import type { MergeNote, MergeReport } from "../../repository/merge-notes.ts";
 import { readMergeReports, unfinishedMerges } from "../../repository/merge-notes.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -75,7 +76,7 @@ export class Accidents {
     const { api } = this.#session;
     const [account, entries, { streams, missing }] = await Promise.all([
       accountName(api),
-      exactEntries(this.#repository),
+      exactEntries(this.#repository).then((last) => withFollowed(this.#repository, last)),
       api.streams(),
     ]);
     const infos = new Map(streams.map((info) => [info.config.name, info]));

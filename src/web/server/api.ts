@@ -77,6 +77,8 @@ export interface StreamDocument {
   readonly events: readonly StreamEvent[];
   /** Of the last backup. */
   readonly consumers: readonly ConsumerRow[];
+  /** The repository has every moment of followed streams since then; RFC 3339. Missing: no stream is followed. */
+  readonly momentsSince?: string | undefined;
 }
 
 export interface ConsumerRow {

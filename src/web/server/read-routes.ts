@@ -56,12 +56,13 @@ async function stream({ words: [account = "", name = ""], view }: Ask): Promise<
   await view.refresh();
   const key = keyOf({ account, stream: name });
   const row = view.overview().streams.find((one) => keyOf(one) === key);
-  const entry = view.facts.streams.find((one) => keyOf(one) === key);
+  const entry = view.facts.followed?.streams.get(key) ?? view.facts.streams.find((one) => keyOf(one) === key);
   if (!row || !entry) throw new RelightError("STREAM_NOT_FOUND", `the repository has no stream ${key}`);
   const { histories, drills, facts, repository } = view;
   return streamDocument({
     ...{ row, points: histories.pointsOf(key), unexpected: histories.unexpected, drills: await drills.list() },
     restores: await readRestores(repository),
+    momentsSince: facts.followed?.since,
     record: await repository.readRecord(entry.record),
     alarms: [...(await view.alarms.list()), ...(facts.newest.alarms?.content.lasting ?? [])],
   });

@@ -24,6 +24,7 @@ export interface StreamSource {
   readonly restores: readonly RestoreRecord[];
   readonly drills: readonly PastDrillReport[];
   readonly alarms: readonly PastAlarm[];
+  readonly momentsSince?: string | undefined;
 }
 
 const kinds: Readonly<Record<Unexpected["code"], StreamEvent["kind"]>> = {
@@ -36,7 +37,7 @@ const kinds: Readonly<Record<Unexpected["code"], StreamEvent["kind"]>> = {
 
 /** Pure. */
 export function streamDocument(source: StreamSource): StreamDocument {
-  const { row, record, points, unexpected, restores, drills, alarms } = source;
+  const { row, record, points, unexpected, restores, drills, alarms, momentsSince } = source;
   const key = keyOf(row);
   const kind = bucketKind(record.config);
   const isOwn = (one: { readonly account: string | null; readonly stream: string | null }): boolean =>
@@ -68,6 +69,7 @@ export function streamDocument(source: StreamSource): StreamDocument {
   ];
   return {
     ...{ row, kind: kind === "key-value" ? "bucket" : (kind ?? "stream"), backups: points },
+    ...(momentsSince && { momentsSince }),
     consumers: record.consumers.map(({ name, config, ack_floor, num_ack_pending, num_pending }) => ({
       ...{ name, ackFloor: ack_floor.stream_seq, unacknowledged: num_ack_pending, undelivered: num_pending },
       filters: [config.filter_subjects ?? config.filter_subject ?? []].flat().map(String),

@@ -1,7 +1,7 @@
 import { dayWords } from "../../../duration.ts";
 import { formatBytes, groupDigits } from "../../../text.ts";
 import { problemsOf } from "../../problems.ts";
-import type { AlarmRow, StreamDocument, StreamRow } from "../../server/api.ts";
+import type { AlarmRow, StreamDocument } from "../../server/api.ts";
 import { Mark, Pending, Time, TroubleNote } from "../parts/mark.tsx";
 import { Problems } from "../parts/problems.tsx";
 import { JobProgress } from "../parts/steps.tsx";
@@ -28,7 +28,7 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
   const path = `streams/${encodeURIComponent(account)}/${encodeURIComponent(stream)}`;
   const { document, trouble } = useDocument<StreamDocument>(path);
   if (!document) return <Pending trouble={trouble} title="This stream cannot be shown." />;
-  const { row, kind, backups, events, consumers } = document;
+  const { row, kind, backups, events, consumers, momentsSince } = document;
   const { query } = place.value;
   // Without a chosen moment, the page follows the newest backup.
   const chosen = query.get("at");
@@ -58,7 +58,7 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
           alarms.filter((alarm) => alarm.account === account && (alarm.stream ?? stream) === stream),
         )}
       />
-      {!trouble && <Facts row={row} />}
+      {!trouble && <Facts {...{ row, momentsSince }} />}
       <section aria-labelledby="timeline">
         <h2 id="timeline">Timeline</h2>
         <Timeline {...{ row, backups, events, at }} onPick={pick} />
@@ -74,7 +74,7 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
   );
 }
 
-function Facts({ row }: { readonly row: StreamRow }) {
+function Facts({ row, momentsSince }: Pick<StreamDocument, "row" | "momentsSince">) {
   const { safeUntil, target, restoreMs, provenAt, comparedAt, messages, bytes } = row;
   return (
     <dl class="facts">
@@ -90,6 +90,14 @@ function Facts({ row }: { readonly row: StreamRow }) {
           <Loss row={row} />
         </dd>
       </div>
+      {momentsSince && (
+        <div>
+          <dt>Followed moments since</dt>
+          <dd>
+            <Time at={momentsSince} />
+          </dd>
+        </div>
+      )}
       <div>
         <dt>Restore takes</dt>
         <dd>

@@ -1,0 +1,39 @@
+// npm run bench:follow -- [cases] [--rounds 100] [--moments 1000] [--seconds 30] [--rate 20000]: measures what
+// `relight backup --follow` promises, and fails if a promise does not hold. The cases are the keys below; default: all.
+import { parseArgs } from "node:util";
+import { busy, idle, publishers, requests } from "./bench-follow/costs.ts";
+import { kills, moments } from "./bench-follow/losses.ts";
+import { buildIfStale } from "./build-if-stale.ts";
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    rounds: { type: "string", default: "100" },
+    moments: { type: "string", default: "1000" },
+    seconds: { type: "string", default: "30" },
+    rate: { type: "string", default: "20000" },
+  },
+});
+const numbers = [values.rounds, values.moments, values.seconds, values.rate].map(Number);
+const [rounds = 0, count = 0, seconds = 0, rate = 0] = numbers;
+
+const cases: Readonly<Record<string, () => Promise<boolean>>> = {
+  "kills-disk": () => kills("disk", rounds, rate),
+  "kills-s3": () => kills("s3", rounds, rate),
+  moments: () => moments(count, seconds),
+  busy: () => busy(rate, seconds),
+  idle: () => idle(seconds),
+  publishers: () => publishers(rate, Math.min(seconds, 10)),
+  requests,
+};
+if (!numbers.every((one) => Number.isSafeInteger(one) && one > 0) || positionals.some((name) => !(name in cases))) {
+  console.error(`The flags take whole numbers. The cases are: ${Object.keys(cases).join(", ")}`);
+  process.exit(2);
+}
+
+buildIfStale();
+for (const name of positionals.length > 0 ? positionals : Object.keys(cases)) {
+  if (await cases[name]?.()) continue;
+  console.log(`FAILED  ${name}`);
+  process.exitCode = 1;
+}

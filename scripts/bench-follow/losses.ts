@@ -1,0 +1,89 @@
+import assert from "node:assert/strict";
+import { randomInt } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
+import { FactReader } from "../../src/maintenance/overview/facts.ts";
+import { overviewDocument } from "../../src/web/server/documents/overview-document.ts";
+import { RawBucket } from "../../test/support/bucket-clients.ts";
+import { momentOf, valuesIn } from "../../test/support/following.ts";
+import { StoryServer } from "../../test/support/story-server.ts";
+import { createStream } from "../../test/support/stream-setup.ts";
+import { measure, median } from "../measure-command.ts";
+import { Load } from "./load.ts";
+import { Site, type StoreKind } from "./site.ts";
+
+const histories = { since: "", pointsOf: () => [], bytesOf: () => null };
+
+/** Kills server and follower under load, and restores to an empty server. Returns whether the promise held. */
+export async function kills(kind: StoreKind, rounds: number, rate: number): Promise<boolean> {
+  const results: { readonly lostMs: number; readonly pageMs: number; readonly perSecond: number }[] = [];
+  for (let round = 0; round < rounds; round++) {
+    await using site = await Site.start(kind);
+    const { repository, server } = site;
+    await createStream(server.nc, { name: "S", subjects: ["S"] });
+    // In every third round the kill may come during a snapshot.
+    await site.follow(...(round % 3 === 2 ? ["--snapshot-every", "4s"] : []));
+    const load = new Load(server.nc, rate);
+    await sleep(randomInt(3_000, 7_000));
+    load[Symbol.dispose]();
+    const now = new Date();
+    await Promise.all([server.server.kill(), site.kill()]);
+
+    await using other = await StoryServer.start("2.15");
+    const restore = await measure(site.command("restore", "latest", "-s", other.server.url));
+    assert.equal(restore.code, 0, restore.said);
+    const { messages, last_seq } = (await other.session.api.streamInfo("S")).state;
+    assert.equal(messages, last_seq);
+    const facts = await new FactReader(repository).read(now);
+    const page = overviewDocument({ facts, now, address: "", trouble: undefined, histories });
+    const lostMs = Math.max(0, now.getTime() - (load.acknowledged[messages] ?? now.getTime()));
+    results.push({ lostMs, pageMs: page.total?.lossMs ?? 0, perSecond: load.perSecond });
+  }
+  const lost = results.map(({ lostMs }) => lostMs / 1_000);
+  const tooLow = results.filter(({ lostMs, pageMs }) => pageMs < lostMs).length;
+  console.log(
+    `kills, ${kind}: ${rounds} rounds at ${median(results.map(({ perSecond }) => perSecond))} messages a second; ` +
+      `lost ${median(lost).toFixed(2)} s in the median and ${Math.max(...lost).toFixed(2)} s at most; the page said less ${tooLow} times`,
+  );
+  return Math.max(...lost) <= 2 && tooLow === 0;
+}
+
+/** Compares a bucket with history 1 at random moments with a model. Returns whether all were equal. */
+export async function moments(count: number, seconds: number): Promise<boolean> {
+  await using site = await Site.start("disk");
+  const bucket = await RawBucket.create(site.server.nc, "B");
+  await bucket.put("k0", "first");
+  await site.follow("--snapshot-every", "8s");
+  await sleep(200);
+  const writes: { readonly key: string; readonly value: string; readonly from: number; readonly to: number }[] = [];
+  for (const until = Date.now() + seconds * 1_000; Date.now() < until; await sleep(randomInt(1, 20))) {
+    const [key, value, from] = [`k${randomInt(20)}`, randomInt(10) === 0 ? "" : `v${writes.length}`, Date.now()];
+    await (value ? bucket.put(key, value) : randomInt(2) ? bucket.delete(key) : bucket.purge(key));
+    writes.push({ key, value, from, to: Date.now() + 1 });
+  }
+  await sleep(2_500);
+  await site.kill();
+  // At these times no write was under way, so the model is certain.
+  const gaps = writes.flatMap(({ to }, index) => (to < (writes[index + 1]?.from ?? 0) ? index : []));
+  let [wrong, warned] = [0, 0];
+  for (let done = 0; done < count; done++) {
+    const index = gaps[randomInt(gaps.length)] as number;
+    const at = new Date(randomInt(writes[index]?.to ?? 0, writes[index + 1]?.from ?? 0));
+    const model = {
+      k0: "first",
+      ...Object.fromEntries(writes.slice(0, index + 1).map(({ key, value }) => [key, value])),
+    };
+    const moment = await momentOf(site.repository, "KV_B", at);
+    if (moment.warnings.length > 0) warned++;
+    if (!isDeepStrictEqual(valuesIn(moment), model)) wrong++;
+    // The command reads in the same way, but takes a while to start.
+    const { key, value } = writes[index] as (typeof writes)[number];
+    if (done % 200 > 0 || !value) continue;
+    const { said } = await measure(site.command("cat", at.toISOString(), "KV_B", key));
+    if (!new RegExp(`${value}\\b`).test(said)) wrong++;
+  }
+  console.log(
+    `moments: ${count} among ${writes.length} writes to 20 keys; ${wrong} differ from the model, ${warned} had a warning`,
+  );
+  return wrong === 0;
+}

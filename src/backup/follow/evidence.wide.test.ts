@@ -1,0 +1,97 @@
+import assert from "node:assert/strict";
+import { cp, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { eventually } from "../../../test/support/eventually.ts";
+import { Following, momentOf } from "../../../test/support/following.ts";
+import { publishAll } from "../../../test/support/publish.ts";
+import { RepositoryStory } from "../../../test/support/repository-story.ts";
+import { StoryCluster } from "../../../test/support/story-cluster.ts";
+import { createStream } from "../../../test/support/stream-setup.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { Repository } from "../../repository/repository.ts";
+import { DiskStore } from "../../repository/store/disk/disk-store.ts";
+
+const publish = ({ api }: Session, payload: string, count: number): Promise<unknown> =>
+  publishAll(
+    api.connection,
+    Array.from({ length: count }, () => ({ subject: "S", payload })),
+  );
+
+const payloads = async (repository: Repository, at?: Date): Promise<Record<string, number | undefined>> => {
+  const { messages } = await momentOf(repository, "S", at);
+  return Object.fromEntries(
+    [...Map.groupBy(messages, (one) => one.split(" ")[2])].map(([key, own]) => [key, own.length]),
+  );
+};
+
+describe("the server's word for a chain", () => {
+  for (const refill of [0, 50, 80]) {
+    it(`FO-4: a rollback of 50 messages, and ${refill} others in their place, ends the chain`, async () => {
+      await using story = await RepositoryStory.start("2.15");
+      const { server, session, nc } = story.server;
+      await createStream(nc, { name: "S", subjects: ["S"] });
+      await publish(session, "a", 10);
+      const older = story.server.path("older");
+      await cp(server.storeDirectory, older, { recursive: true });
+      const far = await story.server.through({}, "2s");
+      await using following = await Following.start(story.repository, far.session);
+      await publish(session, "b", 50);
+      await following.caughtUp("S");
+
+      // The follower sees the server again only when that has its other history.
+      far.proxy.stall();
+      await server.kill();
+      await rm(server.storeDirectory, { recursive: true });
+      await cp(older, server.storeDirectory, { recursive: true });
+      await server.launch();
+      await eventually(() => session.api.streamInfo("S"));
+      await publish(session, "c", refill);
+      far.proxy.resume();
+
+      assert.match(await following.interrupted("S"), /went back|different message|none of its last/);
+      assert.deepEqual(await payloads(story.repository), { a: 10, b: 50 });
+      const { snapshot, losses } = await following.snapshot();
+      assert.deepEqual(
+        snapshot.unexpected.map(({ code }) => code),
+        ["went-back"],
+      );
+      await publish(session, "c", 1);
+      await following.caughtUp("S");
+      assert.deepEqual(await payloads(story.repository), { a: 10, c: refill + 1 });
+      assert.deepEqual(await payloads(story.repository, new Date(losses[0]?.backups[0] ?? "")), { a: 10, b: 50 });
+    });
+  }
+
+  it("FO-4: goes on after changes of leader, with a replica that is down, and after the leader is killed", async () => {
+    await using story = await StoryCluster.start("2.15");
+    const { session, cluster } = story;
+    const { api } = session;
+    const repository = await Repository.init(new DiskStore(join(story.directory, "repository")), undefined);
+    await createStream(api.connection, { name: "S", subjects: ["S"], num_replicas: 3 });
+    await eventually(() => publish(session, "a", 1));
+    await using following = await Following.start(repository, session);
+    const leader = (): Promise<string> =>
+      eventually(async () => (await api.streamInfo("S")).cluster?.leader ?? assert.fail("no leader"));
+    const goOn = async (payload: string): Promise<void> => {
+      await leader();
+      await eventually(() => publish(session, payload, 1));
+      await publish(session, payload, 99);
+      await following.caughtUp("S");
+    };
+    await goOn("b");
+    await api.request("STREAM.LEADER.STEPDOWN.S");
+    await goOn("c");
+    const killed = cluster.node(await leader());
+    await killed.kill();
+    await goOn("d");
+    await killed.launch();
+    await goOn("e");
+    const { state } = await api.streamInfo("S");
+    const { messages, warnings } = await momentOf(repository, "S");
+    assert.equal(messages.length, state.messages);
+    assert.match(messages.map((one) => one.at(-1)).join(""), /^a+b{100,}c{100,}d{100,}e{100,}$/);
+    assert.deepEqual(warnings, []);
+    assert.equal((await repository.snapshots()).length, 1);
+  });
+});

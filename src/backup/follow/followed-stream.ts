@@ -1,0 +1,221 @@
+import { randomBytes } from "node:crypto";
+import { asRelightError, isRelightError, type RelightError } from "../../errors.ts";
+import { silentStream } from "../../jetstream/api-error.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { asideStage } from "../../jetstream/aside.ts";
+import type { Session } from "../../jetstream/session.ts";
+import type { KeyedHash } from "../../repository/keyed-hash.ts";
+import type { SeenState } from "../../repository/log/change.ts";
+import type { StreamEntry } from "../../repository/snapshot.ts";
+import type { StreamRecord } from "../../repository/stream-record.ts";
+import { ConsumerPositions } from "./consumer-positions.ts";
+import { ended, LiveSet, type Look, stateOf } from "./live-set.ts";
+import type { LogWriter } from "./log-writer.ts";
+import { type CutMessages, MessageBuffer } from "./message-buffer.ts";
+import { StreamFeed } from "./stream-feed.ts";
+
+/** What all streams of a follower share. */
+export interface FollowContext {
+  readonly hash: KeyedHash;
+  readonly writer: LogWriter;
+  /** The time by the store's clock; RFC 3339. */
+  readonly now: () => string;
+  readonly expectPurges: readonly string[];
+  readonly signal: AbortSignal;
+}
+
+const countedFields = ["messages", "bytes", "first_seq", "last_seq", "last_ts"] as const;
+
+/** One chain: a stream from a backup on, for as long as its leader confirms that it is the same history. */
+export class FollowedStream {
+  readonly #context: FollowContext;
+  readonly #chain = { id: randomBytes(8).toString("hex"), number: 0 };
+  readonly #account: string;
+  readonly #buffer: MessageBuffer;
+  readonly #live: LiveSet;
+  readonly feed: StreamFeed;
+  readonly consumers: ConsumerPositions;
+  /** The stream in the last state. */
+  info: Pick<StreamInfo, "config" | "state" | "created">;
+  #config: string;
+  #at: string;
+  /** The last time that the stream was seen in that state, in ms by the server's clock. */
+  #sameUntil: number | undefined;
+  /** The server and the leader that answered last. */
+  #answerer: string | undefined;
+  #hasChanged = false;
+  isStepping = false;
+  /** When it last got a message, by `performance.now()`, and how many its last state added. */
+  activity = { at: Number.NEGATIVE_INFINITY, messages: 0 };
+  /** The time of the newest backup that a loss has pinned. */
+  readonly pinnedAt: string | undefined;
+  /** Why the chain has ended. */
+  end: string | undefined;
+
+  constructor(context: FollowContext, entry: StreamEntry, record: StreamRecord) {
+    const { config, state, created } = record;
+    this.#context = context;
+    this.#account = entry.account;
+    this.#at = entry.takenAt;
+
+    this.info = { config, state, created };
+    this.#config = JSON.stringify(config);
+    this.pinnedAt = record.before[0]?.takenAt;
+    this.#buffer = new MessageBuffer(context.hash, record);
+    this.#live = new LiveSet(record);
+    this.feed = new StreamFeed({ ...context, buffer: this.#buffer, spill: () => this.spill() });
+    this.consumers = new ConsumerPositions(record.consumers);
+  }
+
+  /** Whether a step has something to do. */
+  get isDue(): boolean {
+    const hasNews = this.#buffer.last > this.#live.through || this.consumers.news !== undefined;
+    return !this.isStepping && !this.end && (this.#hasChanged || hasNews || this.#live.isBehind);
+  }
+
+  /** A later backup has confirmed the stream. */
+  absorb(record: StreamRecord): void {
+    this.#live.absorb(record);
+  }
+
+  /** Takes what the account's list says. Undefined: the list lacks the stream. */
+  notice(session: Session, info: StreamInfo | undefined, askedMs: number): void {
+    if (info) this.#noteAnswerer(session, info);
+    if (!info || !this.#isSame(info) || this.feed.needsProof) this.#hasChanged = true;
+    else {
+      this.#sameUntil = Math.max(this.#sameUntil ?? 0, earliestTime(info, askedMs));
+      if (info.state.consumer_count === this.info.state.consumer_count) return;
+      this.info = { ...this.info, state: info.state };
+      this.consumers.wake();
+    }
+  }
+
+  /** Asks the leader, reads up to its state, and adds that to the log. Returns why it could not; never rejects. */
+  async step(session: Session): Promise<RelightError | undefined> {
+    [this.isStepping, this.#hasChanged] = [true, false];
+    try {
+      await this.#step(session);
+      return undefined;
+    } catch (error) {
+      if (isRelightError(error, "STREAM_NOT_FOUND")) this.close("it is gone");
+      else if (isRelightError(error, "HISTORY_DIVERGED", "SOURCE_CHANGED")) this.close(error.message);
+      this.#hasChanged = true;
+      if (this.end || this.#context.signal.aborted || isRelightError(error, "CANCELLED")) return undefined;
+      this.feed.doubt();
+      return asRelightError(error);
+    } finally {
+      this.isStepping = false;
+    }
+  }
+
+  async #step(session: Session): Promise<void> {
+    const { now } = this.#context;
+    // The consumers were asked before the stream, so none of them is ahead of it.
+    const { news } = this.consumers;
+    const [read, askedMs, takenAt] = [this.#buffer.last, Date.now(), now()];
+    const asked = await session.api.streamInfo(this.info.config.name);
+    // Without a leader, any replica answers with what it has.
+    if (asked.cluster && !asked.cluster.leader) throw silentStream(asked.config.name, "it has no leader");
+    this.#check(session, asked, read);
+    const look: Look = await this.#live.list(session, { info: asked, takenAt }, now);
+    const { info } = look;
+    const [from, to] = [earliestTime(info, askedMs), latestTime(info)];
+    this.#check(session, info, read);
+    const hasSameEnd = this.#buffer.last === this.#live.through && hasSame(info, this.info, ["last_seq", "last_ts"]);
+    if (hasSameEnd) this.feed.needsProof = false;
+    this.#buffer.hasBatches ||= info.config.allow_atomic === true;
+    await this.feed.reach(session, info, look.live?.last ?? info.state.last_seq);
+    if (this.end) return;
+    this.#buffer.last = Math.max(this.#buffer.last, info.state.last_seq);
+    const cut = this.#cut();
+    const before = this.#live.through;
+    const through = Math.max(before, this.#buffer.wholeUpTo(info.state.last_seq));
+    const messages = this.#advance(look, through, cut);
+    const consumers = this.consumers.write(news);
+    const config = JSON.stringify(info.config);
+    const hasMoved = through > before || messages.gone.count > 0;
+    const isNew = hasMoved || Object.keys(consumers).length > 0 || config !== this.#config;
+    if (isNew || (through === info.state.last_seq && !this.#isSame(info))) {
+      const at = takenAt > this.#at ? takenAt : new Date(Date.parse(this.#at) + 1).toISOString();
+      const since = this.#sameUntil ?? from - (Date.parse(at) - Date.parse(this.#at));
+      this.#add(cut, {
+        ...{ at, from: Math.min(since, to), to, state: stateOf(info), ...messages, ...consumers },
+        config: config === this.#config ? undefined : info.config,
+      });
+      this.#at = at;
+      this.consumers.wake();
+    } else if (cut.came.count > 0) this.#add(cut);
+    if (through > before) this.activity = { at: performance.now(), messages: through - before };
+    this.info = { config: info.config, state: stateOf(info), created: info.created };
+    this.#config = config;
+    if (through === info.state.last_seq) this.#sameUntil = from;
+  }
+
+  /** Throws HISTORY_DIVERGED. */
+  #advance(look: Look, through: number, cut: CutMessages): ReturnType<LiveSet["advance"]> {
+    try {
+      return this.#live.advance(look, through, { ...this.#context, started: look.takenAt });
+    } catch (error) {
+      this.#context.writer.hold(-(cut.segments[0]?.bytes ?? 0));
+      throw error;
+    }
+  }
+
+  /** `read`: the last sequence that had arrived when the leader was asked. Throws HISTORY_DIVERGED. */
+  #check(session: Session, info: StreamInfo, read: number): void {
+    if (info.created !== this.info.created) throw ended("it was created again");
+    if (info.state.last_seq < read) throw ended(`it went back from sequence ${read} to ${info.state.last_seq}`);
+    if (asideStage(info.config)) throw ended("a restore is changing it");
+    this.#noteAnswerer(session, info);
+  }
+
+  /** A server has a new id after each start. One that is in no cluster names a leader only in some answers. */
+  #noteAnswerer({ api }: Session, { cluster }: StreamInfo): void {
+    const answerer = `${api.connection.info?.server_id} ${cluster?.name && cluster.leader}`;
+    if (answerer !== (this.#answerer ?? answerer)) this.feed.doubt();
+    this.#answerer = answerer;
+  }
+
+  #isSame(info: StreamInfo): boolean {
+    const isSameStream = info.created === this.info.created && hasSame(info, this.info, countedFields);
+    return isSameStream && JSON.stringify(info.config) === this.#config;
+  }
+
+  /** Adds the messages that were read to the log. They count once a state includes them. */
+  spill(): void {
+    if (this.#buffer.bytes > 0 && !this.end) this.#add(this.#cut());
+  }
+
+  #cut(): CutMessages {
+    const messages = this.#buffer.cut();
+    this.#live.add(messages);
+    return messages;
+  }
+
+  #add(messages: CutMessages, seen?: SeenState): void {
+    const { created, config } = this.info;
+    this.#context.writer.add({
+      ...{ account: this.#account, stream: config.name, created, previous: this.#at },
+      ...{ chain: this.#chain.id, number: this.#chain.number++, ...messages, seen },
+    });
+  }
+
+  close(reason: string): void {
+    this.end ??= reason;
+    this.feed.close();
+    this.#context.writer.hold(-this.#buffer.bytes);
+    this.#buffer.cut();
+  }
+}
+
+type WithState = Pick<StreamInfo, "state">;
+
+const hasSame = (one: WithState, other: WithState, fields: readonly string[]): boolean =>
+  fields.every((field) => one.state[field] === other.state[field]);
+
+/** Servers before 2.10 do not tell their time, so this host's stands in. */
+const serverMs = ({ ts }: StreamInfo): number => Date.parse(String(ts)) || Date.now();
+
+/** By the server's clock, the state was not taken before the first of these times, and not after the second. */
+const earliestTime = (info: StreamInfo, askedMs: number): number => serverMs(info) - (Date.now() - askedMs);
+const latestTime = (info: StreamInfo): number => Math.max(serverMs(info), Date.parse(info.state.last_ts) || 0) + 1;

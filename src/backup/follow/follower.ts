@@ -1,0 +1,197 @@
+import { isDeepStrictEqual } from "node:util";
+import { RelightError } from "../../errors.ts";
+import { inParallel } from "../../in-parallel.ts";
+import { isDamage, keyOf } from "../../repository/latest-entries.ts";
+import type { Repository } from "../../repository/repository.ts";
+import type { StreamEntry } from "../../repository/snapshot.ts";
+import { systemClock } from "../../system/clock.ts";
+import type { RepositoryBackup } from "../repository/backup-to-repository.ts";
+import type { NamedSession } from "../repository/named-accounts.ts";
+import { FollowedAccount, type StreamPromise } from "./followed-account.ts";
+import { type FollowContext, FollowedStream } from "./followed-stream.ts";
+import { LogWriter } from "./log-writer.ts";
+
+type Named = Pick<StreamEntry, "account" | "stream">;
+
+export type FollowEvent =
+  /** A stream is followed from now on. */
+  | ({ readonly kind: "following" } & Named & StreamPromise)
+  /** A stream waits for a snapshot, which finds out what has happened to it. */
+  | ({ readonly kind: "interrupted"; readonly reason: string } & Named)
+  /** `what` is "the store", an account or a stream. The follower tries again. */
+  | { readonly kind: "trouble"; readonly what: string; readonly error: RelightError }
+  | { readonly kind: "recovered"; readonly what: string };
+
+export interface FollowerOptions {
+  readonly isWanted: (stream: Named) => boolean;
+  readonly expectPurges?: readonly string[] | undefined;
+  readonly onEvent: (event: FollowEvent) => void;
+}
+
+const tickMs = 1_000;
+/** An object waits this long for the streams of its second. Slower ones get another object. */
+const patienceMs = 300;
+/** How long the last changes may take to be stored. */
+const endMs = 4_000;
+const atOnce = 16;
+
+/** Writes what happens to streams into the log, starting from the snapshots that it learns of. */
+export class Follower {
+  readonly #repository: Repository;
+  readonly #options: FollowerOptions;
+  readonly #stop = new AbortController();
+  readonly #context: FollowContext;
+  readonly #accounts = new Map<string, FollowedAccount>();
+  /** The record that each chain has seen last, and when an ended chain was durable; by `performance.now()`. */
+  readonly #chains = new WeakMap<FollowedStream, { place: StreamEntry["record"]; storedAt?: number }>();
+  readonly #troubled = new Set<string>();
+  #offsetMs = 0;
+
+  /** Throws USAGE if the repository's key cannot read messages. */
+  constructor(repository: Repository, options: FollowerOptions) {
+    if (!repository.readsMessages) {
+      throw new RelightError("USAGE", "following needs a key that reads messages, as it merges what it has written", {
+        hint: "Open the repository with its password or a full identity.",
+      });
+    }
+    this.#repository = repository;
+    this.#options = options;
+    const { signal } = this.#stop;
+    const now = (): number => Math.floor(this.#offsetMs + performance.now());
+    const writer = new LogWriter(repository, { now, signal, onTrouble: (error) => this.#trouble("the store", error) });
+    const { hash } = repository;
+    this.#context = {
+      hash,
+      writer,
+      signal,
+      expectPurges: options.expectPurges ?? [],
+      now: () => new Date(now()).toISOString(),
+    };
+  }
+
+  /** The streams that cannot be followed before a snapshot has looked at them. `key`: "ACCOUNT/STREAM". */
+  get waiting(): readonly { readonly key: string; readonly isGone: boolean }[] {
+    return [...this.#accounts].flatMap(([account, { streams, unknown, listed }]) => {
+      const ended = [...streams].filter(([, one]) => one.end && Number.isFinite(this.#chains.get(one)?.storedAt));
+      const names = [...unknown.filter((name) => !streams.has(name)), ...ended.map(([name]) => name)];
+      return names.map((stream) => ({ key: keyOf({ account, stream }), isGone: !listed.has(stream) }));
+    });
+  }
+
+  /** The size of what was read and is not stored yet. */
+  get heldBytes(): number {
+    return this.#context.writer.heldBytes;
+  }
+
+  /** Starts chains at a backup. `began`: before its run, by `performance.now()`. Throws the store's errors. */
+  async learn(
+    { snapshot, results }: RepositoryBackup,
+    sessions: readonly NamedSession[],
+    began: number,
+  ): Promise<void> {
+    const storeTime = await this.#repository.store.now();
+    this.#offsetMs = Math.max(storeTime.getTime(), Date.parse(snapshot.finished)) - performance.now();
+    for (const { account, session } of sessions) this.#accountOf(account, session).session = session;
+    const started: (readonly [StreamEntry, FollowedAccount, FollowedStream])[] = [];
+    const stored = results.filter((one) => one.status === "stored").filter(this.#options.isWanted);
+    await inParallel(stored, atOnce, async ({ entry, how, unexpected }) => {
+      const account = this.#accounts.get(entry.account);
+      const old = account?.streams.get(entry.stream);
+      const known = old && this.#chains.get(old);
+      // A run that began before a chain's end may have seen neither that chain nor what ended it.
+      if (!account || (old?.end && !((known?.storedAt ?? began) < began))) return;
+      if (old && !old.end && isDeepStrictEqual(known?.place, entry.record)) return;
+      const record = await this.#repository.readRecord(entry.record).catch((error: unknown) => {
+        if (!isDamage(error)) throw error;
+      });
+      if (!record || account.streams.get(entry.stream) !== old) return;
+      if (old && known && !old.end) {
+        const isDoubted = how === "whole" && unexpected.some(({ code }) => code === "differed");
+        known.place = entry.record;
+        if (!isDoubted && old.pinnedAt === record.before[0]?.takenAt) return old.absorb(record);
+        old.close("a backup has replaced its start");
+      } else if (old && known?.storedAt === undefined) return;
+      const stream = new FollowedStream(this.#context, entry, record);
+      if (account.reconnectedAt > began) stream.feed.doubt();
+      account.streams.set(entry.stream, stream);
+      this.#chains.set(stream, { place: entry.record });
+      started.push([entry, account, stream]);
+    });
+    this.#dropVanished(snapshot.streams);
+    if (this.#stop.signal.aborted) return;
+    for (const account of new Set(started.map(([, one]) => one))) if (isConnected(account)) account.placeTails();
+    for (const [{ account, stream }, owner, followed] of started.filter(([, one]) => isConnected(one))) {
+      this.#options.onEvent({ kind: "following", account, stream, ...owner.promiseOf(followed) });
+    }
+  }
+
+  /** Follows until the signal is aborted, and then stores the last changes. Resolves whether that succeeded. */
+  async run(signal: AbortSignal): Promise<boolean> {
+    const { writer } = this.#context;
+    const tick = (isLast: boolean): Promise<unknown> =>
+      Promise.all([...this.#accounts.values()].map((account) => account.tick({ isLast })));
+    while (!signal.aborted) {
+      const next = systemClock.sleep(tickMs, signal);
+      await Promise.race([tick(false).then(() => void writer.flush()), systemClock.sleep(patienceMs, signal)]);
+      void writer.flush();
+      this.#noteEnds();
+      await next;
+    }
+    const timer = setTimeout(() => this.#stop.abort(), endMs);
+    const late = new AbortController();
+    await Promise.race([tick(true), systemClock.sleep(endMs / 2, late.signal)]);
+    await Promise.race([writer.flush(), systemClock.sleep(endMs, this.#stop.signal)]);
+    const isStored = !this.#stop.signal.aborted;
+    clearTimeout(timer);
+    late.abort();
+    this.#stop.abort();
+    for (const { streams } of this.#accounts.values()) for (const stream of streams.values()) stream.close("stopped");
+    return isStored;
+  }
+
+  #dropVanished(entries: readonly StreamEntry[]): void {
+    const present = new Set(entries.filter(({ vanishedAt }) => vanishedAt === null).map(keyOf));
+    for (const [account, { streams }] of this.#accounts) {
+      for (const [stream, { end }] of streams)
+        if (end && !present.has(keyOf({ account, stream }))) streams.delete(stream);
+    }
+  }
+
+  /** A snapshot must find all of an ended chain in the store. */
+  #noteEnds(): void {
+    for (const [account, { streams }] of this.#accounts) {
+      for (const [stream, followed] of streams) {
+        const known = followed.end === undefined ? undefined : this.#chains.get(followed);
+        if (!known || known.storedAt !== undefined) continue;
+        known.storedAt = Number.POSITIVE_INFINITY;
+        this.#options.onEvent({ kind: "interrupted", account, stream, reason: followed.end ?? "" });
+        void this.#context.writer.flush().then(() => {
+          known.storedAt = performance.now();
+        });
+      }
+    }
+  }
+
+  #accountOf(account: string, session: NamedSession["session"]): FollowedAccount {
+    const known =
+      this.#accounts.get(account) ??
+      new FollowedAccount(session, {
+        writer: this.#context.writer,
+        isWanted: (stream) => this.#options.isWanted({ account, stream }),
+        onTrouble: (stream, error) => this.#trouble(stream ? keyOf({ account, stream }) : `account ${account}`, error),
+      });
+    this.#accounts.set(account, known);
+    return known;
+  }
+
+  /** Each trouble is told once, and so is its end. */
+  #trouble(what: string, error: RelightError | undefined): void {
+    if (this.#troubled.has(what) === (error !== undefined) || this.#stop.signal.aborted) return;
+    if (error) this.#troubled.add(what);
+    else this.#troubled.delete(what);
+    this.#options.onEvent(error ? { kind: "trouble", what, error } : { kind: "recovered", what });
+  }
+}
+
+const isConnected = ({ session: { api } }: FollowedAccount): boolean =>
+  !api.connection.isClosed() && api.connection.info !== undefined;

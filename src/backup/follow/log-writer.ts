@@ -1,0 +1,111 @@
+import { randomBytes } from "node:crypto";
+import { asRelightError, type RelightError } from "../../errors.ts";
+import type { Change } from "../../repository/log/change.ts";
+import { logName } from "../../repository/log/log-names.ts";
+import { type LogSegment, putLog, sealLog } from "../../repository/log/log-object.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { systemClock } from "../../system/clock.ts";
+import { freeMemory } from "../../system/free-memory.ts";
+
+/** Above this, nothing more is asked of the servers. */
+const fullBytes = 32 * 1024 * 1024;
+/** About what a change and a consumer cost in memory. */
+const entryBytes = 1024;
+const longestPauseMs = 5_000;
+
+export interface LogWriterOptions {
+  /** The time by the store's clock, in ms. */
+  readonly now: () => number;
+  /** Gets each failure of the store, and undefined when it works again. */
+  readonly onTrouble: (error: RelightError | undefined) => void;
+  /** Ends the attempts to write. */
+  readonly signal: AbortSignal;
+}
+
+/** Collects the changes of all streams, and writes them as one object after another. */
+export class LogWriter {
+  readonly #repository: Repository;
+  readonly #options: LogWriterOptions;
+  readonly #id = randomBytes(4).toString("hex");
+  #number = 0;
+  #waiting: Change<LogSegment>[] = [];
+  #writing: Promise<void> = Promise.resolve();
+  #next: Promise<void> | undefined;
+  #room = Promise.withResolvers<void>();
+  /** The size of all that was read and is not stored yet. */
+  heldBytes = 0;
+
+  constructor(repository: Repository, options: LogWriterOptions) {
+    this.#repository = repository;
+    this.#options = options;
+  }
+
+  get isFull(): boolean {
+    return this.heldBytes >= fullBytes;
+  }
+
+  /** Servers send more before they notice a pause. Above this, that is dropped and read again later. */
+  get isOverfull(): boolean {
+    return this.heldBytes >= 1.5 * fullBytes;
+  }
+
+  /** Counts messages that a later change will have. A negative size gives them up. */
+  hold(bytes: number): void {
+    this.heldBytes += bytes;
+  }
+
+  /** Its messages must have been held. */
+  add(change: Change<LogSegment>): void {
+    this.#waiting.push(change);
+    this.heldBytes += overheadOf(change);
+    // A follower that catches up must not wait for the next second.
+    if (this.heldBytes >= fullBytes / 2) void this.flush();
+  }
+
+  async room(): Promise<void> {
+    while (this.isFull && !this.#options.signal.aborted) {
+      await Promise.race([this.#room.promise, systemClock.sleep(1_000)]);
+    }
+  }
+
+  /** Resolves when all changes so far are durable, or the signal has ended the attempts. Never rejects. */
+  flush(): Promise<void> {
+    this.#next ??= this.#writing.then(() => {
+      this.#next = undefined;
+      this.#writing = this.#write(this.#waiting.splice(0));
+      return this.#writing;
+    });
+    return this.#next;
+  }
+
+  async #write(changes: readonly Change<LogSegment>[]): Promise<void> {
+    const { now, onTrouble, signal } = this.#options;
+    if (changes.length === 0) return;
+    const name = logName(now(), this.#id, this.#number++);
+    const contents = changes.flatMap(({ segments }) => segments.map(({ content }) => content));
+    const held = sum(changes.map(overheadOf)) + sum(contents.map(({ length }) => length));
+    let bytes: Uint8Array | undefined;
+    for (let pauseMs = 100; !signal.aborted; pauseMs = Math.min(2 * pauseMs, longestPauseMs)) {
+      try {
+        bytes ??= await sealLog(this.#repository.keyRing, name, changes);
+        for (const content of contents.splice(0)) freeMemory(content);
+        // The mount point of a lost volume would accept objects that nobody can read.
+        if (!this.#repository.store.address.includes("://")) await this.#repository.checkPlace();
+        await putLog(this.#repository.store, name, bytes);
+        onTrouble(undefined);
+        this.heldBytes -= held;
+        this.#room.resolve();
+        this.#room = Promise.withResolvers();
+        return;
+      } catch (error) {
+        if (!signal.aborted) onTrouble(asRelightError(error));
+        await systemClock.sleep(pauseMs, signal);
+      }
+    }
+  }
+}
+
+const sum = (numbers: readonly number[]): number => numbers.reduce((all, one) => all + one, 0);
+
+const overheadOf = ({ seen }: Change<LogSegment>): number =>
+  entryBytes * (1 + (seen?.consumers?.length ?? 0)) + (seen?.gone.byteLength ?? 0);

@@ -1,0 +1,101 @@
+import { RelightError } from "../../errors.ts";
+import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import type { Kernels } from "../../formats/kernels/kernels.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { BuildArea } from "../../repository/build-area.ts";
+import { type KeyedHash, lastMarks, marked, markOf } from "../../repository/keyed-hash.ts";
+import type { Change } from "../../repository/log/change.ts";
+import type { LogSegment } from "../../repository/log/log-object.ts";
+import { OutlineBuilder } from "../../repository/segment-outline.ts";
+import { firstRowAfter, SegmentReader } from "../../repository/segment-reader.ts";
+import type { MessageMark, StreamRecord } from "../../repository/stream-record.ts";
+import { placeInBatch } from "../repository/unfinished-writes.ts";
+
+/** All streams share these: memory for each of hundreds would add up. */
+const areas = new WeakMap<Kernels, BuildArea>();
+let scanner: SegmentReader | undefined;
+
+export type CutMessages = Pick<Change<LogSegment>, "after" | "came" | "segments" | "marks">;
+
+/** The messages of one stream that were read, and are in no change yet. */
+export class MessageBuffer {
+  readonly #hash: KeyedHash;
+  readonly #stream: string;
+  #parts: Uint8Array[] = [];
+  #after: number;
+  /** The messages that more of their atomic batch follow. */
+  #open = new SequenceRanges();
+  bytes = 0;
+  /** Nothing up to this sequence is taken any more. */
+  last: number;
+  /** Of the last messages that were cut. */
+  marks: readonly MessageMark[];
+  hasBatches: boolean;
+  /** A marked message has arrived again, unchanged. */
+  isConfirmed = false;
+
+  constructor(hash: KeyedHash, { stream, through, marks, config }: StreamRecord) {
+    this.#hash = hash;
+    this.#stream = stream;
+    this.#after = through;
+    this.last = through;
+    this.marks = marks.slice(-marked);
+    this.hasBatches = config.allow_atomic === true;
+  }
+
+  /** Takes the new messages, and compares the others. Returns the size it took. Throws HISTORY_DIVERGED. */
+  take(batch: EntryBatch): number {
+    const { kernels, rows, count } = batch;
+    const fresh = firstRowAfter(batch, this.last);
+    for (let row = 0; row < fresh; row++) this.#compare(batch, row);
+    if (fresh === count) return 0;
+    for (let row = fresh; this.hasBatches && row < count; row++) {
+      if (placeInBatch(batch, row).isOpen) this.#open.append(rows.sequence[row] as number);
+    }
+    const area = areas.get(kernels) ?? new BuildArea(kernels);
+    areas.set(kernels, area);
+    const bytes = area.build(rows, fresh, count);
+    this.#parts.push(area.takeCopy());
+    this.last = rows.sequence[count - 1] as number;
+    this.bytes += bytes;
+    return bytes;
+  }
+
+  #compare(batch: EntryBatch, row: number): void {
+    const known = this.marks.find(({ sequence }) => sequence === batch.rows.sequence[row]);
+    if (known === undefined) return;
+    if (known.mark !== markOf(batch, row, this.#hash)) {
+      throw new RelightError("HISTORY_DIVERGED", `"${this.#stream}" has a different message ${known.sequence} now`);
+    }
+    this.isConfirmed = true;
+  }
+
+  /** The last sequence up to this one that ends no atomic batch halfway. */
+  wholeUpTo(sequence: number): number {
+    const run = [...this.#open].find(([first, last]) => first <= sequence && sequence <= last);
+    const whole = run ? run[0] - 1 : sequence;
+    if (this.#open.count > 0) this.#open = this.#open.above(whole);
+    return whole;
+  }
+
+  /** Empties the buffer into a segment. */
+  cut(): CutMessages {
+    const [after, came, content] = [this.#after, new SequenceRanges(), Buffer.concat(this.#parts)];
+    [this.#after, this.#parts, this.bytes] = [this.last, [], 0];
+    if (content.length === 0) return { after, came, segments: [], marks: [] };
+    const outline = new OutlineBuilder();
+    let firstTime: number | undefined;
+    scanner ??= new SegmentReader();
+    scanner.read(content, (batch) => {
+      firstTime ??= Number((batch.rows.timestamp[0] as bigint) / 1_000_000_000n);
+      for (const sequence of batch.rows.sequence.subarray(0, batch.count)) came.append(sequence);
+      outline.add(batch, 0, batch.count);
+      this.marks = [...this.marks, ...lastMarks(batch, this.#hash)].slice(-marked);
+    });
+    const segment = {
+      ...{ first: came.first, last: came.last, firstTime: firstTime ?? 0, messages: came.count },
+      ...{ bytes: content.length, name: this.#hash.ofSegment(content), content, ...outline.finish() },
+    };
+    return { after, came, segments: [segment], marks: this.marks };
+  }
+}

@@ -1,0 +1,75 @@
+import { isRelightError, type RelightError } from "../../errors.ts";
+import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import { EntryBatcher } from "../../formats/archive/entry-batcher.ts";
+import { Kernels } from "../../formats/kernels/kernels.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { CaptureEnd } from "../../jetstream/capture/capture-sink.ts";
+import { readByConsumer } from "../../jetstream/capture/read-by-consumer.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { systemClock } from "../../system/clock.ts";
+import type { MessageSink } from "../repository/read-messages.ts";
+
+/** All tails on a shared connection pass their messages through one batcher, one at a time. */
+let shared: { readonly batcher: EntryBatcher; sink: MessageSink } | undefined;
+
+/** Reading many messages at once costs far less than reading each as it comes. */
+const gatherMs = 20;
+const fewMessages = 500;
+/** Three heartbeats. */
+const silenceMs = 15_000;
+
+export interface TailOptions {
+  readonly from: number;
+  readonly sink: MessageSink;
+  /** It gets a connection of its own, which is faster. */
+  readonly isHeavy: boolean;
+}
+
+/** A consumer on a stream's leader that delivers each message as it comes. */
+export class Tail {
+  readonly #stop = new AbortController();
+  readonly isHeavy: boolean;
+  /** Set once nothing more will arrive: how the reading ended, or its error. */
+  end: { readonly outcome?: CaptureEnd["outcome"]; readonly error?: unknown } | undefined;
+
+  constructor({ api, apiOptions, dedicate }: Session, config: StreamConfig, { from, sink, isHeavy }: TailOptions) {
+    const { signal } = this.#stop;
+    this.isHeavy = isHeavy;
+    let count = 0;
+    const take: EntryBatcher["take"] = (...message) => {
+      shared ??= { batcher: new EntryBatcher(Kernels.create(), (batch) => shared?.sink.messages(batch)), sink };
+      shared.sink = sink;
+      shared.batcher.take(...message);
+      shared.batcher.flush();
+    };
+    const batch = (messages: EntryBatch): void => {
+      count = messages.count;
+      sink.messages(messages);
+    };
+    const room = (): Promise<void> =>
+      isHeavy && count < fewMessages ? systemClock.sleep(gatherMs).then(sink.room) : sink.room();
+    readByConsumer({
+      ...{ api, stream: config.name, config, from, through: Number.MAX_SAFE_INTEGER, isEndless: true },
+      ...{ anyCopy: false, fitsThrough: Number.POSITIVE_INFINITY, averageBytes: 0, silenceMs, signal },
+      ...{ inboxPrefix: apiOptions.inboxPrefix, dedicate: isHeavy ? dedicate : undefined, sink: { take, batch, room } },
+    }).then(
+      ({ outcome }) => {
+        this.end = { outcome };
+      },
+      (error: unknown) => {
+        this.end = { error };
+      },
+    );
+  }
+
+  /** Set if the sink has found that the server has another history. */
+  get divergence(): RelightError | undefined {
+    const error = this.end?.error;
+    return isRelightError(error, "HISTORY_DIVERGED") ? error : undefined;
+  }
+
+  /** No message is passed on after this. The server removes the consumer. */
+  close(): void {
+    this.#stop.abort();
+  }
+}

@@ -1,0 +1,70 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { RawBucket } from "../../test/support/bucket-clients.ts";
+import { eventually } from "../../test/support/eventually.ts";
+import { stateOf } from "../../test/support/following.ts";
+import { runRelight, startRelight, summaryOf } from "../../test/support/relight-process.ts";
+import { RepositoryStory } from "../../test/support/repository-story.ts";
+import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
+
+describe("relight backup --follow", () => {
+  it("follows new streams, reports losses at once, goes on after an undo, and ends with its last changes", async (t) => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const { nc, session, server, directory } = story.server;
+    const where = ["-r", story.store.address];
+    const relight = async (...words: readonly string[]): Promise<string> => {
+      const run = await runRelight(directory, [...words, ...where]);
+      assert.equal(run.code, 0, run.stdout + run.stderr);
+      return run.stdout + run.stderr;
+    };
+    const undo = (...words: readonly string[]): Promise<string> => relight("undo", ...words, "--yes", "-s", server.url);
+    const bucket = await RawBucket.create(nc, "B");
+    const follower = startRelight(directory, ["backup", "--follow", "--json", ...where, "-s", server.url]);
+    t.after(() => follower.child.kill("SIGKILL"));
+    let said = "";
+    follower.child.stdout?.on("data", (text) => {
+      said += text;
+    });
+    const says = (pattern: RegExp): Promise<void> => eventually(() => assert.match(said, pattern));
+    const has = (stream: string, last: number): Promise<void> =>
+      eventually(async () => assert.equal((await stateOf(story.repository, stream)).entry.lastSequence, last), 200);
+    await says(/"following".*"KV_B".*"consumer"/);
+
+    await createStream(nc, { name: "S", subjects: ["S.>"] });
+    await says(/"following".*"S"/);
+    await story.publish("S", 100);
+    await has("S", 100);
+    await purgeStream(nc, "S", {});
+    await says(/"messages-lost"/);
+    await story.publish("S", 5);
+    await undo("S");
+    assert.equal((await session.api.streamInfo("S")).state.messages, 105);
+    await story.publish("S", 5);
+    await has("S", 110);
+    assert.match(await relight("undo", "-s", server.url), /No stream has lost anything/);
+
+    const moments: string[] = [];
+    for (const value of ["one", "two", "three", "four"]) {
+      await bucket.put("k", value);
+      moments.push(await story.moment());
+      await sleep(50);
+    }
+    await has("KV_B", 4);
+    assert.match(await relight("cat", "latest", "KV_B", "k", "--at", moments[1] ?? ""), /^two"[^\n]*\n$/);
+    assert.doesNotMatch(await undo("KV_B", "--to", moments[2] ?? ""), /warning|in no backup/);
+    assert.deepEqual(await bucket.values(), { k: "three" });
+
+    await session.api.deleteStream("S");
+    await says(/"vanished"/);
+    await bucket.put("k", "last");
+    follower.child.kill("SIGINT");
+    const ended = await follower.ended;
+    assert.deepEqual([ended.code, summaryOf(ended).type], [0, "summary"]);
+    assert.doesNotMatch(said, /"failed"|"trouble"/);
+    assert.match(await relight("cat", "latest", "KV_B", "k"), /^last\s*$/);
+    await undo("S");
+    assert.equal((await session.api.streamInfo("S")).state.messages, 110);
+    await relight("verify", "--read-data");
+  });
+});

@@ -1,0 +1,68 @@
+import type { RelightError } from "../../errors.ts";
+import { markOf } from "../../repository/keyed-hash.ts";
+import { isDamage } from "../../repository/latest-entries.ts";
+import type { Change } from "../../repository/log/change.ts";
+import { type LogName, listLog } from "../../repository/log/log-names.ts";
+import { type LogSegment, loadChanges, putLog, readLog, sealLog } from "../../repository/log/log-object.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { SegmentReader } from "../../repository/segment-reader.ts";
+import type { MessageMark } from "../../repository/stream-record.ts";
+
+export interface CopyLogOptions {
+  /** Objects from before this time are left out, in ms. */
+  readonly since: number;
+  readonly signal?: AbortSignal | undefined;
+  readonly onDamaged: (name: string, error: RelightError) => void;
+}
+
+/**
+ * Copies the log's objects that the target lacks, under the same names. Call it after the snapshots are copied. Throws
+ * CANCELLED and the errors of both stores.
+ */
+export async function copyLog(source: Repository, target: Repository, options: CopyLogOptions): Promise<void> {
+  const { since, signal, onDamaged } = options;
+  const { objects } = await listLog(source.store);
+  if (objects.length === 0) return;
+  const there = await listLog(target.store);
+  const copies = Map.groupBy(there.objects, ({ writer }) => writer);
+  const snapshots = await target.snapshots();
+  const ids = new Set(snapshots.map(({ id }) => id));
+  const isThere = (one: LogName): boolean =>
+    (copies.get(one.writer) ?? []).some(
+      ({ first, last, isMerged }) => first <= one.first && one.last <= last && (isMerged || !one.isMerged),
+    );
+  // Nothing can be read without a snapshot before it.
+  const start = Math.max(since, snapshots[0]?.time.getTime() ?? Number.POSITIVE_INFINITY);
+  const reader = new SegmentReader();
+  for (const object of objects.filter((one) => one.until >= start && !isThere(one))) {
+    signal?.throwIfAborted();
+    try {
+      const changes = await readLog(source, object);
+      // The snapshot that has absorbed it is newer than this copy, so the next copy takes both.
+      if (object.until > Number(snapshots.at(-1)?.time) && changes.some(({ heldBy }) => heldBy && !ids.has(heldBy)))
+        continue;
+      const loaded = (await loadChanges(source, changes)).map((change) => withHashesOf(target, change, reader));
+      await putLog(target.store, object.name, await sealLog(target.keyRing, object.name, loaded));
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      // One that is missing was merged or has expired meanwhile.
+      if (error.code === "REPOSITORY_DAMAGED") onDamaged(object.name, error);
+    }
+  }
+  for (const { object } of there.covered) await target.store.delete(object.name);
+}
+
+/** Marks of messages in other changes are dropped, because they cannot be computed. */
+function withHashesOf({ hash }: Repository, change: Change<LogSegment>, reader: SegmentReader): Change<LogSegment> {
+  const wanted = new Set(change.marks.map(({ sequence }) => sequence));
+  const marks: MessageMark[] = [];
+  const segments = change.segments.map((segment) => {
+    reader.read(segment.content, (batch) => {
+      for (const [row, sequence] of batch.rows.sequence.subarray(0, batch.count).entries()) {
+        if (wanted.has(sequence)) marks.push({ sequence, mark: markOf(batch, row, hash) });
+      }
+    });
+    return { ...segment, name: hash.ofSegment(segment.content) };
+  });
+  return { ...change, segments, marks };
+}

@@ -1,0 +1,64 @@
+import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { StreamConfig, StreamState } from "../../jetstream/api-types.ts";
+import { keyOf } from "../latest-entries.ts";
+import type { StreamEntry } from "../snapshot.ts";
+import type { MessageMark, Segment, StoredConsumer } from "../stream-record.ts";
+
+/** A state of a stream, as its leader reported it. */
+export interface SeenState {
+  /** When the leader was asked, by the store's clock; RFC 3339. Every message from before is in the chain. */
+  readonly at: string;
+  /** The stream changed between these times, in ms by the server's clock. */
+  readonly from: number;
+  readonly to: number;
+  readonly state: StreamState;
+  /** The last sequence that belongs to this state. Later ones may have been read already. */
+  readonly through: number;
+  readonly gone: SequenceRanges;
+  /** Set if `gone` lacks what was deleted since the state with this last sequence. */
+  readonly exactThrough?: number | undefined;
+  /** Only what has changed. */
+  readonly config?: StreamConfig | undefined;
+  readonly consumers?: readonly StoredConsumer[] | undefined;
+  readonly consumersGone?: readonly string[] | undefined;
+}
+
+/** One step in the history of a stream: see docs/design/following.md. */
+export interface Change<Stored = Segment> {
+  readonly account: string;
+  readonly stream: string;
+  readonly created: string;
+  readonly chain: string;
+  readonly number: number;
+  /** The `at` of the chain's last state, or the time of the backup that the chain starts at. */
+  readonly previous: string;
+  /** The last sequence that was read before. */
+  readonly after: number;
+  readonly came: SequenceRanges;
+  /** The messages of `came`, unless the snapshot `heldBy` has them. */
+  readonly segments: readonly Stored[];
+  readonly heldBy?: string | undefined;
+  /** Of the last messages that the chain has read. */
+  readonly marks: readonly MessageMark[];
+  readonly seen?: SeenState | undefined;
+}
+
+export type SeenChange = Change & { readonly seen: SeenState };
+
+export const isSeen = (change: Change): change is SeenChange => change.seen !== undefined;
+
+/** The times of a follower and of a backup may be in the wrong order by less than this. */
+export const marginMs = 5_000;
+
+/** Whether the last backups are newer than all changes of an object, so that `latest` does not need it. Pure. */
+export const isOutrun = (
+  { until }: { readonly until: number },
+  changes: readonly Change[],
+  last: ReadonlyMap<string, StreamEntry>,
+): boolean =>
+  changes.every((change) => {
+    const entry = last.get(keyOf(change));
+    if (entry === undefined || Date.parse(entry.takenAt) >= until + marginMs) return true;
+    // The last backup of a stream that is gone is its last followed state.
+    return entry.vanishedAt !== null && entry.lastSequence >= (change.seen?.through ?? 0);
+  });

@@ -1,0 +1,71 @@
+import { dayMs } from "../../duration.ts";
+import type { Catalogue, SnapshotName } from "../catalogue.ts";
+import { isDamage } from "../latest-entries.ts";
+import type { StreamEntry } from "../snapshot.ts";
+import { type Change, isOutrun, marginMs } from "./change.ts";
+import { type LogName, listLog } from "./log-names.ts";
+
+/** How long every moment is kept. */
+export const defaultMomentsMs = 2 * dayMs;
+
+export interface LogExpiry {
+  /** The objects to delete. */
+  readonly expired: readonly string[];
+  /** The ids of the snapshots that the other objects build on. */
+  readonly needed: ReadonlySet<string>;
+}
+
+export interface ExpiryFacts {
+  /** Objects from before this time are not wanted, in ms. */
+  readonly before: number;
+  /** Oldest first. */
+  readonly snapshots: readonly SnapshotName[];
+  /** The last backup of each stream. */
+  readonly last: ReadonlyMap<string, StreamEntry>;
+}
+
+type WithLog = Pick<Catalogue, "store"> & { readonly log?: { changesIn(object: LogName): Promise<readonly Change[]> } };
+
+/** Decides what retention does with the log. It changes nothing. Throws the store's errors. */
+export async function planExpiry(
+  { store, log }: WithLog,
+  { before, snapshots, last }: ExpiryFacts,
+): Promise<LogExpiry> {
+  if (log === undefined) return { expired: [], needed: new Set() };
+  const { objects, covered } = await listLog(store);
+  const expired = new Set<LogName>();
+  const isSpent = async (object: LogName): Promise<boolean> => {
+    try {
+      return object.until < before && (object.isMerged || isOutrun(object, await log.changesIn(object), last));
+    } catch (error) {
+      if (isDamage(error)) return true;
+      throw error;
+    }
+  };
+  // A stream's last state keeps its object, and so the later ones of that writer: the log has no holes.
+  for (const own of Map.groupBy(objects, ({ writer }) => writer).values()) {
+    for (const object of own.sort((a, b) => a.first - b.first)) {
+      if (!(await isSpent(object))) break;
+      expired.add(object);
+    }
+  }
+  // Covered objects go first, or they would count again.
+  const replaced = covered.filter(({ by }) => expired.has(by)).map(({ object }) => object);
+  const kept = objects.filter((one) => !expired.has(one));
+  return { expired: [...replaced, ...expired].map(({ name }) => name), needed: around(kept, snapshots) };
+}
+
+/** The snapshots from the last one before each object to the first one after it. Both lists are oldest first. Pure. */
+function around(objects: readonly LogName[], snapshots: readonly SnapshotName[]): ReadonlySet<string> {
+  const needed = new Set<string>();
+  const timeAt = (index: number): number => snapshots[index]?.time.getTime() ?? Number.POSITIVE_INFINITY;
+  let first = 0;
+  for (const { from, until } of objects) {
+    while (timeAt(first + 1) <= from - 2 * marginMs) first++;
+    for (let index = first; index < snapshots.length; index++) {
+      needed.add((snapshots[index] as SnapshotName).id);
+      if (timeAt(index) >= until) break;
+    }
+  }
+  return needed;
+}

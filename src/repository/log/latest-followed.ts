@@ -1,0 +1,82 @@
+import { inParallel } from "../../in-parallel.ts";
+import { shortNameList } from "../../text.ts";
+import { isUnreadable, keyOf, latestEntries } from "../latest-entries.ts";
+import type { Repository } from "../repository.ts";
+import type { StreamEntry } from "../snapshot.ts";
+import { type Continuation, continuation } from "./chains.ts";
+import { marginMs } from "./change.ts";
+import { followedEntry, type LogPart } from "./log-reader.ts";
+
+/** The newest state of a stream that can be restored. */
+export interface LatestState {
+  readonly entry: StreamEntry;
+  /** Why newer ones may be missing, as sentences. */
+  readonly warnings: readonly string[];
+}
+
+const atOnce = 16;
+
+/** The earliest time of an object that can add to one of these backups, in ms. */
+export const logStart = (entries: Iterable<StreamEntry>): number =>
+  [...entries].reduce((first, { takenAt }) => Math.min(first, Date.parse(takenAt)), Number.POSITIVE_INFINITY) -
+  marginMs;
+
+/** What each chain of a stream adds to its backup. Nothing, if that is damaged: whoever reads it reports that. */
+export async function continuationsOf(
+  repository: Repository,
+  { chains }: Pick<LogPart, "chains">,
+  entry: StreamEntry,
+): Promise<readonly Continuation[]> {
+  const own = chains.get(keyOf(entry)) ?? [];
+  if (own.length === 0) return [];
+  try {
+    const base = { record: await repository.readRecord(entry.record), takenAt: entry.takenAt };
+    return own.map((chain) => continuation(base, chain));
+  } catch (error) {
+    if (isUnreadable(error)) return [];
+    throw error;
+  }
+}
+
+export const damageWarnings = ({ damaged }: LogPart): readonly string[] =>
+  damaged.length === 0 ? [] : [`followed messages may be missing, as these cannot be read: ${shortNameList(damaged)}`];
+
+/**
+ * Moves each backup on to the last state that a follower has stored after it. `areLast`: no snapshot is newer. Throws
+ * the store's errors.
+ */
+export async function latestStates(
+  repository: Repository,
+  entries: ReadonlyMap<string, StreamEntry>,
+  { areLast = true } = {},
+): Promise<ReadonlyMap<string, LatestState>> {
+  const start = logStart(entries.values());
+  // An object is merged only when snapshots are newer than all its changes.
+  const log = await repository.log.read(({ isMerged, until }) => !(isMerged && areLast) && until >= start);
+  const damage = damageWarnings(log);
+  const states = new Map<string, LatestState>([...entries].map(([key, entry]) => [key, { entry, warnings: damage }]));
+  await inParallel([...log.chains.keys()], atOnce, async (key) => {
+    const base = entries.get(key);
+    if (base === undefined) return;
+    const found = await continuationsOf(repository, log, base);
+    const lasts = found.flatMap(({ states }) => states.at(-1) ?? []);
+    const last = lasts.sort((a, b) => a.seen.through - b.seen.through || (a.seen.at < b.seen.at ? -1 : 1)).at(-1);
+    const entry = last ? followedEntry(base, last) : base;
+    const lost = found.find(({ cutOff }) => cutOff && cutOff.seen.at > entry.takenAt)?.cutOff;
+    const hole = lost && `it was followed until ${lost.seen.at}, but the log lacks what came after ${entry.takenAt}`;
+    states.set(key, { entry, warnings: hole ? [...damage, hole] : damage });
+  });
+  return states;
+}
+
+/** Like {@link latestStates}, without the warnings. */
+export async function withFollowed(
+  repository: Repository,
+  entries: ReadonlyMap<string, StreamEntry>,
+): Promise<Map<string, StreamEntry>> {
+  return new Map([...(await latestStates(repository, entries))].map(([key, { entry }]) => [key, entry]));
+}
+
+/** The last followed state or backup of each stream. Throws the store's errors. */
+export const newestEntries = async (repository: Repository): Promise<Map<string, StreamEntry>> =>
+  await withFollowed(repository, await latestEntries(repository));

@@ -1,0 +1,67 @@
+import { randomBytes } from "node:crypto";
+import { listOwn } from "../object-names.ts";
+import { timeOf } from "../snapshot.ts";
+import { isWithheld, type Store, type StoredObject } from "../store/store.ts";
+
+export const logPrefix = "logs/";
+
+/** What the name of a log object says. Times are in ms, by the store's clock. */
+export interface LogName extends StoredObject {
+  readonly writer: string;
+  /** The numbers of the writer's objects that it holds. */
+  readonly first: number;
+  readonly last: number;
+  readonly from: number;
+  /** No change in it is later, and no snapshot that it needs. */
+  readonly until: number;
+  readonly isMerged: boolean;
+}
+
+export interface LogListing {
+  /** Oldest first. */
+  readonly objects: readonly LogName[];
+  /** Objects that a merged one replaces, each with that one. */
+  readonly covered: readonly { readonly object: LogName; readonly by: LogName }[];
+  /** This user may not list the log. That must not stop the work with snapshots. */
+  readonly isWithheld?: true;
+}
+
+const stamp = (ms: number): string => new Date(ms).toISOString().replace(/[-:]/g, "");
+const count = (number: number): string => String(number).padStart(10, "0");
+
+export const logName = (time: number, writer: string, number: number): string =>
+  `${logPrefix}${stamp(time)}-${writer}-${count(number)}`;
+
+/** Two processes may merge the same objects, so the name has a random part. */
+export const mergedName = (first: LogName, last: LogName, until: number): string =>
+  `${first.name}-${count(last.last)}-${stamp(until)}-${randomBytes(4).toString("hex")}`;
+
+function parse(object: StoredObject): LogName {
+  const [time = "", writer = "", first, last = first, until] = object.name.slice(logPrefix.length).split("-");
+  return {
+    ...{ ...object, writer, first: Number(first), last: Number(last), isMerged: until !== undefined },
+    ...{ from: Number(timeOf(time)), until: Number(timeOf(until ?? time)) },
+  };
+}
+
+/** Throws the store's errors. */
+export async function listLog(store: Pick<Store, "list">): Promise<LogListing> {
+  const listed = await listOwn(store, logPrefix).catch((error: unknown) => {
+    if (!isWithheld(error)) throw error;
+  });
+  if (listed === undefined) return { objects: [], covered: [], isWithheld: true };
+  const all = listed.map(parse);
+  const covered: { readonly object: LogName; readonly by: LogName }[] = [];
+  const isCovered = new Set<LogName>();
+  for (const own of Map.groupBy(all, ({ writer }) => writer).values()) {
+    let by: LogName | undefined;
+    for (const object of own.sort((a, b) => a.first - b.first || Number(b.isMerged) - Number(a.isMerged))) {
+      if (object.isMerged) by = by && by.last > object.last ? by : object;
+      else if (by && object.last <= by.last) {
+        covered.push({ object, by });
+        isCovered.add(object);
+      }
+    }
+  }
+  return { objects: all.filter((one) => !isCovered.has(one)), covered };
+}

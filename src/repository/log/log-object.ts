@@ -1,0 +1,99 @@
+import { ignoring, RelightError } from "../../errors.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { compress } from "../compress.ts";
+import type { KeyRing } from "../key-ring.ts";
+import type { KeyedHash } from "../keyed-hash.ts";
+import type { KeyPair } from "../keys.ts";
+import { ObjectReader, ObjectWriter } from "../sealed-object.ts";
+import type { Store, StoredObject } from "../store/store.ts";
+import type { Segment } from "../stream-record.ts";
+import type { Change } from "./change.ts";
+
+/** A segment that has no place yet. */
+export interface LogSegment extends Omit<Segment, "pack" | "offset" | "length"> {
+  readonly content: Uint8Array;
+}
+
+type Keys = Pick<KeyRing, "keys">;
+
+const lengthBytes = 4;
+/** One request of this size gets the index of most objects. */
+const endBytes = 16 * 1024;
+
+const toText = (sequences: SequenceRanges): string => Buffer.from(sequences.toBytes()).toString("base64");
+const fromText = (text: unknown): SequenceRanges => SequenceRanges.fromBytes(Buffer.from(text as string, "base64"));
+
+/** Returns the bytes of a log object. */
+export async function sealLog({ keys }: Keys, name: string, changes: readonly Change<LogSegment>[]): Promise<Buffer> {
+  const messages = await ObjectWriter.begin(name, keys.messages[0] as KeyPair);
+  const stored: object[] = [];
+  for (const { segments, came, seen, ...change } of changes) {
+    const placed: object[] = [];
+    for (const { content, ...about } of segments) placed.push({ ...about, ...messages.add(await compress(content)) });
+    stored.push({
+      ...change,
+      segments: placed,
+      came: toText(came),
+      seen: seen && { ...seen, gone: toText(seen.gone) },
+    });
+  }
+  const index = await ObjectWriter.begin(name, keys.catalogue[0] as KeyPair);
+  index.add(await compress(Buffer.from(JSON.stringify({ format: "relight-log", formatVersion: 1, changes: stored }))));
+  const length = Buffer.alloc(lengthBytes);
+  length.writeUInt32LE(index.bytes);
+  return messages.finish(index.finish(), length);
+}
+
+/** Reads the changes of a log object. Throws OBJECT_MISSING, REPOSITORY_DAMAGED, WRONG_KEY and the store's errors. */
+export async function readLog(
+  { store, keyRing }: { readonly store: Pick<Store, "get">; readonly keyRing: Keys },
+  { name, bytes }: StoredObject,
+): Promise<readonly Change[]> {
+  const damaged = (what = "is damaged"): RelightError =>
+    new RelightError("REPOSITORY_DAMAGED", `${name} ${what}`, { context: { name } });
+  const readEnd = async (length: number): Promise<Buffer> =>
+    Buffer.from(await store.get(name, { offset: bytes - length, length }));
+  if (bytes < lengthBytes) throw damaged();
+  let end = await readEnd(Math.min(bytes, endBytes));
+  const length = end.length < lengthBytes ? bytes : end.readUInt32LE(end.length - lengthBytes);
+  if (length + lengthBytes > bytes) throw damaged();
+  if (length + lengthBytes > end.length) end = await readEnd(length + lengthBytes);
+  const sealed = end.subarray(-length - lengthBytes, -lengthBytes);
+  const index = await ObjectReader.open(name, sealed, keyRing.keys.catalogue);
+  const stored = JSON.parse((await index.read(index.start, sealed.subarray(index.start))).toString()) as {
+    readonly formatVersion: number;
+    readonly changes: readonly Change[];
+  };
+  if (stored.formatVersion !== 1) throw damaged("was written by a newer release");
+  return stored.changes.map(({ segments, came, seen, ...change }) => ({
+    ...{ ...change, came: fromText(came), seen: seen && { ...seen, gone: fromText(seen.gone) } },
+    segments: segments.map((segment) => ({ ...segment, pack: name })),
+  }));
+}
+
+/** After a failure the object may be there all the same. Nobody else uses its name. Throws the store's errors. */
+export async function putLog(store: Pick<Store, "put">, name: string, bytes: Uint8Array): Promise<void> {
+  await store.put(name, bytes).catch(ignoring("OBJECT_EXISTS"));
+}
+
+interface Pieces {
+  readonly hash: KeyedHash;
+  readPieces(places: readonly Segment[]): AsyncIterable<readonly [Segment, Uint8Array]>;
+}
+
+/** Reads the messages of changes, and checks them against their hashes. Throws the repository's read errors. */
+export async function loadChanges(repository: Pieces, changes: readonly Change[]): Promise<Change<LogSegment>[]> {
+  const loaded = new Map<Segment, LogSegment>();
+  for await (const [segment, content] of repository.readPieces(changes.flatMap(({ segments }) => segments))) {
+    const { pack: name, offset: _offset, length: _length, ...about } = segment;
+    if (repository.hash.ofSegment(content) !== about.name) {
+      const message = `messages ${about.first} to ${about.last} in ${name} are not what was stored`;
+      throw new RelightError("REPOSITORY_DAMAGED", message, { context: { name } });
+    }
+    loaded.set(segment, { ...about, content });
+  }
+  return changes.map((change) => ({
+    ...change,
+    segments: change.segments.map((one) => loaded.get(one) as LogSegment),
+  }));
+}

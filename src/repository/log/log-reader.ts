@@ -1,0 +1,142 @@
+import { isRelightError, RelightError } from "../../errors.ts";
+import { inParallel } from "../../in-parallel.ts";
+import type { SnapshotName } from "../catalogue.ts";
+import { retryIfForgotten } from "../find-snapshot.ts";
+import type { KeyRing } from "../key-ring.ts";
+import { keyOf } from "../latest-entries.ts";
+import type { PiecePlace } from "../pack-writer.ts";
+import type { Snapshot, StreamEntry } from "../snapshot.ts";
+import { isWithheld, type Store } from "../store/store.ts";
+import type { Segment, StreamRecord } from "../stream-record.ts";
+import { continuation, followedRecord, timeOfState } from "./chains.ts";
+import { type Change, marginMs, type SeenChange } from "./change.ts";
+import { type LogName, listLog, logPrefix } from "./log-names.ts";
+import { readLog } from "./log-object.ts";
+
+/** What the log needs of its repository. */
+export interface LogRepository {
+  readonly store: Store;
+  readonly keyRing: KeyRing;
+  snapshots(): Promise<readonly SnapshotName[]>;
+  readSnapshot(name: SnapshotName): Promise<Snapshot>;
+  readRecord(place: PiecePlace): Promise<StreamRecord>;
+}
+
+/** A part of the log. */
+export interface LogPart {
+  /** The chains of each stream, by "ACCOUNT/STREAM". */
+  readonly chains: ReadonlyMap<string, readonly (readonly Change[])[]>;
+  /** The names of the objects that cannot be read. */
+  readonly damaged: readonly string[];
+  /** When the whole log begins, in ms; undefined: it is empty. */
+  readonly begins: number | undefined;
+}
+
+const atOnce = 16;
+/** Chains are looked up again after this time, which is well before a merged object's parts are deleted. */
+const recentMs = 20_000;
+
+/** The entry of a followed state. `Repository.readRecord` reads its record like any other. Pure. */
+export function followedEntry(base: StreamEntry, change: SeenChange): StreamEntry {
+  const { chain, number, seen } = change;
+  return {
+    ...{
+      ...base,
+      takenAt: timeOfState(base.takenAt, change),
+      messages: seen.state.messages,
+      lastSequence: seen.through,
+    },
+    record: { ...base.record, followed: { chain, number, since: base.takenAt, at: seen.at } },
+  };
+}
+
+/** Reads the log of a repository. Methods throw the store's errors and WRONG_KEY. */
+export class LogReader {
+  readonly #repository: LogRepository;
+  /** The changes of the objects that were needed last. No object changes. */
+  readonly #known = new Map<string, { readonly changes: readonly Change[]; usedAt: number }>();
+  #recent: { readonly chains: ReadonlyMap<string, readonly Change[]>; readonly at: number }[] = [];
+
+  /** The streams of a moment mostly need the same snapshot. */
+  #holder: Snapshot | undefined;
+
+  constructor(repository: LogRepository) {
+    this.#repository = repository;
+  }
+
+  /** Throws OBJECT_MISSING and REPOSITORY_DAMAGED too. */
+  async changesIn(object: LogName): Promise<readonly Change[]> {
+    const changes = this.#known.get(object.name)?.changes ?? (await readLog(this.#repository, object));
+    this.#known.set(object.name, { changes, usedAt: performance.now() });
+    return changes;
+  }
+
+  /** Reads the objects that `isWanted` selects. */
+  read(isWanted: (object: LogName) => boolean): Promise<LogPart> {
+    return retryIfForgotten(async () => {
+      const { objects, isWithheld: isClosed } = await listLog(this.#repository.store);
+      const byChain = new Map<string, Map<number, Change>>();
+      const damaged: string[] = isClosed ? [logPrefix] : [];
+      const began = performance.now();
+      await inParallel(objects.filter(isWanted), atOnce, async (object) => {
+        try {
+          for (const change of await this.changesIn(object)) {
+            byChain.set(change.chain, (byChain.get(change.chain) ?? new Map()).set(change.number, change));
+          }
+        } catch (error) {
+          if (!isRelightError(error, "REPOSITORY_DAMAGED") && !isWithheld(error)) throw error;
+          damaged.push(object.name);
+        }
+      });
+      for (const [name, { usedAt }] of this.#known) if (usedAt < began - recentMs) this.#known.delete(name);
+      const chains = new Map(
+        [...byChain].map(([id, own]) => [id, [...own.values()].sort((a, b) => a.number - b.number)]),
+      );
+      this.#recent = [{ chains, at: began }, ...this.#recent.slice(0, 1)];
+      const ofStreams = Map.groupBy(chains.values(), ([first]) => keyOf(first as Change));
+      return { chains: ofStreams, damaged: damaged.sort(), begins: objects[0]?.from };
+    });
+  }
+
+  /** The record of a {@link followedEntry}. Throws OBJECT_MISSING if the log no longer has that state. */
+  async record({ followed, ...place }: PiecePlace, { isFresh = false } = {}): Promise<StreamRecord> {
+    const { chain, number, since, at } = followed as NonNullable<PiecePlace["followed"]>;
+    const base = { record: await this.#repository.readRecord(place), takenAt: since };
+    const find = (all: readonly Change[] = []): readonly Change[] | undefined => {
+      const { changes } = continuation(
+        base,
+        all.filter((change) => change.number <= number),
+      );
+      return changes.at(-1)?.number === number ? changes : undefined;
+    };
+    const recent = isFresh ? [] : this.#recent.filter((one) => performance.now() - one.at < recentMs);
+    let changes = recent.map(({ chains }) => find(chains.get(chain))).find((found) => found);
+    if (changes === undefined) {
+      // A slow store may have taken the state long after its time, but a chain's objects follow each other.
+      const read = async (until: number): Promise<readonly Change[] | undefined> => {
+        const { chains } = await this.read((one) => one.until >= Date.parse(since) - marginMs && one.from <= until);
+        return find(chains.get(keyOf(base.record))?.find(([first]) => first?.chain === chain));
+      };
+      changes = (await read(Date.parse(at) + 60_000)) ?? (await read(Number.POSITIVE_INFINITY));
+    }
+    if (changes === undefined) {
+      throw new RelightError("OBJECT_MISSING", `the log no longer has ${keyOf(base.record)} of ${at}`);
+    }
+    return followedRecord(base, changes, await this.#held(base.record, changes));
+  }
+
+  /** The segments of the snapshots that hold messages of these changes. */
+  async #held(record: StreamRecord, changes: readonly Change[]): Promise<ReadonlyMap<string, readonly Segment[]>> {
+    const ids = new Set(changes.flatMap(({ heldBy, came }) => (came.last > record.through && heldBy) || []));
+    const held = new Map<string, readonly Segment[]>();
+    for (const id of ids) {
+      if (this.#holder?.id !== id)
+        this.#holder = await this.#repository.readSnapshot({ id, name: `snapshots/${id}`, time: new Date(0) });
+      const { streams } = this.#holder;
+      const entry = streams.find((one) => keyOf(one) === keyOf(record));
+      if (!entry) throw new RelightError("REPOSITORY_DAMAGED", `snapshot ${id} lacks ${keyOf(record)}`);
+      held.set(id, (await this.#repository.readRecord(entry.record)).segments);
+    }
+    return held;
+  }
+}

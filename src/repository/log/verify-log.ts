@@ -1,0 +1,44 @@
+import { RelightError } from "../../errors.ts";
+import type { Repository } from "../repository.ts";
+import { type LogName, listLog } from "./log-names.ts";
+import { loadChanges, readLog } from "./log-object.ts";
+
+export interface LogCheck {
+  readonly object: string;
+  /** Returns how many messages it has read. Throws what is wrong with the object. */
+  readonly check: () => Promise<number>;
+}
+
+/** The checks of the log's objects. `share`: of how many the messages are read too. Throws the store's errors. */
+export async function logChecks(repository: Repository, share: number): Promise<readonly LogCheck[]> {
+  const { objects } = await listLog(repository.store);
+  const check = async (object: LogName): Promise<number> => {
+    const changes = await readLog(repository, object);
+    if (Math.random() >= share) return 0;
+    await loadChanges(repository, changes);
+    return changes.flatMap(({ segments }) => segments).reduce((sum, { messages }) => sum + messages, 0);
+  };
+  const checks = objects.map((object) => ({ object: object.name, check: () => check(object) }));
+  if (holesIn(objects).length === 0) return checks;
+  // A listing that overlaps a merge may miss objects, but not twice the same.
+  const again = new Set(holesIn((await listLog(repository.store)).objects).map(({ object }) => object));
+  return [...checks, ...holesIn(objects).filter(({ object }) => again.has(object))];
+}
+
+/** A writer numbers its objects, and retention deletes only the oldest ones. */
+function holesIn(objects: readonly LogName[]): readonly LogCheck[] {
+  return [...Map.groupBy(objects, ({ writer }) => writer).values()].flatMap((own) => {
+    let last: LogName | undefined;
+    return own
+      .sort((a, b) => a.first - b.first)
+      .flatMap((object) => {
+        const before = last;
+        if (!last || object.last > last.last) last = object;
+        if (!before || object.first <= before.last + 1) return [];
+        const name = `logs/*-${object.writer}-${String(before.last + 1).padStart(10, "0")}`;
+        const span = `${new Date(before.from).toISOString()} and ${new Date(object.from).toISOString()}`;
+        const error = new RelightError("REPOSITORY_DAMAGED", `the log lacks objects between ${span}`);
+        return [{ object: name, check: () => Promise.reject(error) }];
+      });
+  });
+}

@@ -1,0 +1,15 @@
+import type { Difference } from "../repository/differences.ts";
+import type { StreamEntry } from "../repository/snapshot.ts";
+
+/** A stream as it was at one moment. */
+export interface StreamState {
+  readonly entry: StreamEntry;
+  /** The next backup, which may have more messages from before that time: see docs/design/repository.md, RP-41. */
+  readonly next?: StreamEntry | undefined;
+  /** Leave out messages that are newer than this. */
+  readonly until?: Date | undefined;
+  /** What a later comparison with the server found in these backups. */
+  readonly differences?: readonly Difference[] | undefined;
+  /** What the log lacks for this moment, as sentences. */
+  readonly warnings?: readonly string[] | undefined;
+}
