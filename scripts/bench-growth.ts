@@ -11,16 +11,19 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { latestEntries } from "../src/repository/latest-entries.ts";
+import { Repository } from "../src/repository/repository.ts";
 import { snapshotId } from "../src/repository/snapshot.ts";
 import { DiskStore } from "../src/repository/store/disk/disk-store.ts";
 import type { Store } from "../src/repository/store/store.ts";
 import { groupDigits } from "../src/text.ts";
 import { fillStream } from "../test/support/fill.ts";
 import { pagedStore } from "../test/support/paged-store.ts";
+import { builtRelight } from "../test/support/relight-process.ts";
 import { RepositoryStory } from "../test/support/repository-story.ts";
 import { createStream } from "../test/support/stream-setup.ts";
 import { watchedStore } from "../test/support/watched-store.ts";
-import { median } from "./measure-command.ts";
+import { buildIfStale } from "./build-if-stale.ts";
+import { measure, median } from "./measure-command.ts";
 
 const defaults = { backups: 3000, messages: 64, "message-size": 2000, commits: 100_000, rounds: 3 };
 const { values } = parseArgs({
@@ -37,7 +40,7 @@ const span = 16;
 const latencyMs = 30;
 const stream = "ORDERS";
 
-await using story = await RepositoryStory.start("2.15");
+await using story = await RepositoryStory.start("2.15", { encrypted: false });
 const { nc, session } = story.server;
 await createStream(nc, { name: stream, subjects: [`${stream}.>`] });
 let made = 0;
@@ -82,15 +85,27 @@ async function measureBackups(title: string): Promise<void> {
 
 const printRow = (cells: readonly string[]): void => console.log(cells.map((cell) => cell.padStart(14)).join(""));
 
-async function timeRestore(store: Store): Promise<number> {
-  const began = performance.now();
-  await story.restore({}, {}, await story.open(store));
-  const seconds = (performance.now() - began) / 1000;
-  assert.equal((await session.api.streamInfo(stream)).state.messages, made * messages);
-  await session.api.deleteStream(stream);
-  return seconds;
+/** Seconds and processor seconds of a restore, and its requests if they were counted. */
+type Restored = readonly [seconds: number, cpu: number, requests?: number];
+
+async function fromDirectory({ address }: Store): Promise<Restored> {
+  const words = ["restore", "latest", "-r", address, "-s", story.server.server.url];
+  const { seconds, cpu, code, said } = await measure([process.execPath, builtRelight, ...words]);
+  assert.equal(code, 0, said);
+  return [seconds, cpu];
 }
 
+async function fromBucket(store: Store): Promise<Restored> {
+  let requests = 0;
+  const bucket = (await bucketOf(store))(() => sleep(latencyMs, requests++));
+  const [began, used] = [performance.now(), process.cpuUsage()];
+  const repository = await story.open(bucket);
+  await story.restore({}, { repository }, repository);
+  const { user, system } = process.cpuUsage(used);
+  return [(performance.now() - began) / 1000, (user + system) / 1e6, requests];
+}
+
+buildIfStale();
 console.log(`Each backup finds ${messages} new messages of ${size} bytes. The figures are medians.`);
 printRow(["backup", "bytes written", "of it record", "requests", "of it lists", "files touched", "segments", "packs"]);
 for (const at of new Set([300, 1000, 3000, 10_000, 30_000, backups].filter((one) => one <= backups))) {
@@ -106,26 +121,28 @@ await measureBackups(`${groupDigits(commits)}*`);
 console.log(`* ${groupDigits(made)} of them are real`);
 
 const single = new DiskStore(story.server.path("single"));
-const { snapshot } = await story.backUp(await story.init(single));
+const { snapshot } = await story.backUp(await Repository.init(single, undefined));
 const written = (await story.repository.packs()).reduce((sum, { bytes }) => sum + bytes, 0);
 console.log(
   `With merges, the packs have ${(written / snapshot.addedBytes).toFixed(2)} times the bytes of one full backup.`,
 );
 
 await session.api.deleteStream(stream);
-const buckets = [await bucketOf(single), await bucketOf(story.store)];
-const kinds: Readonly<Record<string, (index: number) => Store>> = {
-  directory: (index) => (index === 0 ? single : story.store),
-  [`bucket, ${latencyMs} ms a request`]: (index) => buckets[index]?.(() => sleep(latencyMs)) as Store,
-};
-for (const [kind, open] of Object.entries(kinds)) {
-  const times: [number[], number[]] = [[], []];
-  for (let round = 0; round < rounds; round++) {
-    for (const index of round % 2 === 0 ? [0, 1] : [1, 0]) times[index]?.push(await timeRestore(open(index)));
+for (const [kind, restore] of [
+  ["the command, from a directory", fromDirectory],
+  [`the library, from a bucket with ${latencyMs} ms a request`, fromBucket],
+] as const) {
+  const [one, many]: [Restored[], Restored[]] = [[], []];
+  for (let turn = 0; turn < 2 * rounds; turn++) {
+    const isSingle = turn % 4 === 0 || turn % 4 === 3;
+    (isSingle ? one : many).push(await restore(isSingle ? single : story.store));
+    assert.equal((await session.api.streamInfo(stream)).state.messages, made * messages);
+    await session.api.deleteStream(stream);
   }
-  const [one = 0, many = 0] = times.map(median);
-  const all = times.map((some) => some.map((time) => time.toFixed(2)).join(", "));
-  console.log(
-    `Restore from a ${kind}: ${all[0]} s after one commit, ${all[1]} s after ${groupDigits(commits)}: ${(many / one).toFixed(2)} times`,
-  );
+  console.log(`Restore of ${((made * messages * size) / 1e6).toFixed(0)} MB by ${kind}:`);
+  printRow(["", "1 commit", groupDigits(commits), "ratio"]);
+  for (const [index, title] of ["seconds", "cpu seconds", "requests"].slice(0, one[0]?.length).entries()) {
+    const [a = 0, b = 0] = [one, many].map((runs) => median(runs.map((run) => run[index] ?? 0)));
+    printRow([title, ...[a, b, b / a].map((figure) => String(Number(figure.toFixed(2))))]);
+  }
 }

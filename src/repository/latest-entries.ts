@@ -9,15 +9,25 @@ import { isWithheld } from "./store/store.ts";
 export const newestRuns = 4;
 
 /** The last readable backup of each stream, by "ACCOUNT/STREAM". `until`: as of that moment. */
-export async function latestEntries(repository: Catalogue, until = endOfTime): Promise<Map<string, StreamEntry>> {
+export async function latestEntries(repository: Catalogue, until?: Date): Promise<Map<string, StreamEntry>> {
+  return mergeEntries(await lastRuns(repository, { until }));
+}
+
+/** The readable ones among the last snapshots up to a time, oldest first. `isExact`: the last one must be readable. */
+export async function lastRuns(
+  repository: Catalogue,
+  { until = endOfTime, isExact = false }: { readonly until?: Date | undefined; readonly isExact?: boolean } = {},
+): Promise<readonly Snapshot[]> {
   return await retryIfForgotten(async () => {
     const read = (name: SnapshotName): Promise<Snapshot | undefined> => readUndamaged(repository, name);
     const last = await lastUpTo(repository, until);
+    const newest = last.at(-1);
+    if (isExact && newest) await repository.readSnapshot(newest);
     let snapshots = await readRuns(last, read);
-    if (snapshots.length > 0 || last.length < newestRuns) return mergeEntries(snapshots);
+    if (snapshots.length > 0 || last.length < newestRuns) return snapshots;
     const names = (await repository.snapshots()).filter(({ time }) => time <= until);
     while (names.length > 0 && snapshots.length === 0) snapshots = await readRuns(names.splice(-newestRuns), read);
-    return mergeEntries(snapshots);
+    return snapshots;
   });
 }
 
@@ -52,12 +62,8 @@ async function lastUpTo(catalogue: Catalogue, until: Date): Promise<readonly Sna
 }
 
 /** Like {@link latestEntries}, but throws REPOSITORY_DAMAGED: a restore must not silently use an older state. */
-export async function exactEntries(repository: Catalogue, until = endOfTime): Promise<Map<string, StreamEntry>> {
-  await retryIfForgotten(async () => {
-    const newest = (await lastUpTo(repository, until)).at(-1);
-    if (newest) await repository.readSnapshot(newest);
-  });
-  return await latestEntries(repository, until);
+export async function exactEntries(repository: Catalogue, until?: Date): Promise<Map<string, StreamEntry>> {
+  return mergeEntries(await lastRuns(repository, { until, isExact: true }));
 }
 
 /** Merges snapshots into the latest entry of each stream. `snapshots` is sorted oldest first. Pure. */

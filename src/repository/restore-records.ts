@@ -3,7 +3,7 @@ import type { StreamInfo } from "../jetstream/api-types.ts";
 import { isOtherSite } from "../jetstream/site-of.ts";
 import { newestTime } from "../newest-time.ts";
 import type { Catalogue } from "./catalogue.ts";
-import { isUnreadable, keyOf, latestEntries, readUndamaged } from "./latest-entries.ts";
+import { isUnreadable, keyOf, lastRuns, mergeEntries } from "./latest-entries.ts";
 import { withFollowed } from "./log/latest-followed.ts";
 import { listReports, type ReportName, readReport, writeReport } from "./reports.ts";
 import type { Repository } from "./repository.ts";
@@ -69,10 +69,9 @@ export async function recordRestore(
   repository: Repository,
   restored: RestoredStream | readonly RestoredStream[],
 ): Promise<void> {
-  const entries = await latestEntries(repository);
+  const runs = await lastRuns(repository);
+  const [entries, site] = [mergeEntries(runs), runs.at(-1)?.site];
   const followed = await withFollowed(repository, entries);
-  const newest = (await repository.snapshots({ newest: true })).at(-1);
-  const site = newest && (await readUndamaged(repository, newest))?.site;
   const now = (await repository.store.now()).toISOString();
   const streams: RestoreRecord[] = [];
   await inParallel([restored].flat(), atOnce, async (one) => {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { backupAccount } from "../../src/backup/account/backup-account.ts";
 import { backupToRepository } from "../../src/backup/repository/backup-to-repository.ts";
 import { copySnapshots } from "../../src/maintenance/copy/copy-snapshots.ts";
 import { repositoryStats } from "../../src/maintenance/inspect/repository-stats.ts";
@@ -11,12 +12,14 @@ import type { Repository } from "../../src/repository/repository.ts";
 import { Run } from "../../src/repository/run.ts";
 import { encodeRecord } from "../../src/repository/stream-record.ts";
 import { verifyAndReport, verifyRepository } from "../../src/repository/verify-repository.ts";
+import { assertSameStream } from "../support/compare-streams.ts";
 import { CrashingStore } from "../support/crashing-store.ts";
 import { fillStream } from "../support/fill.ts";
 import { assertRestores, cutIntoSegments, lastBackup, pagesIn } from "../support/grown-repository.ts";
 import { MemoryStore } from "../support/memory-store.ts";
 import { pagedStore } from "../support/paged-store.ts";
 import { readStream, type StreamContents } from "../support/read-stream.ts";
+import { runRelight } from "../support/relight-process.ts";
 import { RepositoryStory } from "../support/repository-story.ts";
 import { createStream, deleteMessage, purgeStream } from "../support/stream-setup.ts";
 
@@ -27,17 +30,22 @@ let seed = 0;
 const grow = ({ server }: RepositoryStory): Promise<unknown> =>
   fillStream(server.nc, "S", { messages: 4, size: 10_000, kind: "random", subjects: ["S.new"], seed: ++seed });
 
-/** A repository in memory whose next backup of S needs index pages. */
-async function longStream(
-  story: RepositoryStory,
-  config: object = {},
-): Promise<{ readonly store: MemoryStore; readonly repository: Repository }> {
-  const store = new MemoryStore();
-  const repository = await story.init(store);
+/** Makes the stream S, whose next backup needs index pages. */
+async function backUpLong(story: RepositoryStory, repository: Repository, config: object = {}): Promise<void> {
   await createStream(story.server.nc, { name: "S", subjects: ["S.>"], ...config });
   await fillStream(story.server.nc, "S", { messages: 110, size: 10_000, kind: "json", subjects: ["S.old"] });
   await story.backUp(repository);
   await cutIntoSegments(repository, "S");
+}
+
+/** The same, in a new repository in memory. */
+async function longStream(
+  story: RepositoryStory,
+  config?: object,
+): Promise<{ readonly store: MemoryStore; readonly repository: Repository }> {
+  const store = new MemoryStore();
+  const repository = await story.init(store);
+  await backUpLong(story, repository, config);
   return { store, repository };
 }
 
@@ -108,6 +116,28 @@ describe("a repository with merged segments and index pages", () => {
     await assertRestores(story, before, { snapshot: entry.takenAt }, repository);
     await releaseStream(repository, "S", { tool });
     assert.ok(!(await isKept()));
+  });
+
+  it("RP-92: is searched, imported into and used by an undo", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const { nc, session, directory } = story.server;
+    const { repository } = story;
+    await backUpLong(story, repository);
+    await backupAccount(session, { directory: story.server.path("backup"), tool });
+    await backUpOften(story, repository, 9);
+    const relight = async (...words: readonly string[]): Promise<string> => {
+      const { code, stdout, stderr } = await runRelight(directory, [...words, "-r", story.store.address]);
+      assert.equal(code, 0, stdout + stderr);
+      return stdout;
+    };
+    await relight("import", story.server.path("backup"));
+    await backUpOften(story, repository, 1);
+    assert.equal(pagesIn((await lastBackup(repository, "S")).record).length, 2);
+    assert.equal((await relight("find", "S", "--subject", "S.new")).match(/S\.new/g)?.length, 40);
+    const before = await readStream(nc, "S");
+    await purgeStream(nc, "S");
+    await relight("undo", "S", "--yes", "-s", story.server.server.url);
+    assertSameStream(before, await readStream(nc, "S"));
   });
 
   it("RP-91: keeps segments that the server contradicts, and the next backup reports them", async () => {
