@@ -6,7 +6,7 @@ import type { AgentLease } from "./optional-lease.ts";
 export interface LeaseOptions {
   /** Ends the work, and gives up the lease. */
   readonly signal: AbortSignal;
-  /** The store does not answer. The work goes on, unless another agent takes over. */
+  /** The store does not answer; called once while the fault lasts. The work goes on, unless another agent takes over. */
   readonly onTrouble?: ((error: RelightError) => void) | undefined;
   /** Called after each request for the lease, with its error if it failed. */
   readonly onAsked?: ((error: RelightError | undefined) => void) | undefined;
@@ -26,11 +26,13 @@ export async function workUnderLease(
 ): Promise<void> {
   let tenure: Tenure | undefined;
   let isWaiting = false;
+  let lastFault: string | undefined;
   try {
     while (!signal.aborted) {
       const answer = await lease.ask().catch(asRelightError);
       const error = typeof answer === "boolean" ? undefined : answer;
-      if (error) onTrouble?.(error);
+      if (error && error.message !== lastFault) onTrouble?.(error);
+      lastFault = error?.message;
       onAsked?.(error);
       const isHeld = error ? tenure !== undefined : answer === true;
       if (isHeld && !signal.aborted) tenure ??= new Tenure(work);

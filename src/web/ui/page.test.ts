@@ -294,6 +294,8 @@ describe("the page in a browser", () => {
       await role("link", "ORDERS").click();
       await page.getByText("order 30").first().click();
       await page.getByText("Message 30 on orders.us").waitFor();
+      // An open page would go on calling this address.
+      await page.goto("about:blank");
     } finally {
       child.kill();
       await ended;

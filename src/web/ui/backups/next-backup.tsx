@@ -67,7 +67,7 @@ export function NextBackup() {
       </p>
       {isOnList && !document.mayBackUp && (
         <p class="soft">
-          This page may change nothing. Run <code>relight backup</code>, or <code>allow</code> it in the agent's file.
+          This page is read-only. For a backup at once, run <code>relight backup</code>.
         </p>
       )}
       <TroubleNote trouble={trouble} />
