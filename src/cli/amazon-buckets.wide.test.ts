@@ -73,6 +73,27 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     await story.restores();
   });
 
+  it("thaws a bucket whose configuration is archived too, and copies to one with archived packs", async () => {
+    await using s3 = await UnrulyS3.start();
+    await using story = await BucketStory.start(s3.bucket, s3.endpoint);
+    Object.assign(story.variables, { RELIGHT_PASSWORD: "right", RELIGHT_TO_PASSWORD: "right" });
+    await story.run(0, "init");
+    await story.run(0, "init -r source");
+    const copy = `copy -r source --to s3://${s3.bucket}/nats --to-s3-endpoint ${s3.endpoint}`;
+    for (const words of ["backup -r source", copy]) await story.run(0, words);
+    for (const pack of packsOf(s3)) pack.storageClass = "GLACIER";
+    for (const words of ["backup -r source", copy]) await story.run(0, words);
+    await story.restores();
+
+    for (const object of s3.objects.values()) object.storageClass = "DEEP_ARCHIVE";
+    const { output } = await story.run(14, "restore latest ORDERS --as BACK");
+    story.variables.RELIGHT_PASSWORD = "not needed";
+    await story.follow(0, output, "thaw");
+    story.variables.RELIGHT_PASSWORD = "right";
+    s3.amazon.finishThaws();
+    await story.restores();
+  });
+
   it("RP-34 takes a refusal for no damage, and stores nothing again for it", async () => {
     await using s3 = await UnrulyS3.start();
     await using story = await backedUp(s3);

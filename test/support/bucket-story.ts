@@ -22,9 +22,9 @@ export class BucketStory implements AsyncDisposable {
     return story;
   }
 
-  /** Runs `relight` with these words and the repository's flags. */
+  /** Runs `relight` with these words and the bucket's flags, unless they name another repository. */
   async run(code: number, words: string, variables = {}): Promise<RelightRun & { readonly output: string }> {
-    return await this.#paste(code, `relight ${words} ${this.#place}`, variables);
+    return await this.#paste(code, `relight ${words} ${words.includes(" -r ") ? "" : this.#place}`, variables);
   }
 
   /** Runs the command that an output suggests, as it stands there. */

@@ -46,7 +46,8 @@ export async function openClient({ endpoint, profile }: ClientSettings, region?:
   // Most other servers have no host names for buckets, and accept any region.
   const named = region || env.AWS_REGION || env.AWS_DEFAULT_REGION || ofProfile.region || (endpoint && "us-east-1");
   const bundle = env.AWS_CA_BUNDLE || ofProfile.ca_bundle;
-  const needsAgent = bundle || proxyFor(URL.parse(endpoint ?? "") ?? new URL("https://amazonaws.com"));
+  // The agent decides for each host, because it also carries the requests for credentials.
+  const needsAgent = bundle || env.https_proxy || env.HTTPS_PROXY;
   const config: S3ClientConfig & { readonly ignoreCache: boolean } = {
     ...(named ? { region: named } : {}),
     ...(endpoint ? { endpoint, forcePathStyle: true } : {}),
