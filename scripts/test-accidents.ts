@@ -59,6 +59,8 @@ const killed = all.filter(({ wasKilled }) => wasKilled).length;
 console.log(`${acknowledged} acknowledged messages, ${killed} kills, ${Math.round((Date.now() - began) / 1000)} s`);
 const named = all.filter(({ neededTime }) => neededTime).map(({ round }) => round.number);
 if (named.length > 0) console.log(`needed --to, because the purge of a queue looked like work: ${named.join(",")}`);
+const overtaken = all.filter(({ wasOvertaken }) => wasOvertaken).map(({ round }) => round.number);
+if (overtaken.length > 0) console.log(`repeats not counted, because a controller made a consumer first: ${overtaken}`);
 if (failed.length > 0) console.log(`failed: ${failed.join(",")}`);
 console.log(`${all.length - failed.length} of ${all.length} accidents were undone`);
 process.exitCode = failed.length === 0 ? 0 : 1;

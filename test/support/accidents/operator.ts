@@ -68,8 +68,14 @@ export class Operator {
     return this.#plans.some(({ returning }) => returning.messages > 0);
   }
 
+  /** The notes that a controller has created a consumer before the restore did, so that its repeats are not counted. */
+  get overtaken(): readonly string[] {
+    return this.story.filter((line) => line.includes("somebody was quicker to create"));
+  }
+
   /** How many messages a consumer may get twice, as the commands said. */
   twice(consumer: string): number {
+    if (this.overtaken.some((note) => note.includes(consumer))) return Number.POSITIVE_INFINITY;
     const said = this.#plans.flatMap(({ consumers }) => consumers).filter(({ name }) => name === consumer);
     return said.reduce((sum, { twice }) => sum + twice, 0);
   }

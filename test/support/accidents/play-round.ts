@@ -18,6 +18,8 @@ export interface PlayedRound {
   readonly wasKilled: boolean;
   /** The command found no loss, and `--to` was needed. */
   readonly neededTime: boolean;
+  /** The command said that it could not count the repeats of a consumer. */
+  readonly wasOvertaken: boolean;
   /** How many messages were acknowledged. */
   readonly acknowledged: number;
 }
@@ -110,5 +112,6 @@ export async function playRound(
     faults.push(error instanceof Error ? error.message : String(error));
   }
   const acknowledged = application.sent.filter(({ seq }) => seq > 0).length;
-  return { round, faults, story: operator.story, wasKilled, neededTime, acknowledged };
+  const wasOvertaken = operator.overtaken.length > 0;
+  return { round, faults, story: operator.story, wasKilled, neededTime, wasOvertaken, acknowledged };
 }
