@@ -1,3 +1,4 @@
+import { inParallel } from "../in-parallel.ts";
 import { claimName, openClaims } from "./claims.ts";
 import { listOwn } from "./object-names.ts";
 import type { Store, StoredObject } from "./store/store.ts";
@@ -81,5 +82,21 @@ export class LeaseObjects {
     const names = [...this.#doomed].slice(0, deletedAtOnce);
     for (const name of names) this.#doomed.delete(name);
     await Promise.allSettled(names.map((name) => this.#store.delete(name)));
+  }
+}
+
+/** An agent tries each of its old leases only once, so one of this age was locked at that time. */
+const leftMs = 3_600_000;
+const inBatch = 256;
+
+/** Deletes the leases that agents had to leave, oldest first, up to one that is still locked. Throws the store's errors. */
+export async function deleteLeftLeases(store: Pick<Store, "list" | "delete">): Promise<void> {
+  const leases = await listOwn(store, leasePrefix);
+  const newest = Number(leases.at(-1)?.modified);
+  const left = leases.slice(0, -listedBack).filter(({ modified }) => newest - Number(modified) > leftMs);
+  for (let from = 0; from < left.length; from += inBatch) {
+    const names = left.slice(from, from + inBatch).map(({ name }) => name);
+    await inParallel(names, deletedAtOnce, (name) => store.delete(name));
+    if ((await store.list(names.at(-1) as string)).length > 0) return;
   }
 }

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { AgentWorld } from "../../test/support/model-agents.ts";
 import { Lease } from "./lease.ts";
+import { deleteLeftLeases, leaseName } from "./lease-objects.ts";
 
 /** An agent on a store that overwrites. Its writes can be held up on the way. */
 function agentIn(world: AgentWorld, name: string): { readonly lease: Lease; holdUp(): () => void } {
@@ -62,4 +63,21 @@ describe("the lease on a store that overwrites", () => {
     await released;
     assert.equal(await agentIn(world, "third").lease.ask(), false);
   });
+});
+
+it("a prune deletes the leases whose locks have ended, and does not try all the others", async () => {
+  const world = new AgentWorld();
+  for (let number = 1; number <= 2_000; number++, world.time.time += 8_000)
+    world.put(leaseName(number), Uint8Array.of(1));
+  const left = async (lockedFrom: number): Promise<readonly number[]> => {
+    let tried = 0;
+    await deleteLeftLeases({
+      list: async (prefix) => world.list(prefix),
+      delete: async (name) => void (++tried && name < leaseName(lockedFrom) && world.objects.delete(name)),
+    });
+    return [world.objects.size, tried];
+  };
+  assert.deepEqual(await left(301), [1_700, 512]);
+  // The last hour stays.
+  assert.deepEqual(await left(9_999), [451, 1_249]);
 });

@@ -1,6 +1,7 @@
 import { ignoring, isRelightError, type RelightError } from "../errors.ts";
 import { inParallel } from "../in-parallel.ts";
 import type { Catalogue, PackObject } from "./catalogue.ts";
+import { deleteLeftLeases } from "./lease-objects.ts";
 import { isNote, pendingPacks, readPruneNotes, writePruneNote } from "./prune-notes.ts";
 import { packsOf } from "./snapshot.ts";
 import type { StoredObject } from "./store/store.ts";
@@ -74,6 +75,8 @@ export async function pruneRepository(
   for (const note of notes) {
     if (misdated.has(note) || !note.packs.some((pack) => left.has(pack))) await repository.store.delete(note.name);
   }
+  // Best effort: they only take a little space.
+  await deleteLeftLeases(repository.store).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
   const spareNames = new Set(spare.map(({ name }) => name));
   const isLasting = ({ name }: StoredObject): boolean => !spareNames.has(name) && !isNote(name);
   const pruned = { ...result, deleted: total(due.filter(({ id }) => !there.has(id))), locked: total(locked) };
