@@ -7,6 +7,7 @@ import { RelightError } from "../../errors.ts";
 import { backupJsonName } from "../../formats/directory/backup-json.ts";
 import { fileSystemError } from "../../system/files/file-system-error.ts";
 import { isDirectory, makeDirectory } from "../../system/files/make-directory.ts";
+import { acceptedName } from "../../system/files/names-on-volume.ts";
 import { syncDirectory } from "../../system/files/staged-directory.ts";
 
 export interface SafetyPlaceOptions {
@@ -73,9 +74,10 @@ export class SafetyPlace {
     throw noPlace(account);
   }
 
-  async #make(parent: string, name: string): Promise<string> {
+  async #make(parent: string, wanted: string): Promise<string> {
     try {
       await makeDirectory(parent);
+      const name = await acceptedName(parent, wanted);
       for (let count = 1; ; count++) {
         const path = join(parent, count === 1 ? name : `${name}-${count}`);
         try {

@@ -7,6 +7,7 @@ import { isDirectory } from "./make-directory.ts";
 /** The characters that a stream's name may have, and that exFAT, NTFS and Windows shares refuse. */
 const refused = /[<:"|?]/g;
 
+const isOdd = (name: string): boolean => name.search(refused) >= 0;
 const folded = (name: string): string => name.normalize().toUpperCase();
 
 /**
@@ -20,11 +21,11 @@ export async function namesOnVolume(
   const existing = new Set(await readdir(directory).catch((): string[] => []));
   const alike = Map.groupBy(new Set([...existing, ...streams.map((stream) => fileNameOf(stream))]), folded);
   const hasTwin = (name: string): boolean => (alike.get(folded(name))?.length ?? 0) > 1;
-  const isOdd = (name: string): boolean => name.search(refused) >= 0;
+
   const fresh = streams.map((stream) => fileNameOf(stream)).filter((name) => !existing.has(name));
   // Most directories need no test.
   const isMixed = fresh.some(hasTwin) && (await tryName(directory, "a", "A")) === "found";
-  const isRefused = fresh.some(isOdd) && (await tryName(directory, '<:"|?', '<:"|?')) === "refused";
+  const isRefused = fresh.some(isOdd) && (await refusesOddNames(directory));
   return (stream) => {
     const name = fileNameOf(stream);
     if (existing.has(name)) return name;
@@ -32,6 +33,14 @@ export async function namesOnVolume(
     return existing.has(marked) || (isMixed && hasTwin(name)) || (isRefused && isOdd(name)) ? marked : name;
   };
 }
+
+/** Replaces the characters that the directory's volume refuses. Different names may become equal. */
+export async function acceptedName(directory: string, name: string): Promise<string> {
+  return isOdd(name) && (await refusesOddNames(directory)) ? name.replace(refused, "_") : name;
+}
+
+const refusesOddNames = async (directory: string): Promise<boolean> =>
+  (await tryName(directory, '<:"|?', "")) === "refused";
 
 /** Writes an empty file whose name ends with `written`, and looks for one that ends with `sought`. */
 async function tryName(directory: string, written: string, sought: string): Promise<"found" | "missing" | "refused"> {
