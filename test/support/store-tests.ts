@@ -5,7 +5,10 @@ import { isRelightError } from "../../src/errors.ts";
 import type { Store } from "../../src/repository/store/store.ts";
 
 /** What every store has to do. `open`: a new, empty one, and what removes it. */
-export function itIsAStore(open: () => Promise<{ readonly store: Store } & AsyncDisposable>): void {
+export function itIsAStore(
+  open: () => Promise<{ readonly store: Store } & AsyncDisposable>,
+  { hasConditionalWrites = true } = {},
+): void {
   const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 
   it("gives back what was put, of any size, at once", async () => {
@@ -34,18 +37,24 @@ export function itIsAStore(open: () => Promise<{ readonly store: Store } & Async
     );
   });
 
-  it("never overwrites, also where two put at the same moment", async () => {
-    await using opened = await open();
-    const { store } = opened;
-    await store.put("config", Buffer.from("first"));
-    await assert.rejects(store.put("config", Buffer.from("second")), (error) => isRelightError(error, "OBJECT_EXISTS"));
-    assert.equal(text(await store.get("config")), "first");
-    const writers = ["a", "b", "c", "d"];
-    const ended = await Promise.allSettled(writers.map((one) => store.put("keys/same", Buffer.from(one.repeat(9)))));
-    const won = writers.filter((_, index) => ended[index]?.status === "fulfilled");
-    assert.equal(won.length, 1);
-    assert.equal(text(await store.get("keys/same")), won[0]?.repeat(9));
-  });
+  it(
+    hasConditionalWrites ? "never overwrites, also where two put at the same moment" : "keeps an object that exists",
+    async () => {
+      await using opened = await open();
+      const { store } = opened;
+      await store.put("config", Buffer.from("first"));
+      await assert.rejects(store.put("config", Buffer.from("second")), (error) =>
+        isRelightError(error, "OBJECT_EXISTS"),
+      );
+      assert.equal(text(await store.get("config")), "first");
+      if (!hasConditionalWrites) return;
+      const writers = ["a", "b", "c", "d"];
+      const ended = await Promise.allSettled(writers.map((one) => store.put("keys/same", Buffer.from(one.repeat(9)))));
+      const won = writers.filter((_, index) => ended[index]?.status === "fulfilled");
+      assert.equal(won.length, 1);
+      assert.equal(text(await store.get("keys/same")), won[0]?.repeat(9));
+    },
+  );
 
   it("lists by the beginning of names, in their order, with sizes and times", async () => {
     await using opened = await open();
