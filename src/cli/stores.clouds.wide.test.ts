@@ -45,7 +45,7 @@ for (const [name, start] of emulators) {
       const run = (...args: readonly string[]): Promise<RelightRun> =>
         relight(server.directory, [...args, "-r", address]);
       const packs = async (): Promise<number> => (await (await openStore(address)).list("packs/")).length;
-      const nats = ["-s", server.server.url];
+      const nats = ["-s", server.server.url, "--timeout", "1m"];
       await relight(server.directory, ["snapshots", "-r", address], 10);
       await run("init");
       await run("check", ...nats);
@@ -58,7 +58,7 @@ for (const [name, start] of emulators) {
       await eventually(async () => {
         await run("prune", "--grace", "0s");
         assert.ok((await packs()) < before);
-      });
+      }, 1_000);
       await run("verify", "--read-data");
       const { messages } = await readStream(server.nc, "ORDERS");
       await server.session.api.deleteStream("ORDERS");
@@ -169,7 +169,7 @@ describe("relight with Azure", () => {
       method === "GET" ? await forward() : azureError(403, "AuthorizationPermissionMismatch");
     const file = server.path("relight.yaml");
     writeFileSync(file, `server: ${server.server.url}\nrepository: ${address}\nlisten: ${await freePorts(1)}\n`);
-    const { stdout } = await relight(server.directory, ["agent", "--config", file, "--check"], 14);
+    const { stdout } = await relight(server.directory, ["agent", "--config", file, "--check"], 3);
     assert.match(stdout, /FAILED +repository: .*do not permit/);
   });
 

@@ -77,11 +77,13 @@ function refusalHint({ key, sas }: AzureAccount, code: string): string {
 /** Why no token could be had for the host's identity. */
 export function identityFailure(cause: unknown): RemoteFailure {
   const { name, message } = cause as Error;
-  const text =
-    name === "AggregateAuthenticationError"
-      ? "no credentials for it were found"
-      : `the identity got no token (${firstLine(message)})`;
-  const hint =
-    "Set AZURE_STORAGE_CONNECTION_STRING, AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN. Or give this host an identity: a workload identity, a managed identity, or az login.";
-  return new RemoteFailure("no credentials", text, hint);
+  // The client lists every kind of identity that it has tried. A refusal by Entra ID is the line that matters.
+  const [refusal] = /AADSTS\d+.*/.exec(message) ?? [];
+  if (refusal === undefined && /^(?:AggregateAuthentication|CredentialUnavailable)Error$/.test(name)) {
+    const hint =
+      "Set AZURE_STORAGE_CONNECTION_STRING, AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN. Or give this host an identity: a workload identity, a managed identity, or az login. To see why an identity fails, set AZURE_LOG_LEVEL=warning.";
+    return new RemoteFailure("no credentials", "no credentials for it were found", hint);
+  }
+  const hint = "Check AZURE_CLIENT_ID and AZURE_TENANT_ID, the identity's credential, and the network.";
+  return new RemoteFailure("no credentials", `the identity got no token (${firstLine(refusal ?? message)})`, hint);
 }
