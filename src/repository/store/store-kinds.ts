@@ -1,10 +1,10 @@
 import { RelightError } from "../../errors.ts";
 import { hasUserInfo, redactUrl } from "../../redact-url.ts";
-import type { AzureSettings } from "./azure/azure-account.ts";
 import { azureKind } from "./azure/azure-kind.ts";
+import type { AzureSettings } from "./azure/azure-settings.ts";
 import { diskKind } from "./disk/disk-kind.ts";
-import type { GcsSettings } from "./gcs/gcs-client.ts";
 import { gcsKind } from "./gcs/gcs-kind.ts";
+import type { GcsSettings } from "./gcs/gcs-settings.ts";
 import { type S3Settings, s3Kind } from "./s3/s3-kind.ts";
 import type { Store } from "./store.ts";
 import type { RetryOptions, StoreKind, StoreOption } from "./store-kind.ts";

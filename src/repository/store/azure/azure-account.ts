@@ -1,12 +1,6 @@
 import { RelightError } from "../../../errors.ts";
 import { readSecretText } from "../../../system/files/read-limited.ts";
-
-export interface AzureSettings {
-  /** The name of the Azure storage account. Default: $AZURE_STORAGE_ACCOUNT. */
-  readonly azureAccount?: string | undefined;
-  /** A file with an Azure connection string or a SAS URL. Default: the text in $AZURE_STORAGE_CONNECTION_STRING. */
-  readonly azureCredentials?: string | undefined;
-}
+import type { AzureSettings } from "./azure-settings.ts";
 
 /** A storage account. With neither a key nor a SAS, the host's identity is used. */
 export interface AzureAccount {

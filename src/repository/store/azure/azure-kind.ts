@@ -1,5 +1,5 @@
 import type { StoreKind } from "../store-kind.ts";
-import type { AzureSettings } from "./azure-account.ts";
+import type { AzureSettings } from "./azure-settings.ts";
 
 export const azureKind: StoreKind<AzureSettings> = {
   scheme: "azure",

@@ -41,16 +41,17 @@ export class AzureService implements RemoteService {
 
   async list(query: PageQuery, abortSignal: AbortSignal): Promise<Page> {
     return await this.#list(query, abortSignal).catch((error: { readonly code?: string }) => {
-      // Some kinds of account have no versions.
-      if (!query.withVersions || !/^FeatureNot|^InvalidQueryParameterValue$/.test(error.code ?? "")) throw error;
-      return this.#list({ ...query, withVersions: false }, abortSignal);
+      // Some kinds of account have no versions, or cannot begin a listing in the middle.
+      const isUnsupported = /^(?:FeatureNot|InvalidQueryParameter|UnsupportedQueryParameter)/.test(error.code ?? "");
+      if (!isUnsupported || !(query.withVersions || query.from)) throw error;
+      return this.#list({ ...query, withVersions: false, from: undefined }, abortSignal);
     });
   }
 
-  async #list({ prefix, token, size, withVersions }: PageQuery, abortSignal: AbortSignal): Promise<Page> {
+  async #list({ prefix, from, token, size, withVersions }: PageQuery, abortSignal: AbortSignal): Promise<Page> {
     const versions = withVersions && { includeVersions: true, includeImmutabilityPolicy: true };
     const pages = this.#container
-      .listBlobsFlat({ prefix, includeMetadata: true, ...versions, abortSignal })
+      .listBlobsFlat({ prefix, includeMetadata: true, ...versions, ...(from && { startFrom: from }), abortSignal })
       .byPage({ ...(token && { continuationToken: token }), ...(size && { maxPageSize: size }) });
     // Only a server that is not Azure answers without a list.
     const first = await pages.next().catch((error: unknown) => {

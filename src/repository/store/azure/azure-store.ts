@@ -2,8 +2,9 @@ import { bucketAddress } from "../remote/bucket-address.ts";
 import type { RemoteOptions } from "../remote/remote-connection.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
 import type { Store } from "../store.ts";
-import { type AzureSettings, findAccount } from "./azure-account.ts";
+import { findAccount } from "./azure-account.ts";
 import { AzureService } from "./azure-service.ts";
+import type { AzureSettings } from "./azure-settings.ts";
 
 /** Throws USAGE for a malformed address. */
 export function azureStore(address: string, options: AzureSettings & RemoteOptions = {}): Store {

@@ -2,13 +2,7 @@ import type { Storage } from "@google-cloud/storage";
 import { RelightError } from "../../../errors.ts";
 import type { Server } from "../remote/network-failure.ts";
 import { tokenFailure } from "./gcs-errors.ts";
-
-export interface GcsSettings {
-  /** The URL of Google Cloud Storage, if it is a private or regional one. */
-  readonly gsEndpoint?: string | undefined;
-  /** A file with Google credentials, as JSON. Default: the application default credentials. */
-  readonly gsCredentials?: string | undefined;
-}
+import type { GcsSettings } from "./gcs-settings.ts";
 
 type Transport = Storage["storageTransport"];
 type Request = Parameters<Transport["makeRequest"]>[0];

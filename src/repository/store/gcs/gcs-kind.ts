@@ -1,5 +1,5 @@
 import type { StoreKind } from "../store-kind.ts";
-import type { GcsSettings } from "./gcs-client.ts";
+import type { GcsSettings } from "./gcs-settings.ts";
 
 export const gcsKind: StoreKind<GcsSettings> = {
   scheme: "gs",

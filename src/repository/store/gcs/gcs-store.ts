@@ -2,8 +2,9 @@ import { bucketAddress } from "../remote/bucket-address.ts";
 import type { RemoteOptions } from "../remote/remote-connection.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
 import type { Store } from "../store.ts";
-import { GcsClient, type GcsSettings } from "./gcs-client.ts";
+import { GcsClient } from "./gcs-client.ts";
 import { GcsService } from "./gcs-service.ts";
+import type { GcsSettings } from "./gcs-settings.ts";
 
 /** Throws USAGE for a malformed address. */
 export function gcsStore(address: string, options: GcsSettings & RemoteOptions = {}): Store {

@@ -125,6 +125,7 @@ for (const [name, start] of emulators) {
       assert.ok(proxy.asked.length >= 4, "there were too few pages");
       const later = (await store.list("packs/", names[4])).map((object) => object.name);
       assert.deepEqual(later.slice(-5), names.slice(5));
+      assert.ok([...(proxy.asked.at(-1)?.url.searchParams.values() ?? [])].includes(`nats/${names[4]}`));
     });
 
     it("reads the store's clock without a write", async () => {
