@@ -5,7 +5,7 @@ import { statSync } from "node:fs";
 import { join, relative } from "node:path";
 import { buildBinaries } from "./binary/build-binaries.ts";
 import { isTarget, targets } from "./binary/node-programs.ts";
-import { root } from "./run-on-servers.ts";
+import { root } from "./bundle-program.ts";
 
 const asked = process.argv.slice(2).flatMap((name): readonly string[] => (name === "all" ? targets : [name]));
 const unknown = asked.find((name) => !isTarget(name));

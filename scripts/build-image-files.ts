@@ -1,7 +1,7 @@
 // The Dockerfile runs this after `npm run build:binary`. It writes the files of the image into the given directory.
 import { join } from "node:path";
 import { writeImageFiles } from "./binary/write-image-files.ts";
-import { root } from "./run-on-servers.ts";
+import { root } from "./bundle-program.ts";
 
 const [top] = process.argv.slice(2);
 if (top === undefined) {

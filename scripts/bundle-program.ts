@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { type BuildOptions, build, type Metafile } from "esbuild";
 import { bundledLicenses } from "./bundled-licenses.ts";
 
-const root = dirname(dirname(fileURLToPath(import.meta.url)));
+export const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
 const workers = [
   "archive/check/check-worker.ts",
@@ -18,7 +18,9 @@ const workers = [
 /** The files that a bundle was made of, relative to the project. */
 export type Inputs = readonly string[];
 
-const inputsOf = ({ outputs }: Metafile): Inputs => Object.values(outputs).flatMap(({ inputs }) => Object.keys(inputs));
+/** A path with a colon is of a module that a plugin has made. */
+const inputsOf = ({ outputs }: Metafile): Inputs =>
+  Object.values(outputs).flatMap(({ inputs }) => Object.keys(inputs).filter((path) => !path.includes(":")));
 
 async function bundle(dist: string, paths: readonly string[], options: BuildOptions): Promise<Inputs> {
   const { metafile } = await build({

@@ -1,8 +1,8 @@
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { build } from "esbuild";
-import { bundleCommand, bundlePage, bundleWorkers, type Inputs } from "../bundle-program.ts";
-import { root } from "../run-on-servers.ts";
+import { bundleCommand, bundlePage, bundleWorkers, type Inputs, root } from "../bundle-program.ts";
+import { namedExports } from "./named-exports.ts";
 
 /** The script that the one file starts. */
 export const entryName = "relight.cjs";
@@ -14,7 +14,7 @@ export async function writeContents(directory: string): Promise<Inputs> {
   const shared = { target: "node26", legalComments: "none" } as const;
   const inputs = await Promise.all([
     // The clients of the clouds are inside too, in modules that are read only when a store needs them.
-    bundleCommand(dist, shared),
+    bundleCommand(dist, { ...shared, plugins: [namedExports] }),
     // Threads get their code as a script: see WorkerPool.
     bundleWorkers(dist, { ...shared, format: "iife", banner: {}, define: { "import.meta.url": '""' } }),
     bundlePage(dist),

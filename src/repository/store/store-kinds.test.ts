@@ -6,7 +6,7 @@ import { inspect } from "node:util";
 import { connectionString } from "../../../test/support/clouds/azure-credentials.ts";
 import { azureError, MeddlingProxy } from "../../../test/support/clouds/meddling-proxy.ts";
 import { useNoRealCloud } from "../../../test/support/clouds/no-real-cloud.ts";
-import { startRelight } from "../../../test/support/relight-process.ts";
+import { startRelight, testedBinary } from "../../../test/support/relight-process.ts";
 import { useS3Credentials } from "../../../test/support/s3-credentials.ts";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
 import { openStore } from "./store-kinds.ts";
@@ -31,7 +31,8 @@ describe("the kinds of store", () => {
     }
   });
 
-  it("load only the client of the cloud that is used, and none for a directory", async () => {
+  const skip = testedBinary !== undefined && "the one file has no packages; its own tests count what it reads";
+  it("load only the client of the cloud that is used, and none for a directory", { skip }, async () => {
     await using server = await MeddlingProxy.start();
     server.meddle = async () => azureError(403, "AuthenticationFailed");
     useNoRealCloud();

@@ -1,3 +1,4 @@
+import { fileURLToPath } from "node:url";
 import "./only-loopback.ts";
 
 /** Removes the user's cloud credentials from this process and its children, and switches all metadata look-ups off. */
@@ -7,7 +8,8 @@ export function useNoRealCloud(): void {
       delete process.env[name];
     }
   }
-  const guard = `--import=${new URL("only-loopback.ts", import.meta.url)}`;
+  // The one file ignores --import.
+  const guard = `--require=${JSON.stringify(fileURLToPath(new URL("only-loopback.ts", import.meta.url)))}`;
   const { NODE_OPTIONS = "" } = process.env;
   Object.assign(process.env, {
     AWS_EC2_METADATA_DISABLED: "true",
