@@ -9,6 +9,7 @@ import { archiveV2 } from "../../../test/support/natsarc-writer.ts";
 import { inspectArchive } from "../../../test/support/read-messages.ts";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
 import { metaEntries, packS2, tarOf, unpackS2 } from "../../../test/support/test-archive.ts";
+import { isLong } from "../../../test/support/tested-versions.ts";
 import { blk, index, lastChecksum, range } from "../../../test/support/v1-entries.ts";
 import { writeBackup } from "../../../test/support/write-backup.ts";
 import { isRelightError } from "../../errors.ts";
@@ -89,7 +90,7 @@ describe("an edit in several threads", () => {
     }));
 
   for (const format of ["v1", "v2"] as const) {
-    for (const messages of [3, 400]) {
+    for (const messages of [3, isLong ? 400 : 300]) {
       it(`writes ${messages} large messages as ${format} like a single thread`, () =>
         inTemporaryDirectory(async (directory) => {
           const source = large(messages);

@@ -19,7 +19,7 @@ import { type EditRan, type EditSpec, runEdit } from "./run-edit.ts";
 
 const config = { name: "S", subjects: [">"] };
 const created = "2026-01-02T03:04:05.000000006Z";
-const limits = { numRuns: isLong ? 2_000 : 100 };
+const limits = { numRuns: isLong ? 2_000 : 60 };
 
 /** Converts an archive's consumer to the model's form. */
 function consumerOf({ name, config: its, state }: ArchivedConsumer): unknown {
