@@ -4,8 +4,10 @@ import { createRequire, isBuiltin, registerHooks } from "node:module";
 import { getAsset } from "node:sea";
 import { pathToFileURL } from "node:url";
 
+/** Without /proc, as in a chroot, Node knows only the name that was typed. This makes it absolute. */
+const program = pathToFileURL(process.execPath);
 /** Below the program itself, where no real file can be. */
-const top = `${pathToFileURL(process.execPath).href}/`;
+const top = `${program.href}/`;
 
 registerHooks({
   resolve(specifier, context, next) {
@@ -24,7 +26,7 @@ registerHooks({
 });
 
 // In this script, `import` and `require` give only Node's own modules.
-const { main } = createRequire(process.execPath)("./main.js") as typeof import("../../src/cli/main.ts");
+const { main } = createRequire(program)("./main.js") as typeof import("../../src/cli/main.ts");
 
 // A command that never comes to its end must not look like a success.
 process.exitCode = 1;
