@@ -44,6 +44,7 @@ describe("relight agent", () => {
     hooks.status = 200;
     await eventually(() => assert.ok(hooks.calls.some(({ path }) => path === "/am/api/v2/alerts")));
     for await (const message of told) assert.match(message.string(), /"kind":"history"/);
+    await eventually(() => assert.ok(hooks.calls.some(({ path }) => path === "/slack")));
     const slack = hooks.calls.filter(({ path }) => path === "/slack").map(({ body }) => body);
     assert.deepEqual([slack.length, /ends at sequence 3/.test(slack[0] ?? "")], [1, true]);
 
