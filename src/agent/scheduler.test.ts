@@ -42,6 +42,7 @@ async function prepareScheduler(story: RepositoryStory, more: string, watch: Wat
   return {
     context,
     scheduler,
+    log,
     /** Starts the scheduler if needed, and waits for a line of its log. */
     async runUntil(line: RegExp): Promise<void> {
       running ??= scheduler.run();
@@ -77,6 +78,9 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
       hangs ? released.then(work) : work(),
     );
     await scheduler.runUntil(/retention: /);
+    // On a slow machine the first backup is late, and an alarm that lasts is not logged again.
+    const count = (kind: string): number => scheduler.log.filter((line) => line.startsWith(`${kind}: `)).length;
+    await eventually(() => assert.equal(count("alarm"), count("alarm-ended")));
     hangs = true;
     await scheduler.runUntil(/alarm: .* been backed up.* Cause: .* does not answer/).finally(release);
   });
