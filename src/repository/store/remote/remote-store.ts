@@ -24,33 +24,31 @@ export class RemoteStore implements Store {
   readonly address: string;
   readonly history: RemoteHistory;
   readonly archive: StoreArchive;
-  readonly listEnds?: NonNullable<Store["listEnds"]>;
-  readonly lookUp?: NonNullable<Store["lookUp"]>;
   readonly #bucket: RemoteBucket;
   readonly #clock: Clock;
+  readonly #paged = new PagedListing((prefix, after) => this.#bucket.page(prefix, after).catch(this.#bucket.fail()));
   /** The last time that `now` returned, in ms. */
   #lastNow = 0;
 
-  /** `listsFrom`: the service can begin a listing at any key. */
-  constructor(
-    place: BucketAddress,
-    connect: () => Promise<RemoteService>,
-    options: RemoteOptions & { readonly listsFrom?: boolean } = {},
-  ) {
+  constructor(place: BucketAddress, connect: () => Promise<RemoteService>, options: RemoteOptions = {}) {
     this.address = place.address;
     this.#bucket = new RemoteBucket(place, connect, options);
     this.history = new RemoteHistory(this.#bucket);
     this.archive = archiveOf(this.#bucket);
     this.#clock = options.clock ?? systemClock;
-    if (!options.listsFrom) return;
-    const paged = new PagedListing((prefix, after) => this.#bucket.page(prefix, after).catch(this.#bucket.fail()));
-    this.listEnds = (prefix, count) => paged.ends(prefix, count);
-    this.lookUp = (names) => paged.lookUp(names);
   }
 
   async list(prefix: string, after = ""): Promise<readonly StoredObject[]> {
     const { objects } = await this.#bucket.list(prefix, { after }).catch(this.#bucket.fail());
     return objects.map(this.#bucket.stored).sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  listEnds(prefix: string, count: number): Promise<readonly StoredObject[]> {
+    return this.#paged.ends(prefix, count);
+  }
+
+  lookUp(names: readonly string[]): Promise<ReadonlyMap<string, StoredObject | undefined>> {
+    return this.#paged.lookUp(names);
   }
 
   async get(name: string, range?: ByteRange, pace?: Pace): Promise<Uint8Array> {
