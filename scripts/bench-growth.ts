@@ -97,7 +97,7 @@ async function fromDirectory({ address }: Store): Promise<Restored> {
 
 async function fromBucket(store: Store): Promise<Restored> {
   let requests = 0;
-  const bucket = (await bucketOf(store))(() => sleep(latencyMs, requests++));
+  const bucket = (store === single ? singleBucket : grownBucket)(() => sleep(latencyMs, requests++));
   const [began, used] = [performance.now(), process.cpuUsage()];
   const repository = await story.open(bucket);
   await story.restore({}, { repository }, repository);
@@ -128,6 +128,7 @@ console.log(
 );
 
 await session.api.deleteStream(stream);
+const [singleBucket, grownBucket] = [await bucketOf(single), await bucketOf(story.store)];
 for (const [kind, restore] of [
   ["the command, from a directory", fromDirectory],
   [`the library, from a bucket with ${latencyMs} ms a request`, fromBucket],

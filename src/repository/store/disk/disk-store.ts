@@ -36,33 +36,37 @@ export class DiskStore implements Store {
     this.address = directory;
   }
 
-  list(prefix: string, after = ""): Promise<readonly StoredObject[]> {
-    return this.#list(prefix, (names) => names.filter((name) => name > after));
+  async list(prefix: string, after = ""): Promise<readonly StoredObject[]> {
+    const folder = folderIn(prefix);
+    return await this.#found(folder, async () =>
+      (await this.#names(folder, prefix)).filter((name) => name > after).sort(),
+    );
   }
 
-  listEnds(prefix: string, count: number): Promise<readonly StoredObject[]> {
-    return this.#list(prefix, (names) => {
-      const first = names.findIndex((name) => isDated(name, prefix));
-      const end = names.findLastIndex((name) => isDated(name, prefix)) + 1;
-      return names.filter((_, index) => index < first + count || index >= end - count);
+  /** A folder can only be read whole. So this does as little as possible for each name that it leaves out. */
+  async listEnds(prefix: string, count: number): Promise<readonly StoredObject[]> {
+    const folder = folderIn(prefix);
+    const start = prefix.slice(folder.length);
+    return await this.#found(folder, async () => {
+      const all = await readdir(join(this.address, folder)).catch(noneIfMissing);
+      const names = all.filter((name) => name.startsWith(start) && !name.endsWith(partial)).sort();
+      const from = names.findIndex((name) => isDated(name, start)) + count;
+      const to = names.findLastIndex((name) => isDated(name, start)) + 1 - count;
+      return names.toSpliced(from, Math.max(0, to - from)).map((name) => folder + name);
     });
   }
 
   async lookUp(names: readonly string[]): Promise<ReadonlyMap<string, StoredObject | undefined>> {
-    const found = names.slice(0, mostLookedUp).map(async (name) => [name, await this.#stat(name)] as const);
-    return new Map(
-      await Promise.all(found).catch((error: unknown) => {
-        throw this.#error(`cannot list ${join(this.address, dirname(names[0] ?? ""))}`, error);
-      }),
-    );
+    const asked = names.slice(0, mostLookedUp);
+    const found = await this.#found(folderIn(names[0] ?? ""), async () => asked);
+    const byName = new Map(found.map((object) => [object.name, object]));
+    return new Map(asked.map((name) => [name, byName.get(name)]));
   }
 
-  /** Looks only at the files that `choose` takes from the sorted names. */
-  async #list(prefix: string, choose: (names: string[]) => readonly string[]): Promise<readonly StoredObject[]> {
-    const folder = prefix.slice(0, prefix.lastIndexOf("/") + 1);
+  /** The files of these names that exist. */
+  async #found(folder: string, names: () => Promise<readonly string[]>): Promise<readonly StoredObject[]> {
     try {
-      const names = choose((await this.#names(folder, prefix)).toSorted());
-      const found = await Promise.all(names.map((name) => this.#stat(name)));
+      const found = await Promise.all((await names()).map((name) => this.#stat(name)));
       return found.filter((one) => one !== undefined);
     } catch (error) {
       throw this.#error(`cannot list ${join(this.address, folder.slice(0, -1))}`, error);
@@ -155,10 +159,7 @@ export class DiskStore implements Store {
 
   /** The names of the files in a folder and below it that begin with `prefix`. `folder` is empty or ends with a slash. */
   async #names(folder: string, prefix: string): Promise<readonly string[]> {
-    const entries = await readdir(join(this.address, folder), { withFileTypes: true }).catch((error: unknown) => {
-      if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
-      throw error;
-    });
+    const entries = await readdir(join(this.address, folder), { withFileTypes: true }).catch(noneIfMissing);
     const wanted = entries.filter(({ name }) => (folder + name).startsWith(prefix) && !name.endsWith(partial));
     // The folders of a volume's own, such as lost+found, are often closed to us.
     const folders = wanted.filter((entry) => entry.isDirectory() && !isSystemEntry(entry.name));
@@ -169,12 +170,19 @@ export class DiskStore implements Store {
 
   async #stat(name: string): Promise<StoredObject | undefined> {
     try {
-      const { size, mtime } = await stat(join(this.address, name));
-      return { name, bytes: size, modified: mtime };
+      const found = await stat(join(this.address, name));
+      return found.isFile() ? { name, bytes: found.size, modified: found.mtime } : undefined;
     } catch (error) {
       // It was deleted since it was listed.
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
       throw error;
     }
   }
+}
+
+const folderIn = (name: string): string => name.slice(0, name.lastIndexOf("/") + 1);
+
+function noneIfMissing(error: unknown): never[] {
+  if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
+  throw error;
 }
