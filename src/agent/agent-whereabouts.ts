@@ -19,8 +19,11 @@ export function accountSettings(
 export function agentWhereabouts(settings: AgentSettings, facts: RepositoryFacts, account: string | null): Whereabouts {
   // The password command may hold the password, and alarms go to others.
   const { repository, passwordFile, identity } = settings.repository;
+  // The first alarm may come before the agent has stored the name of its only account.
+  const isUnnamed = facts.newest.targets?.content.accounts.every(({ name }) => name === null) ?? false;
+  const only = account !== null && isUnnamed && settings.accounts.length === 1 ? settings.accounts[0] : undefined;
   return {
     repository: repositoryWords({ repository, ...storeFlagsOf(settings.repository), passwordFile, identity }),
-    connection: connectionWords({ ...accountSettings(settings, facts, account)?.connection }),
+    connection: connectionWords({ ...(accountSettings(settings, facts, account) ?? only)?.connection }),
   };
 }
