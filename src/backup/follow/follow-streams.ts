@@ -37,9 +37,8 @@ export interface Followed {
   readonly isStored: boolean;
 }
 
-const lookMs = 200;
-/** Streams that are created one after another share snapshots. */
-const restMs = 500;
+const lookMs = 500;
+
 /** After a failure, or while a stream cannot be backed up, the pause between snapshots grows up to this. */
 const longestPauseMs = 16_000;
 
@@ -86,7 +85,6 @@ export async function followStreams(repository: Repository, options: FollowOptio
       failure = error;
       const pauseMs = isRetry ? Math.min(2 * retry.pauseMs, longestPauseMs) : 1_000;
       retry = { tried: new Set(reasons), pauseMs, at: performance.now() + pauseMs };
-      await systemClock.sleep(restMs, signal);
     }
   };
   const first = await snapshot({ refuseUnknown: true });

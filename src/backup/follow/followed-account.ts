@@ -13,7 +13,7 @@ const heavyMessages = 1_000;
 /** A stream without a message for this long is quiet. */
 const quietMs = 60_000;
 /** Each stream adds this to the time between two lists, so that listing takes the same share of a core. */
-const listMsPerStream = 3;
+const listMsPerStream = 4;
 /** Streams whose consumers are asked in one second. */
 const mostConsumerLists = 50;
 const atOnce = 16;
@@ -88,9 +88,10 @@ export class FollowedAccount {
   }
 
   async #stepAll(stepped: Set<FollowedStream>): Promise<void> {
-    const due = [...this.streams].filter(([, stream]) => stream.isDue && !stepped.has(stream));
-    for (const [, stream] of due) stepped.add(stream);
-    await inParallel(due, atOnce, async ([name, stream]) => {
+    const due = [...this.streams.values()].filter((stream) => stream.isDue && !stepped.has(stream));
+    for (const stream of due) stepped.add(stream);
+    await inParallel(due, atOnce, async (stream) => {
+      const { name } = stream.info.config;
       if (stream.isDue && !this.#options.writer.isFull) this.#options.onTrouble(name, await stream.step(this.session));
     });
   }
@@ -124,7 +125,8 @@ export class FollowedAccount {
   /** Busy streams get the consumers first, and then quiet ones in which a value can overwrite another. */
   placeTails(): void {
     const { session } = this;
-    const isBusy = ({ activity }: FollowedStream): boolean => performance.now() - activity.at < quietMs;
+    const quietBefore = performance.now() - quietMs;
+    const isBusy = ({ activity }: FollowedStream): boolean => activity.at > quietBefore;
     const overwrites = ({ info }: FollowedStream): boolean => overwritesMessages(info.config);
     // Among equals, those that have a consumer keep it.
     const rank = (one: FollowedStream): number => 4 * +isBusy(one) + 2 * +overwrites(one) + +Boolean(one.feed.tail);

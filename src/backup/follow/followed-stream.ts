@@ -38,6 +38,8 @@ export class FollowedStream {
   /** The stream in the last state. */
   info: Pick<StreamInfo, "config" | "state" | "created">;
   #config: string;
+  /** Lists leave out some of the settings, so they are compared with each other. */
+  #listedConfig: string | undefined;
   #at: string;
   /** The last time that the stream was seen in that state, in ms by the server's clock. */
   #sameUntil: number | undefined;
@@ -81,8 +83,10 @@ export class FollowedStream {
   /** Takes what the account's list says. Undefined: the list lacks the stream. */
   notice(session: Session, info: StreamInfo | undefined, askedMs: number): void {
     if (info) this.#noteAnswerer(session, info);
-    if (!info || !this.#isSame(info) || this.feed.needsProof) this.#hasChanged = true;
-    else {
+    const [before, config] = [this.#listedConfig, JSON.stringify(info?.config)];
+    this.#listedConfig = config;
+    if (!info || !this.#hasSameCounts(info) || config !== before || this.feed.needsProof) this.#hasChanged = true;
+    else if (!this.#hasChanged && !this.isStepping) {
       this.#sameUntil = Math.max(this.#sameUntil ?? 0, earliestTime(info, askedMs));
       if (info.state.consumer_count === this.info.state.consumer_count) return;
       this.info = { ...this.info, state: info.state };
@@ -135,7 +139,7 @@ export class FollowedStream {
     const config = JSON.stringify(info.config);
     const hasMoved = through > before || messages.gone.count > 0;
     const isNew = hasMoved || Object.keys(consumers).length > 0 || config !== this.#config;
-    if (isNew || (through === info.state.last_seq && !this.#isSame(info))) {
+    if (isNew || (through === info.state.last_seq && !this.#hasSameCounts(info))) {
       const at = takenAt > this.#at ? takenAt : new Date(Date.parse(this.#at) + 1).toISOString();
       const since = this.#sameUntil ?? from - (Date.parse(at) - Date.parse(this.#at));
       this.#add(cut, {
@@ -146,7 +150,9 @@ export class FollowedStream {
       this.consumers.wake();
     } else if (cut.came.count > 0) this.#add(cut);
     if (through > before) this.activity = { at: performance.now(), messages: through - before };
+    if (info.state.consumer_count !== this.info.state.consumer_count) this.consumers.wake();
     this.info = { config: info.config, state: stateOf(info), created: info.created };
+    if (config !== this.#config) this.#listedConfig = undefined;
     this.#config = config;
     if (through === info.state.last_seq) this.#sameUntil = from;
   }
@@ -176,9 +182,8 @@ export class FollowedStream {
     this.#answerer = answerer;
   }
 
-  #isSame(info: StreamInfo): boolean {
-    const isSameStream = info.created === this.info.created && hasSame(info, this.info, countedFields);
-    return isSameStream && JSON.stringify(info.config) === this.#config;
+  #hasSameCounts(info: StreamInfo): boolean {
+    return info.created === this.info.created && hasSame(info, this.info, countedFields);
   }
 
   /** Adds the messages that were read to the log. They count once a state includes them. */

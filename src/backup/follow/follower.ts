@@ -72,8 +72,8 @@ export class Follower {
   /** The streams that cannot be followed before a snapshot has looked at them. `key`: "ACCOUNT/STREAM". */
   get waiting(): readonly { readonly key: string; readonly isGone: boolean }[] {
     return [...this.#accounts].flatMap(([account, { streams, unknown, listed }]) => {
-      const ended = [...streams].filter(([, one]) => one.end && Number.isFinite(this.#chains.get(one)?.storedAt));
-      const names = [...unknown.filter((name) => !streams.has(name)), ...ended.map(([name]) => name)];
+      const ended = [...streams.values()].filter((one) => one.end && Number.isFinite(this.#chains.get(one)?.storedAt));
+      const names = [...unknown.filter((name) => !streams.has(name)), ...ended.map(({ info }) => info.config.name)];
       return names.map((stream) => ({ key: keyOf({ account, stream }), isGone: !listed.has(stream) }));
     });
   }

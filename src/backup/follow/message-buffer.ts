@@ -9,6 +9,7 @@ import type { LogSegment } from "../../repository/log/log-object.ts";
 import { OutlineBuilder } from "../../repository/segment-outline.ts";
 import { firstRowAfter, SegmentReader } from "../../repository/segment-reader.ts";
 import type { MessageMark, StreamRecord } from "../../repository/stream-record.ts";
+import { freeMemory } from "../../system/free-memory.ts";
 import { placeInBatch } from "../repository/unfinished-writes.ts";
 
 /** All streams share these: memory for each of hundreds would add up. */
@@ -81,6 +82,7 @@ export class MessageBuffer {
   /** Empties the buffer into a segment. */
   cut(): CutMessages {
     const [after, came, content] = [this.#after, new SequenceRanges(), Buffer.concat(this.#parts)];
+    for (const part of this.#parts) freeMemory(part);
     [this.#after, this.#parts, this.bytes] = [this.last, [], 0];
     if (content.length === 0) return { after, came, segments: [], marks: [] };
     const outline = new OutlineBuilder();

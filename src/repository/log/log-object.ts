@@ -1,6 +1,9 @@
+import { setImmediate } from "node:timers/promises";
 import { ignoring, RelightError } from "../../errors.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { freeMemory } from "../../system/free-memory.ts";
 import { compress } from "../compress.ts";
+import { compressNow } from "../compress-now.ts";
 import type { KeyRing } from "../key-ring.ts";
 import type { KeyedHash } from "../keyed-hash.ts";
 import type { KeyPair } from "../keys.ts";
@@ -16,6 +19,8 @@ export interface LogSegment extends Omit<Segment, "pack" | "offset" | "length"> 
 
 type Keys = Pick<KeyRing, "keys">;
 
+/** Other work gets its turn after a segment of this size. */
+const largeBytes = 256 * 1024;
 const lengthBytes = 4;
 /** One request of this size gets the index of most objects. */
 const endBytes = 16 * 1024;
@@ -29,7 +34,13 @@ export async function sealLog({ keys }: Keys, name: string, changes: readonly Ch
   const stored: object[] = [];
   for (const { segments, came, seen, ...change } of changes) {
     const placed: object[] = [];
-    for (const { content, ...about } of segments) placed.push({ ...about, ...messages.add(await compress(content)) });
+    for (const { content, ...about } of segments) {
+      // Buffers that wait for the garbage collector would cost more than compressing them.
+      const compressed = compressNow(content);
+      placed.push({ ...about, ...messages.add(compressed) });
+      freeMemory(compressed);
+      if (content.length > largeBytes) await setImmediate();
+    }
     stored.push({
       ...change,
       segments: placed,
