@@ -1,12 +1,15 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { AgentProcess } from "../../test/support/agent-process.ts";
 import { RawBucket } from "../../test/support/bucket-clients.ts";
 import { eventually } from "../../test/support/eventually.ts";
 import { stateOf } from "../../test/support/following.ts";
 import { runRelight, startRelight, summaryOf } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
+import { freePorts } from "../drill/servers/local-cluster.ts";
+import { FactReader } from "../maintenance/overview/facts.ts";
 
 describe("relight backup --follow", () => {
   it("follows new streams, reports losses at once, goes on after an undo, and ends with its last changes", async (t) => {
@@ -66,5 +69,23 @@ describe("relight backup --follow", () => {
     await undo("S");
     assert.equal((await session.api.streamInfo("S")).state.messages, 110);
     await relight("verify", "--read-data");
+  });
+
+  it("is done by the agent for the streams that may lose less than a minute", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const { server, repository } = story;
+    const bucket = await RawBucket.create(server.nc, "B");
+    await createStream(server.nc, { name: "S", subjects: ["S.>"] });
+    const [port = 0] = await freePorts(1);
+    const settings = [`server: ${server.server.url}`, "repository: repository", `listen: ${port}`];
+    const targets = ["drill: {every: never}", 'targets: {"KV_*": {lose at most: 50s}}'];
+    await using agent = new AgentProcess(server.directory, server.path("relight.yaml"), [...settings, ...targets]);
+    await agent.says("following", /KV_B is followed/, 0);
+    await story.publish("S", 5);
+    await bucket.put("k", "one");
+    await eventually(async () => assert.equal((await repository.log.read(() => true)).chains.size, 1), 200);
+    assert.deepEqual([...(await repository.log.read(() => true)).chains.keys()], ["$G/KV_B"]);
+    const { followed } = await new FactReader(repository).read();
+    assert.ok(followed?.since);
   });
 });
