@@ -3,6 +3,9 @@ import type { Repository } from "../repository.ts";
 import { type LogName, listLog } from "./log-names.ts";
 import { loadChanges, readLog } from "./log-object.ts";
 
+/** A copy that is made rarely lacks what had expired in between, which is no damage. */
+const longestHoleMs = 3_600_000;
+
 export interface LogCheck {
   readonly object: string;
   /** Returns how many messages it has read. Throws what is wrong with the object. */
@@ -34,7 +37,7 @@ function holesIn(objects: readonly LogName[]): readonly LogCheck[] {
       .flatMap((object) => {
         const before = last;
         if (!last || object.last > last.last) last = object;
-        if (!before || object.first <= before.last + 1) return [];
+        if (!before || object.first <= before.last + 1 || object.from - before.until > longestHoleMs) return [];
         const name = `logs/*-${object.writer}-${String(before.last + 1).padStart(10, "0")}`;
         const span = `${new Date(before.from).toISOString()} and ${new Date(object.from).toISOString()}`;
         const error = new RelightError("REPOSITORY_DAMAGED", `the log lacks objects between ${span}`);
