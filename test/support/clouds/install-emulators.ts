@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { mkdtemp, rename, rm } from "node:fs/promises";
+import { mkdir, mkdtemp, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { runProgram } from "../../../src/drill/servers/run-program.ts";
 import { serverCache } from "../../../src/drill/servers/server-cache.ts";
@@ -12,6 +12,7 @@ async function installed(name: keyof typeof versions, install: (into: string) =>
   const directory = join(dirname(await serverCache(process.env)), `${name}-${versions[name]}`);
   if (existsSync(directory)) return directory;
   console.error(`installing ${name} ${versions[name]} into ${directory} ...`);
+  await mkdir(dirname(directory), { recursive: true });
   const scratch = await mkdtemp(`${directory}.partial-`);
   try {
     await install(scratch);
