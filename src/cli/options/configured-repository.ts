@@ -4,6 +4,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { openStore } from "../../repository/store/store-kinds.ts";
 import { printMessage } from "../output/print-text.ts";
 import { givenUnlock, type RepositoryFlags } from "./repository-options.ts";
+import { storeSettingsIn } from "./store-options.ts";
 
 /** A restore from a directory may be the answer to a store that is down, and must not wait for it. */
 const retryTimeoutMs = 5_000;
@@ -18,7 +19,7 @@ export async function configuredRepository(command: Command): Promise<Repository
   if (!address) return undefined;
   const { Repository } = await import("../../repository/repository.ts");
   try {
-    const store = await openStore(address, { ...flags, retryTimeoutMs });
+    const store = await openStore(address, { ...storeSettingsIn(flags), retryTimeoutMs });
     if ((await Repository.readConfig(store)).encryption === "none") return await Repository.open(store, {});
     const unlock = await givenUnlock(flags);
     return unlock && (await Repository.open(store, unlock));

@@ -13,7 +13,7 @@ import { askSecret } from "../ask-secret.ts";
 import { commandPath } from "../command-path.ts";
 import { printMessage } from "../output/print-text.ts";
 import { parseMoment } from "./moments.ts";
-import { addStoreOptions } from "./store-options.ts";
+import { addStoreOptions, storeSettingsIn } from "./store-options.ts";
 import { collect, parseRate } from "./values.ts";
 
 export interface RepositoryFlags extends StoreSettings {
@@ -61,7 +61,7 @@ export function repositoryAddress({ repository = process.env.RELIGHT_REPOSITORY 
 /** Opens the store that the flags name. Throws USAGE. */
 export async function storeOf(flags: RepositoryFlags): Promise<Store> {
   const { limitedStore } = await import("../../repository/store/limited-store.ts");
-  const store = await openStore(expandHome(repositoryAddress(flags)), flags);
+  const store = await openStore(expandHome(repositoryAddress(flags)), storeSettingsIn(flags));
   const { storeAsOf } = await import("../../repository/store/store-as-of.ts");
   return limitedStore(flags.asOf ? storeAsOf(store, flags.asOf) : store, {
     upload: flags.limitUpload,

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { expandHome } from "../../jetstream/connection/file-reference.ts";
 import { type StoreSettings, storeOptions, storeSettingsOf } from "../../repository/store/store-kinds.ts";
 
 /** Adds the flags of all kinds of store. */
@@ -18,3 +19,7 @@ export function addTargetStoreOptions(command: Command): Command {
 /** The settings that the flags of `addTargetStoreOptions` give. */
 export const targetStoreSettings = (flags: object): StoreSettings =>
   storeSettingsOf(({ name }) => Reflect.get(flags, `to${name.charAt(0).toUpperCase()}${name.slice(1)}`));
+
+/** The settings among the flags. A file's name may begin with "~". */
+export const storeSettingsIn = (flags: StoreSettings): StoreSettings =>
+  storeSettingsOf(({ name, value }) => (value === "file" ? expandHome(flags[name] ?? "") : flags[name]));
