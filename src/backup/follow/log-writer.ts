@@ -5,6 +5,7 @@ import { logName } from "../../repository/log/log-names.ts";
 import { type LogSegment, putLog, sealLog } from "../../repository/log/log-object.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { systemClock } from "../../system/clock.ts";
+import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { freeMemory } from "../../system/free-memory.ts";
 
 /** Above this, nothing more is asked of the servers. */
@@ -27,6 +28,7 @@ export class LogWriter {
   readonly #repository: Repository;
   readonly #options: LogWriterOptions;
   readonly #id = randomBytes(4).toString("hex");
+  readonly #garbage = new GarbageNudge();
   #number = 0;
   #waiting: Change<LogSegment>[] = [];
   #writing: Promise<void> = Promise.resolve();
@@ -93,6 +95,7 @@ export class LogWriter {
         if (!this.#repository.store.address.includes("://")) await this.#repository.checkPlace();
         await putLog(this.#repository.store, name, bytes);
         onTrouble(undefined);
+        this.#garbage.used(bytes.length);
         this.heldBytes -= held;
         this.#room.resolve();
         this.#room = Promise.withResolvers();

@@ -14,7 +14,8 @@ let shared: { readonly batcher: EntryBatcher; sink: MessageSink } | undefined;
 
 /** Reading many messages at once costs far less than reading each as it comes. */
 const gatherMs = 20;
-const fewMessages = 500;
+/** A larger batch means that more is waiting, which a pause would hold up. */
+const fewBytes = 8 * 1024;
 /** Three heartbeats. */
 const silenceMs = 15_000;
 
@@ -35,7 +36,7 @@ export class Tail {
   constructor({ api, apiOptions, dedicate }: Session, config: StreamConfig, { from, sink, isHeavy }: TailOptions) {
     const { signal } = this.#stop;
     this.isHeavy = isHeavy;
-    let count = 0;
+    let bytes = 0;
     const take: EntryBatcher["take"] = (...message) => {
       shared ??= { batcher: new EntryBatcher(Kernels.create(), (batch) => shared?.sink.messages(batch)), sink };
       shared.sink = sink;
@@ -43,11 +44,13 @@ export class Tail {
       shared.batcher.flush();
     };
     const batch = (messages: EntryBatch): void => {
-      count = messages.count;
+      const { offset, payloadLength } = messages.rows;
+      const last = messages.count - 1;
+      bytes = (offset[last] as number) + (payloadLength[last] as number) - (offset[0] as number);
       sink.messages(messages);
     };
     const room = (): Promise<void> =>
-      isHeavy && count < fewMessages ? systemClock.sleep(gatherMs).then(sink.room) : sink.room();
+      isHeavy && bytes < fewBytes ? systemClock.sleep(gatherMs).then(sink.room) : sink.room();
     readByConsumer({
       ...{ api, stream: config.name, config, from, through: Number.MAX_SAFE_INTEGER, isEndless: true },
       ...{ anyCopy: false, fitsThrough: Number.POSITIVE_INFINITY, averageBytes: 0, silenceMs, signal },
