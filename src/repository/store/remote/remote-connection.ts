@@ -1,5 +1,6 @@
 import { isRelightError } from "../../../errors.ts";
 import { type Clock, systemClock } from "../../../system/clock.ts";
+import { Backoff, defaultRetryTimeoutMs } from "../backoff.ts";
 import type { Pace } from "../store.ts";
 import type { RetryOptions } from "../store-kind.ts";
 import { RemoteFailure, type RemoteService } from "./remote-service.ts";
@@ -20,29 +21,31 @@ export interface Attempt {
 }
 
 /** Give up early on a store that has never answered: its address is probably wrong. */
-const first = { retryTimeoutMs: 5_000, idleMs: 20_000 };
+const firstIdleMs = 20_000;
 
 /** Makes requests to a service: loads its client on first use, gives stuck attempts up, and retries. */
 export class RemoteConnection {
   readonly #connect: () => Promise<RemoteService>;
-  readonly #later: typeof first;
+  readonly #retryTimeoutMs: number;
+  readonly #idleMs: number;
   readonly #clock: Clock;
   #service: Promise<RemoteService> | undefined;
   #hasWorked = false;
 
   /** `connect` reads the credentials anew each time. */
   constructor(connect: () => Promise<RemoteService>, options: RemoteOptions) {
-    const { retryTimeoutMs = 120_000, idleMs = 60_000, clock = systemClock } = options;
+    const { retryTimeoutMs = defaultRetryTimeoutMs, idleMs = 60_000, clock = systemClock } = options;
     this.#connect = connect;
-    this.#later = { retryTimeoutMs, idleMs };
+    this.#retryTimeoutMs = retryTimeoutMs;
+    this.#idleMs = idleMs;
     this.#clock = clock;
   }
 
   /** Throws a RemoteFailure, and what `connect` throws. */
   async run<Result>(work: (attempt: Attempt) => Promise<Result>, pace?: Pace): Promise<Result> {
-    const began = this.#clock.monotonic();
+    const backoff = new Backoff(this.#clock, this.#retryTimeoutMs);
     let hasReconnected = false;
-    for (let pauseMs = 100; ; pauseMs = Math.min(2 * pauseMs, 10_000)) {
+    for (;;) {
       this.#service ??= this.#connect();
       const connecting = this.#service;
       const forget = (): void => {
@@ -68,15 +71,9 @@ export class RemoteConnection {
         }
         // The service that issues tokens has its outages too.
         const mayPass = reason === "transient" || (reason === "no credentials" && this.#hasWorked);
-        if (!mayPass || this.#clock.monotonic() - began + pauseMs > this.#limit("retryTimeoutMs")) throw failure;
-        // Jitter keeps clients from retrying at the same moment.
-        await this.#clock.sleep(pauseMs * (0.5 + Math.random() / 2));
+        if (!mayPass || !(await backoff.pause(this.#hasWorked))) throw failure;
       }
     }
-  }
-
-  #limit(name: keyof typeof first): number {
-    return this.#hasWorked ? this.#later[name] : Math.min(first[name], this.#later[name]);
   }
 
   async #attempt<Result>(
@@ -84,7 +81,7 @@ export class RemoteConnection {
     work: (attempt: Attempt) => Promise<Result>,
     pace: Pace | undefined,
   ): Promise<Result> {
-    const idleMs = this.#limit("idleMs");
+    const idleMs = this.#hasWorked ? this.#idleMs : Math.min(firstIdleMs, this.#idleMs);
     const abort = new AbortController();
     const stuck = Promise.withResolvers<never>();
     let isPacing = false;

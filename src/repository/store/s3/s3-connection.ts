@@ -1,6 +1,7 @@
 import type { S3Client } from "@aws-sdk/client-s3";
 import { isRelightError, RelightError } from "../../../errors.ts";
 import type { Clock } from "../../../system/clock.ts";
+import { Backoff, defaultRetryTimeoutMs } from "../backoff.ts";
 import type { RetryOptions } from "../store-kind.ts";
 import { type ClientSettings, type OpenClient, openClient, type Sdk } from "./s3-client.ts";
 import { areCredentialsRefused, isExpired, isTransient, objectError, otherRegion, storeError } from "./s3-errors.ts";
@@ -13,9 +14,6 @@ export interface ObjectInput {
   readonly Key: string;
   readonly VersionId?: string | undefined;
 }
-
-/** Give up early on a store that has never answered: its address is probably wrong. */
-const firstRetryTimeoutMs = 5_000;
 
 /** Sends requests to one prefix of a bucket, and repeats those that may succeed later. The client is loaded on first use. */
 export class S3Connection {
@@ -32,7 +30,7 @@ export class S3Connection {
   #hasWorked = false;
 
   /** `address`: "s3://bucket/prefix". Throws USAGE. */
-  constructor(address: string, { endpoint, profile, retryTimeoutMs = 120_000 }: S3Options, clock: Clock) {
+  constructor(address: string, { endpoint, profile, retryTimeoutMs = defaultRetryTimeoutMs }: S3Options, clock: Clock) {
     const [, bucket, prefix = ""] = /^s3:\/\/([^/]+)(?:\/(.*?))?\/*$/.exec(address) ?? [];
     if (!bucket) throw new RelightError("USAGE", `${address} is not an address such as s3://bucket/prefix`);
     this.address = address;
@@ -49,9 +47,9 @@ export class S3Connection {
 
   /** Runs `work` until it succeeds or fails for good. `name` is the object concerned. Throws the store's errors. */
   async run<Result>(work: (sdk: Sdk, client: S3Client) => Promise<Result>, name?: string): Promise<Result> {
-    const began = this.#clock.now();
+    const backoff = new Backoff(this.#clock, this.#retryTimeoutMs);
     let isRenewed = false;
-    for (let pauseMs = 100; ; pauseMs = Math.min(2 * pauseMs, 10_000)) {
+    for (;;) {
       const opening = this.#open();
       let opened: OpenClient | undefined;
       try {
@@ -74,14 +72,10 @@ export class S3Connection {
         }
         // Whatever renews the credentials may be late, or in the middle of writing their file.
         const mayPass = isTransient(error) || isExpired(error) || (!opened && this.#hasWorked);
-        const timeoutMs = this.#hasWorked ? this.#retryTimeoutMs : Math.min(firstRetryTimeoutMs, this.#retryTimeoutMs);
-        if (!mayPass || this.#clock.now() - began + pauseMs > timeoutMs) {
-          throw (
-            (name && objectError(error, this.address, name)) || storeError(error, this.address, this.#settings.endpoint)
-          );
-        }
-        // Jitter keeps clients from retrying at the same moment.
-        await this.#clock.sleep(pauseMs * (0.5 + Math.random() / 2));
+        if (mayPass && (await backoff.pause(this.#hasWorked))) continue;
+        throw (
+          (name && objectError(error, this.address, name)) || storeError(error, this.address, this.#settings.endpoint)
+        );
       }
     }
   }
