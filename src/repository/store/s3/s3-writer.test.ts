@@ -7,11 +7,12 @@ import { Lease, renewEveryMs } from "../../lease.ts";
 import { S3Store } from "./s3-store.ts";
 
 describe("writing to S3", () => {
-  for (const kind of ["honours", "ignores", "refuses"]) {
+  for (const kind of ["honours", "ignores", "refuses", "rejects"]) {
     it(`RP-79: replaces no object on a server that ${kind} If-None-Match`, async () => {
       await using server = await UnrulyS3.start();
       server.fault = ({ headers }) => {
         if (kind === "refuses" && headers["if-none-match"]) return s3Error(501, "NotImplemented");
+        if (kind === "rejects" && headers["if-none-match"]) return s3Error(400, "InvalidArgument");
         if (kind === "ignores") delete headers["if-none-match"];
         return undefined;
       };
@@ -33,6 +34,14 @@ describe("writing to S3", () => {
       );
     });
   }
+
+  it("writes for a user who is refused whatever does not exist", async () => {
+    await using server = await UnrulyS3.start();
+    server.fault = ({ method, key }) =>
+      method !== "PUT" && key !== "" && !server.objects.has(key) ? s3Error(403, "AccessDenied") : undefined;
+    await new S3Store(`s3://${server.bucket}`, { endpoint: server.endpoint }).put("keys/1", Buffer.from("1"));
+    assert.deepEqual([...server.objects.keys()], ["keys/1"]);
+  });
 
   const buckets = [
     { kind: "with versions", lockedDays: undefined, denied: "", leavesMarkers: false },

@@ -14,6 +14,11 @@ export interface WriteOptions {
   readonly lock?: Pick<PutObjectCommandInput, "ObjectLockMode" | "ObjectLockRetainUntilDate"> | undefined;
 }
 
+/** Servers that lack a header answer 501, or 400 with one of several codes. */
+const mayLackHeader = (error: unknown): boolean =>
+  statusOf(error) === 501 ||
+  (statusOf(error) === 400 && ["NotImplemented", "InvalidArgument", "InvalidRequest"].includes((error as Error).name));
+
 /** Writes objects, and learns from the answers what the server does with `If-None-Match`. */
 export class S3Writer {
   readonly #connection: S3Connection;
@@ -27,7 +32,12 @@ export class S3Writer {
   /** Throws OBJECT_EXISTS if the name is taken. It asks only a server that may not say so when the object is written. */
   async refuseExisting(name: string): Promise<void> {
     if (this.#condition === "honoured") return;
-    if (await headObject(this.#connection, name)) throw objectExists(this.#connection, name);
+    const exists = await headObject(this.#connection, name).then(Boolean, (error: unknown) => {
+      if (!isRelightError(error, "STORE_DENIED")) throw error;
+      // Amazon refuses to say that an object is missing to a user who may list only a part of the bucket.
+      return this.#isListed(name);
+    });
+    if (exists) throw objectExists(this.#connection, name);
   }
 
   /** Returns the new version, if the bucket keeps versions. Throws OBJECT_EXISTS and the store's errors. */
@@ -37,7 +47,7 @@ export class S3Writer {
       return await this.#send(name, bytes, options, "*");
     } catch (error) {
       if (isRelightError(error, "OBJECT_EXISTS")) this.#condition = "honoured";
-      if (!isRelightError(error, "STORE_FAILED") || statusOf(error.cause ?? {}) !== 501) throw error;
+      if (!isRelightError(error, "STORE_FAILED") || !mayLackHeader(error.cause ?? {})) throw error;
     }
     const version = await this.#send(name, bytes, options);
     // Only now is it certain that the header was what the server lacks.
@@ -50,6 +60,14 @@ export class S3Writer {
     if (this.#condition !== "unknown") return;
     await writeAgain();
     if (this.#condition === "unknown") this.#condition = "ignored";
+  }
+
+  async #isListed(name: string): Promise<boolean> {
+    const { Bucket, Key } = this.#connection.at(name);
+    const { Contents } = await this.#connection.run((sdk, client) =>
+      client.send(new sdk.ListObjectsV2Command({ Bucket, Prefix: Key, MaxKeys: 1 })),
+    );
+    return Contents?.[0]?.Key === Key;
   }
 
   async #send(
