@@ -10,6 +10,8 @@ const reliableMs = 15_000;
 export const renewEveryMs = 8_000;
 const askEveryMs = 5_000;
 const soonMs = 500;
+/** So many claims in a row may fail before the agent slows down: the store may refuse every write. */
+const quickClaims = 3;
 
 type LeaseStore = Pick<Store, "list" | "get" | "put" | "putBrief" | "delete" | "now">;
 
@@ -38,6 +40,7 @@ export class Lease {
   /** Its last claim, and how many it has made. */
   #claim = "";
   #claims = 0;
+  #failedClaims = 0;
   /** The last listing: when it began, the highest number, and a moment before that number was written, if known. */
   #seen: { readonly at: Moment; readonly number: number; readonly before: Moment | undefined } | undefined;
   #asking: Promise<boolean> | undefined;
@@ -133,7 +136,13 @@ export class Lease {
       // This comes last: the writer of a claim that is over or deleted may have got the lease meanwhile.
       return (await this.#objects.list()).number === number ? live : undefined;
     };
-    if (!(await winClaim(this.#store, { name, content: this.#holder, rivals }, this.#clock))) return "taken";
+    const isWon = await winClaim(this.#store, { name, content: this.#holder, rivals }, this.#clock).catch((error) => {
+      // Nobody works until a claim wins.
+      if (++this.#failedClaims <= quickClaims) this.#waitMs = soonMs;
+      throw error;
+    });
+    this.#failedClaims = 0;
+    if (!isWon) return "taken";
     let outcome: Outcome | undefined;
     try {
       // The store has just worked, so it is worth trying again soon after an error.
