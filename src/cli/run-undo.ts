@@ -22,7 +22,8 @@ import { suggest } from "./output/suggest.ts";
 import type { SessionContext } from "./run-command.ts";
 import { runRestore } from "./run-restore.ts";
 
-export interface UndoFlags extends Pick<RestoreFlags, "liftMaxAge" | "yes" | "dryRun" | "progress" | "json"> {
+export interface UndoFlags
+  extends Pick<RestoreFlags, "liftMaxAge" | "safetyDir" | "yes" | "dryRun" | "progress" | "json"> {
   readonly to?: Date | undefined;
   readonly key?: readonly string[] | undefined;
 }

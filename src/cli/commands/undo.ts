@@ -1,18 +1,23 @@
 import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
+import type { PendingRestoresOptions } from "../../restore/pending/pending-restores.ts";
 import { shellCommand } from "../../shell-command.ts";
+import { optionWords } from "../../suggested-commands.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { parseMoment } from "../options/moments.ts";
 import type { RepositoryFlags } from "../options/repository-options.ts";
 import { addRepositoryOptions, examples, openRepository } from "../options/repository-options.ts";
+import { restoreCommand } from "../options/restore-command.ts";
 import { streamInRepository } from "../options/values.ts";
+import { whereaboutsOf } from "../options/whereabouts.ts";
 import { runWithSession } from "../run-command.ts";
 
 interface Flags extends RepositoryFlags {
   readonly to?: Date;
   readonly key?: readonly string[];
   readonly liftMaxAge?: boolean;
+  readonly safetyDir?: string;
   readonly yes?: boolean;
   readonly dryRun?: boolean;
   readonly progress: boolean;
@@ -39,6 +44,7 @@ export function registerUndo(parent: Command): void {
         (one, all: readonly string[] = []) => [...all, one],
       )
       .option("--lift-max-age", "remove the stream's max_age, so that old messages can come back")
+      .option("--safety-dir <dir>", "with --as-of: where to put the safety backup (default: the current directory)")
       .option("--yes", "do not ask")
       .option("--dry-run", "show the plan; change nothing")
       .option("--no-progress", "log lines instead of a progress bar")
@@ -56,7 +62,10 @@ export function registerUndo(parent: Command): void {
   );
   addConnectionOptions(command).action(async (stream: string | undefined, flags: Flags) => {
     keepHeapSmall();
-    await runWithSession(command, {}, async (context) => {
+    // A repository that is opened as it was cannot take the safety backup.
+    const safetyDir = flags.asOf ? (flags.safetyDir ?? process.cwd()) : undefined;
+    const pending = stream && safetyDir ? pendingIn(safetyDir, command, stream) : undefined;
+    await runWithSession(command, { pending }, async (context) => {
       const { listAccidents, undoStream } = await import("../run-undo.ts");
       if (stream === undefined && flags.to) {
         throw new RelightError("USAGE", "--to needs the name of a stream", {
@@ -71,7 +80,20 @@ export function registerUndo(parent: Command): void {
       const repository = await openRepository(flags);
       return stream === undefined
         ? listAccidents(context, repository, flags)
-        : undoStream(context, repository, stream, flags);
+        : undoStream(context, repository, stream, safetyDir ? { ...flags, safetyDir } : flags);
     });
   });
+}
+
+/** The notes of an undo whose safety backup lies in `directory`. A killed one is finished by the same undo. */
+function pendingIn(directory: string, command: Command, stream: string): PendingRestoresOptions {
+  const { to, key, liftMaxAge } = command.opts<Flags>();
+  const { repository, connection, asOf } = whereaboutsOf(command);
+  const typed = [...optionWords({ to: to?.toISOString(), key, liftMaxAge, asOf }), ...repository, ...connection];
+  const restore = restoreCommand(command);
+  return {
+    near: [directory],
+    command: (from, ifExists, anew) =>
+      anew ? shellCommand`relight undo ${stream} ${{ typed }}` : restore(from, ifExists, anew),
+  };
 }

@@ -55,9 +55,10 @@ export function registerWeb(parent: Command): void {
         identity,
       };
       const connection = connectionWords({ ...connectionFlags(command) });
+      const asOf = flags.asOf?.toISOString();
       const servers: Servers = {
         tool,
-        repositoryOptions: repositoryWords(place),
+        repositoryOptions: repositoryWords({ ...place, asOf }),
         openAccount: (account) => openAccount(command, account, signal),
         openCluster: () => connectCluster(command, signal),
         connectionOptions: (to) => {
@@ -65,7 +66,7 @@ export function registerWeb(parent: Command): void {
           return [...connection, ...further];
         },
       };
-      const view = new RepositoryView(repository, () => ({ repository: servers.repositoryOptions, connection }));
+      const view = new RepositoryView(repository, () => ({ repository: repositoryWords(place), connection, asOf }));
       const log = (text: string): void => void process.stderr.write(`${new Date().toISOString()} ${text}\n`);
       await using page = new WebPage({ repository, view, access, servers, log });
       await using served = await servePage(page, listen, access);

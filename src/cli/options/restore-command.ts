@@ -114,7 +114,7 @@ function wordsOf({ option, value }: Typed, hidden: ReadonlySet<string>, environm
   const long = option.long ?? `${option.short}`;
   if (value === undefined) return [long];
   if (hidden.has(name)) return [long, "..."];
-  if (name === "at" || name === "untilTime") return [long, fixedTime(value)];
+  if (["at", "untilTime", "asOf"].includes(name)) return [long, fixedTime(value)];
   if (name === "server") return [long, value.replace(/(^|,)([a-z][\w+.-]*:\/\/)?[^,]*@/gi, "$1$2...@")];
   const isFile = files.has(name) || (name === "context" && value.endsWith(".json"));
   return [long, isFile && !/^[a-z][a-z0-9+.-]+:/i.test(value) ? resolve(expandPath(value, environment)) : value];

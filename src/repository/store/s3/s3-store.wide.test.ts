@@ -131,6 +131,9 @@ describe("a store in an S3 bucket", { skip }, () => {
     await story.server.session.api.connection.request("$JS.API.STREAM.PURGE.ORDERS");
     for (const how of ["merge", "replace"]) await story.run(0, `restore latest --if-exists ${how} --yes ${asOf}`);
     assert.equal((await story.server.session.api.streamInfo("ORDERS")).state.messages, 3 * 64);
+    await story.server.session.api.connection.request("$JS.API.STREAM.PURGE.ORDERS");
+    await story.run(0, `undo ORDERS --yes ${asOf}`);
+    assert.equal((await story.server.session.api.streamInfo("ORDERS")).state.messages, 3 * 64);
     await story.run(2, `backup ${asOf}`);
     assert.deepEqual(await store.history.list(""), versions);
   });
