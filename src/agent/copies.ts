@@ -57,7 +57,8 @@ export class Copies {
       });
       const deleted = thinned?.forgotten ? `, and deleted ${thinned.forgotten} there` : "";
       const left = damaged.length > 0 ? `; ${damaged.length} could not be copied` : "";
-      report("copy", `copied ${countText(copied, "snapshot")} to ${name}${deleted}${left}`, undefined, {
+      const ofLocks = thinned?.lockWarning ? `; ${thinned.lockWarning}` : "";
+      report("copy", `copied ${countText(copied, "snapshot")} to ${name}${deleted}${left}${ofLocks}`, undefined, {
         failed: damaged.length > 0,
       });
       return damaged.length === 0;

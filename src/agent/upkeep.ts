@@ -40,9 +40,10 @@ export async function retain({ repository, settings, signal }: UpkeepContext): P
   const retention = await thinOut(repository, settings.retention.policy, signal);
   await deleteOldReports(repository);
   await reportOf(repository, "retention", retention);
-  const { forgotten, kept, freedBytes, lockFailure } = retention;
+  const { forgotten, kept, freedBytes, lockFailure, lockWarning } = retention;
   const text = `deleted ${countText(forgotten, "snapshot")} and kept ${kept}; freed ${(freedBytes / 2 ** 20).toFixed(1)} MiB`;
-  return lockFailure ? { text: `${text}; ${lockFailure.text}`, failed: true } : { text, failed: false };
+  const ofLocks = lockFailure?.text ?? lockWarning;
+  return { text: ofLocks ? `${text}; ${ofLocks}` : text, failed: lockFailure !== undefined };
 }
 
 /** Deletes what the policy does not keep, and frees its space. */
@@ -53,7 +54,7 @@ export async function thinOut(
 ): Promise<AgentReports["retention"]> {
   const decisions = await forgetSnapshots(repository, policy);
   signal.throwIfAborted();
-  const { deleted, lockFailure } = await pruneRepository(repository, { graceMs: defaultGraceMs });
+  const { deleted, lockFailure, lockWarning } = await pruneRepository(repository, { graceMs: defaultGraceMs });
   signal.throwIfAborted();
   const forgotten = decisions.filter(({ reasons }) => reasons.length === 0).length;
   return {
@@ -61,6 +62,7 @@ export async function thinOut(
     kept: decisions.length - forgotten,
     freedBytes: deleted.bytes,
     lockFailure: lockFailure && failureOf(lockFailure),
+    lockWarning,
   };
 }
 

@@ -30,6 +30,8 @@ export interface PruneResult {
   readonly renewedLocks: number;
   /** LOCKS_NOT_RENEWED, if needed objects may be left without a new lock. */
   readonly lockFailure?: RelightError | undefined;
+  /** What the store's settings or this user's permissions rule out when locks are renewed. */
+  readonly lockWarning?: string | undefined;
 }
 
 /** How many requests go to the store in parallel. */
@@ -81,7 +83,8 @@ export async function pruneRepository(
   const isLasting = ({ name }: StoredObject): boolean => !spareNames.has(name) && !isNote(name);
   const pruned = { ...result, deleted: total(due.filter(({ id }) => !there.has(id))), locked: total(locked) };
   try {
-    return { ...pruned, renewedLocks: (await repository.store.renewLocks?.(isLasting, now)) ?? 0 };
+    const locks = await repository.store.renewLocks?.(isLasting, now);
+    return { ...pruned, renewedLocks: locks?.renewed ?? 0, lockWarning: locks?.warning };
   } catch (error) {
     if (!isRelightError(error, "LOCKS_NOT_RENEWED")) throw error;
     return { ...pruned, renewedLocks: Number(error.context.renewed ?? 0), lockFailure: error };

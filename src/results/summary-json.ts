@@ -103,6 +103,8 @@ interface Summaries {
       readonly locks_renewed: number;
       /** Why needed objects may be left without a new lock. */
       readonly lock_failure?: ErrorJson | undefined;
+      /** What the store's settings or this user's permissions rule out when locks are renewed. */
+      readonly lock_warning?: string | undefined;
     };
   thaw: DryRun & ThawResult & { /** No object waits to be thawed. */ readonly ready: boolean };
   "export-dir": DryRun & {

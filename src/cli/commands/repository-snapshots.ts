@@ -253,10 +253,15 @@ export function registerPrune(parent: Command): void {
           progress.update({ label, phase: phases[label], done, total, counted: true }),
       });
       progress.clear();
-      const { kept, deleted, noted, locked, renewedLocks, lockFailure } = pruned;
+      const { kept, deleted, noted, locked, renewedLocks, lockFailure, lockWarning } = pruned;
+      if (lockWarning) printMessage(`warning: ${lockWarning}\n`);
       if (flags.json) {
         const packs = { kept, deleted, deleted_later: noted, locked };
-        const locks = { locks_renewed: renewedLocks, lock_failure: lockFailure && errorJson(lockFailure) };
+        const locks = {
+          locks_renewed: renewedLocks,
+          lock_failure: lockFailure && errorJson(lockFailure),
+          lock_warning: lockWarning,
+        };
         printSummary("prune", lockFailure?.exitCode ?? ExitCode.ok, { dry_run: dryRun ?? false, ...packs, ...locks });
         return lockFailure ? reportError(lockFailure) : ExitCode.ok;
       }

@@ -22,6 +22,8 @@ export interface AgentReports {
     readonly freedBytes: number;
     /** Why the locks of the store were not renewed. */
     readonly lockFailure?: Failure | undefined;
+    /** A limit of the store's locks. It raises no alarm. */
+    readonly lockWarning?: string | undefined;
   };
   /** All open alarms. The agent writes a new report whenever an alarm begins, ends or is delivered late. */
   readonly alarms: {

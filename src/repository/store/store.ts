@@ -45,6 +45,13 @@ export interface StoreArchive {
   thaw(object: StoredObject, days: number): Promise<void>;
 }
 
+export interface RenewedLocks {
+  /** How many objects are now locked for the store's whole retention. */
+  readonly renewed: number;
+  /** What the store's settings or this user's permissions rule out, and how to change that. Nothing has failed. */
+  readonly warning?: string | undefined;
+}
+
 /** A part of an object, in bytes. */
 export interface ByteRange {
   readonly offset: number;
@@ -83,10 +90,10 @@ export interface Store {
   /** Deletes an object. A missing or locked object causes no error, so list again to see whether it is gone. */
   delete(name: string): Promise<void>;
   /**
-   * Renews the locks of needed objects from `now`, if the store locks objects. Returns how many it renewed. Throws
-   * LOCKS_NOT_RENEWED, with that number in `context.renewed`, if a needed object may be left without a new lock.
+   * Renews the locks of needed objects from `now`, if the store locks objects. Throws LOCKS_NOT_RENEWED, with
+   * `renewed` in its context, if the store has locks that can be renewed, and a needed object is left without a new one.
    */
-  renewLocks?(isNeeded: (object: StoredObject) => boolean, now: Date): Promise<number>;
+  renewLocks?(isNeeded: (object: StoredObject) => boolean, now: Date): Promise<RenewedLocks>;
   /** Reads the store's clock, which decides the age of objects. */
   now(): Promise<Date>;
   /** Set if this is the store as it was at an earlier time. It cannot be changed. */

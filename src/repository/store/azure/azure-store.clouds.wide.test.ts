@@ -149,8 +149,8 @@ describe("a store in Azure Blob Storage", () => {
     const store = azureStore(await emulator.makeBucket());
     for (const name of ["packs/needed", "packs/spare"]) await store.put(name, Buffer.from(name));
     const now = new Date(Date.now() + dayMs);
-    const renew = async (): Promise<unknown> => await store.renewLocks?.(({ name }) => name === "packs/needed", now);
-    assert.equal(await renew(), 0);
+    const renew = async () => await store.renewLocks?.(({ name }) => name === "packs/needed", now);
+    assert.deepEqual(await renew(), { renewed: 0 });
 
     let setting = "x-ms-immutable-storage-with-versioning-enabled";
     let locked: Answered = { status: 200, headers: { "x-ms-request-id": "1" } };
@@ -161,7 +161,7 @@ describe("a store in Azure Blob Storage", () => {
       const policy = { "x-ms-immutability-policy-until-date": until, "x-ms-immutability-policy-mode": "locked" };
       return withHeaders(await forward(), method === "HEAD" ? policy : { [setting]: "true" });
     };
-    assert.equal(await renew(), 1);
+    assert.deepEqual(await renew(), { renewed: 1 });
     assert.deepEqual(
       proxy.asked
         .filter(({ url }) => url.searchParams.get("comp") === "immutabilityPolicies")
@@ -180,6 +180,6 @@ describe("a store in Azure Blob Storage", () => {
     locked = azureError(403, "AuthorizationPermissionMismatch");
     await assert.rejects(renew, { code: "LOCKS_NOT_RENEWED", context: { renewed: 0 }, hint: /Data Owner/ });
     setting = "x-ms-has-immutability-policy";
-    await assert.rejects(renew, { code: "LOCKS_NOT_RENEWED", hint: /version-level/ });
+    assert.match((await renew())?.warning ?? "", /version-level/);
   });
 });

@@ -68,8 +68,8 @@ describe("a store in Google Cloud Storage", () => {
     const [original] = (await store.history?.list("packs/needed")) ?? [];
     await overwrite(store, "packs/needed", "junk");
     const now = await store.now();
-    const renew = async (): Promise<unknown> => await store.renewLocks?.(({ name }) => name !== "packs/spare", now);
-    assert.equal(await renew(), 0);
+    const renew = async () => await store.renewLocks?.(({ name }) => name !== "packs/spare", now);
+    assert.deepEqual(await renew(), { renewed: 0 });
 
     const retentionPolicy = { retentionPeriod: String(30 * 86_400), isLocked: true };
     const answers = {
@@ -86,7 +86,7 @@ describe("a store in Google Cloud Storage", () => {
       for (const item of listing.items ?? []) if (item.name === "packs/longer") item.retention = longer;
       return { ...answer, body: JSON.stringify(listing) };
     };
-    assert.equal(await renew(), 2);
+    assert.deepEqual(await renew(), { renewed: 2 });
     const patches = proxy.asked.filter(({ method }) => method === "PATCH");
     const retention = { mode: "Locked", retainUntilTime: new Date(+now + 30 * dayMs).toISOString() };
     assert.deepEqual(
@@ -99,10 +99,10 @@ describe("a store in Google Cloud Storage", () => {
     answers.patch = googleError(403, "forbidden");
     await assert.rejects(renew, { code: "LOCKS_NOT_RENEWED", context: { renewed: 1 }, hint: /setRetention/ });
     answers.bucket = jsonAnswer({ retentionPolicy });
-    await assert.rejects(renew, { code: "LOCKS_NOT_RENEWED", hint: /Enable object retention/ });
+    assert.match((await renew())?.warning ?? "", /Enable object retention/);
     answers.bucket = googleError(403, "forbidden");
     await assert.rejects(renew, { code: "LOCKS_NOT_RENEWED", hint: /storage\.buckets\.get/ });
-    assert.equal(await store.renewLocks?.(({ name }) => name === "packs/spare", now), 0);
+    assert.deepEqual(await store.renewLocks?.(({ name }) => name === "packs/spare", now), { renewed: 0 });
   });
 
   it("gets a token for a workload identity, gets a new one when that is refused, and shows no secret", async (t) => {

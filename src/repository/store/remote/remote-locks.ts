@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { RelightError } from "../../../errors.ts";
 import { inParallel } from "../../../in-parallel.ts";
+import type { RenewedLocks } from "../store.ts";
 import type { RemoteBucket } from "./remote-bucket.ts";
 import type { RemoteVersion } from "./remote-history.ts";
 import { RemoteFailure, unlessReason } from "./remote-service.ts";
@@ -8,14 +9,14 @@ import { RemoteFailure, unlessReason } from "./remote-service.ts";
 const locksAtOnce = 16;
 
 /**
- * Locks the needed objects for the bucket's default retention from `now`. A longer lock stays. Returns how many objects
- * are now locked that long. Throws LOCKS_NOT_RENEWED, and a RemoteFailure.
+ * Locks the needed objects for the bucket's default retention from `now`. A longer lock stays. Throws
+ * LOCKS_NOT_RENEWED, and a RemoteFailure.
  */
 export async function renewLocks(
   bucket: RemoteBucket,
   listNeeded: () => Promise<readonly RemoteVersion[]>,
   now: Date,
-): Promise<number> {
+): Promise<RenewedLocks> {
   const { address, connection } = bucket;
   let renewed = 0;
   const notRenewed = (why: string, hint: string | undefined): RelightError =>
@@ -33,8 +34,12 @@ export async function renewLocks(
       if (!(await listNeeded()).some(({ lock }) => lock)) return undefined;
       throw notRenewed((failure as RemoteFailure).message, permissions);
     });
-  if (rule === undefined) return 0;
-  if ("instead" in rule) throw notRenewed("they end a fixed time after each object was written", rule.instead);
+  if (rule === undefined) return { renewed };
+  if ("instead" in rule) {
+    // The owner has chosen this kind of lock, and no later prune could do better.
+    const text = "the store's locks end a fixed time after each object was written, even if newer backups need it";
+    return { renewed, warning: `${text}. ${rule.instead}` };
+  }
 
   const until = new Date(now.getTime() + rule.ms);
   let refusal: RemoteFailure | undefined;
@@ -56,5 +61,5 @@ export async function renewLocks(
     }
   });
   if (refusal) throw notRenewed(refusal.message, refusal.reason === "permission" ? permissions : refusal.hint);
-  return renewed;
+  return { renewed };
 }

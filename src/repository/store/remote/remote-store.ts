@@ -7,6 +7,7 @@ import {
   objectExists,
   type Pace,
   pacedParts,
+  type RenewedLocks,
   type Store,
   type StoreArchive,
   type StoredObject,
@@ -73,7 +74,7 @@ export class RemoteStore implements Store {
       .catch(bucket.fail());
   }
 
-  async renewLocks(isNeeded: (object: StoredObject) => boolean, now: Date): Promise<number> {
+  async renewLocks(isNeeded: (object: StoredObject) => boolean, now: Date): Promise<RenewedLocks> {
     const listNeeded = async () => (await this.history.originals()).filter(isNeeded);
     return await renewLocks(this.#bucket, listNeeded, now).catch(this.#bucket.fail());
   }

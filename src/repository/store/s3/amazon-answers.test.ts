@@ -7,7 +7,7 @@ import { SleeplessClock } from "../../../../test/support/test-clock.ts";
 import { s3Error, UnrulyS3 } from "../../../../test/support/unruly-s3.ts";
 import { thawObjects } from "../../archived-objects.ts";
 import { limitedStore } from "../limited-store.ts";
-import type { Store } from "../store.ts";
+import type { RenewedLocks, Store } from "../store.ts";
 import { emptiedHint, storeAsOf } from "../store-as-of.ts";
 import { md5Of } from "./s3-client.ts";
 import { S3Store } from "./s3-store.ts";
@@ -37,28 +37,33 @@ describe("an S3 store with Amazon's answers", () => {
     await store.put(pack, Buffer.from("plain"));
     await limitedStore(store, { upload: 1e9 }).put(packName(1), Buffer.from("paced"));
     const later = new Date(Date.now() + dayMs);
-    assert.equal(await store.renewLocks(() => true, later), 2);
+    assert.deepEqual(await store.renewLocks(() => true, later), { renewed: 2 });
     for (const { lockedUntil } of server.objects.values()) assert.ok(Number(lockedUntil) > +later + dayMs - 1_000);
     assert.equal((await fetch(`${server.endpoint}/backups/other`, { method: "PUT", body: "x" })).status, 400);
   });
 
-  it("names the permission that it lacks to renew locks, unless the bucket can have none", async () => {
+  it("names the permission that it lacks to renew locks, and fails only if locks are left to end", async () => {
     await using server = await UnrulyS3.start();
-    const renew = (): Promise<number> => open(server).renewLocks(() => true, new Date(Date.now() + dayMs));
-    await open(server).put("config", Buffer.from("no versions"));
-    server.amazon.denied.add("s3:GetBucketObjectLockConfiguration");
-    assert.equal(await renew(), 0);
-    server.amazon.lockedDays = 1;
-    await open(server).put(pack, Buffer.from("locked"));
-    for (const permission of [
-      "s3:GetBucketObjectLockConfiguration",
-      "s3:PutObjectRetention",
-      "s3:ListBucketVersions",
-    ]) {
+    const renew = (...denied: readonly string[]): Promise<RenewedLocks> => {
       server.amazon.denied.clear();
-      server.amazon.denied.add(permission);
-      await assert.rejects(renew(), { code: "LOCKS_NOT_RENEWED", hint: new RegExp(permission) });
+      for (const permission of denied) server.amazon.denied.add(permission);
+      return open(server).renewLocks(() => true, new Date(Date.now() + dayMs));
+    };
+    const ask = "s3:GetBucketObjectLockConfiguration";
+    await open(server).put("config", Buffer.from("no versions"));
+    assert.deepEqual(await renew(ask), { renewed: 0 });
+    server.amazon.isVersioned = true;
+    await open(server).put(pack, Buffer.from("no lock"));
+    assert.match((await renew(ask, "s3:GetObjectRetention")).warning ?? "", new RegExp(ask));
+    server.amazon.lockedDays = 1;
+    for (const denied of [[ask], [ask, "s3:GetObjectRetention"], ["s3:PutObjectRetention"]]) {
+      await assert.rejects(renew(...denied), { code: "LOCKS_NOT_RENEWED", hint: new RegExp(denied[0] as string) });
     }
+    const { renewed, warning = "" } = await renew("s3:ListBucketVersions");
+    assert.deepEqual([renewed, warning.includes("s3:ListBucketVersions")], [2, true]);
+    // Other servers take a write without a checksum, so only the object shows the lock.
+    server.amazon.lockedDays = undefined;
+    await assert.rejects(renew(ask), { code: "LOCKS_NOT_RENEWED" });
   });
 
   it("RP-35 reads and locks the original, whatever lies on top of it", async () => {

@@ -1,8 +1,9 @@
+import { randomBytes } from "node:crypto";
 import type { ObjectLockRetention } from "@aws-sdk/client-s3";
-import { isRelightError, RelightError } from "../../../errors.ts";
+import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
 import { inParallel } from "../../../in-parallel.ts";
 import { countText } from "../../../text.ts";
-import type { Store, StoredObject } from "../store.ts";
+import type { RenewedLocks, Store, StoredObject } from "../store.ts";
 import { withOriginals } from "../versions.ts";
 import type { S3Connection } from "./s3-connection.ts";
 import { areCredentialsRefused, isDenied, isTransient, isUnsupported, statusOf } from "./s3-errors.ts";
@@ -18,50 +19,42 @@ const notRenewed = (text: string, permission: string, cause: RelightError, renew
     hint: `Allow this user ${permission}. Then, before the locks end, run: relight prune`,
   });
 
-/** Whether the server has refused a request, and not the credentials. */
-const lacksPermission = (error: unknown): error is RelightError => isRelightError(error) && isDenied(error.cause);
+/** Returns the error if the server has refused a request, and not the credentials. Throws other errors. */
+function refusalOnly(error: unknown): RelightError {
+  if (isRelightError(error) && isDenied(error.cause ?? {})) return error;
+  throw error;
+}
 
 /** Implements `Store.renewLocks` with the default retention of the bucket. */
 export async function renewLocks(
   connection: S3Connection,
-  store: Pick<Store, "list" | "history">,
+  store: Pick<Store, "list" | "delete" | "history">,
   isNeeded: (object: StoredObject) => boolean,
   now: Date,
-): Promise<number> {
-  const retention = await retentionFrom(connection, now).catch(async (error: unknown) => {
-    if (!lacksPermission(error)) throw error;
-    if (!(await mayHaveLocks(connection, store))) return undefined;
-    const text = "no lock was renewed, because this user may not ask whether the bucket has locks";
-    throw notRenewed(text, "s3:GetBucketObjectLockConfiguration", error);
-  });
-  if (retention === undefined) return 0;
+): Promise<RenewedLocks> {
+  const retention = await retentionFrom(connection, now).catch(refusalOnly);
+  if (retention instanceof RelightError) return await withoutRetention(connection, store, retention);
+  if (retention === undefined) return { renewed: 0 };
   const listed = (await store.list("")).filter(isNeeded);
-  let unlisted: RelightError | undefined;
-  const originals = await withOriginals(store, listed).catch((error: unknown) => {
-    if (!lacksPermission(error)) throw error;
-    unlisted = error;
-    return listed;
-  });
+  const found = await withOriginals(store, listed).catch(refusalOnly);
+  const originals = found instanceof RelightError ? listed : found;
   // Newer objects already have a longer lock.
   const needed = originals.filter(({ modified }) => modified <= now);
   const refusals: RelightError[] = [];
   await inParallel(needed, atOnce, async (object) => {
     // One object that cannot be locked must not cost the others their locks.
-    await lockObject(connection, object, retention).catch((error: unknown) => {
-      if (!lacksPermission(error)) throw error;
-      refusals.push(error);
-    });
+    const refusal = await lockObject(connection, object, retention).catch(refusalOnly);
+    if (refusal) refusals.push(refusal);
   });
   const renewed = needed.length - refusals.length;
   if (refusals[0]) {
     const text = `the locks of ${countText(refusals.length, "object")} were not renewed`;
     throw notRenewed(text, "s3:PutObjectRetention and s3:GetObjectRetention", refusals[0], renewed);
   }
-  if (unlisted) {
-    const text = "only the newest version of each object was locked, which may not be the one that Relight wrote";
-    throw notRenewed(text, "s3:ListBucketVersions and s3:GetObjectVersion", unlisted, renewed);
-  }
-  return renewed;
+  if (originals === found) return { renewed };
+  const text =
+    "the newest version of each object was locked, because this user cannot see whether somebody overwrote it";
+  return { renewed, warning: `${text}. Allow this user s3:ListBucketVersions and s3:GetObjectVersion.` };
 }
 
 /** The lock that an object written at `now` would get. Undefined if the bucket has no default retention. */
@@ -75,11 +68,45 @@ export async function retentionFrom(connection: S3Connection, now: Date): Promis
   return Mode && { Mode, RetainUntilDate: new Date(now.getTime() + (Days + 365 * Years) * dayMs) };
 }
 
-/** Only a bucket with versions can have locks. It asks for the newest object: older ones may be from before the versions. */
-async function mayHaveLocks(connection: S3Connection, store: Pick<Store, "list">): Promise<boolean> {
-  const newest = (await store.list("packs/")).toSorted((a, b) => +a.modified - +b.modified).at(-1);
-  const head = await headObject(connection, newest?.name ?? "config");
-  return head === undefined || head.ObjectLockMode !== undefined || isVersionId(head.VersionId);
+/** For a user who may not ask for the bucket's retention. That is a failure only if there is a sign of locks. */
+async function withoutRetention(
+  connection: S3Connection,
+  store: Pick<Store, "list" | "delete">,
+  refusal: RelightError,
+): Promise<RenewedLocks> {
+  const permission = "s3:GetBucketObjectLockConfiguration";
+  // Older objects may be from before the versions.
+  const newest = (await store.list("packs/")).toSorted((a, b) => +a.modified - +b.modified).at(-1)?.name ?? "config";
+  const head = await headObject(connection, newest);
+  if (head?.ObjectLockMode || (await hasRetention(connection, newest)) || (await demandsChecksum(connection, store))) {
+    throw notRenewed("no lock was renewed, because this user may not read the bucket's retention", permission, refusal);
+  }
+  // Only a bucket with versions can have locks.
+  if (!isVersionId(head?.VersionId)) return { renewed: 0 };
+  const text = "this user may not ask whether the bucket has locks. If it has, they were not renewed";
+  return { renewed: 0, warning: `${text}. Allow this user ${permission}.` };
+}
+
+/** False also if the server does not tell. */
+async function hasRetention(connection: S3Connection, name: string): Promise<boolean> {
+  const answer = await connection
+    .run((sdk, client) => client.send(new sdk.GetObjectRetentionCommand(connection.at(name))))
+    .catch(ignoring("STORE_DENIED", "STORE_FAILED"));
+  return answer?.Retention?.RetainUntilDate !== undefined;
+}
+
+/** Amazon refuses a write without a checksum only in a bucket with a default retention. It takes no permission to see that. */
+async function demandsChecksum(connection: S3Connection, store: Pick<Store, "delete">): Promise<boolean> {
+  const name = `check-${randomBytes(8).toString("hex")}`;
+  const input = { ...connection.at(name), Body: Buffer.from("Deleted at once.") };
+  try {
+    await connection.run((sdk, client) => client.send(new sdk.PutObjectCommand(input)));
+  } catch (error) {
+    if (!isRelightError(error, "STORE_DENIED", "STORE_FAILED")) throw error;
+    return (error.cause as Error | undefined)?.name === "InvalidRequest";
+  }
+  await store.delete(name);
+  return false;
 }
 
 /** A longer lock that the object has already stays. */

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
 import { type Clock, systemClock } from "../../../system/clock.ts";
-import type { ByteRange, Pace, Store, StoredObject } from "../store.ts";
+import type { ByteRange, Pace, RenewedLocks, Store, StoredObject } from "../store.ts";
 import { S3Archive } from "./s3-archive.ts";
 import { S3BriefObjects } from "./s3-brief-objects.ts";
 import { S3Connection, type S3Options } from "./s3-connection.ts";
@@ -84,7 +84,7 @@ export class S3Store implements Store {
     if (await this.#brief.delete(name)) this.#note(name, true);
   }
 
-  renewLocks(isNeeded: (object: StoredObject) => boolean, now: Date): Promise<number> {
+  renewLocks(isNeeded: (object: StoredObject) => boolean, now: Date): Promise<RenewedLocks> {
     return renewLocks(
       this.#connection,
       this,
