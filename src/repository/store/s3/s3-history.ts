@@ -13,6 +13,17 @@ const keptOriginals = 10_000;
 /** An object that was written while the bucket kept no versions has the id "null". */
 export const isVersionId = (id: string | undefined): id is string => id !== undefined && id !== "null";
 
+const ulidDigits = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
+
+/**
+ * versitygw dates an old version by its replacement, and a delete marker by the object that it hides. Its ids are ULIDs,
+ * which begin with the true time. Other servers' ids have another form, and give nothing.
+ */
+function timeInId(id: string): { readonly modified?: Date } {
+  if (!/^[0-7][0-9A-HJKMNP-TV-Z]{25}$/.test(id)) return {};
+  return { modified: new Date([...id.slice(0, 10)].reduce((ms, digit) => 32 * ms + ulidDigits.indexOf(digit), 0)) };
+}
+
 /** The versions in a bucket. Object Lock protects only versions, so anybody who may write can put a new one on top. */
 export class S3History implements StoreHistory {
   readonly #connection: S3Connection;
@@ -120,10 +131,16 @@ export class S3History implements StoreHistory {
     for (let isLast = false; !isLast; ) {
       const page = await client.send(new sdk.ListObjectVersionsCommand(input));
       for (const { VersionId: version = "null", ETag: tag, IsLatest, ...entry } of page.Versions ?? []) {
-        found.push({ ...listedObject(connection, entry), version, tag, rank: IsLatest ? 2 : 0 });
+        found.push({ ...listedObject(connection, entry), ...timeInId(version), version, tag, rank: IsLatest ? 2 : 0 });
       }
       for (const { VersionId: version = "null", IsLatest, ...entry } of page.DeleteMarkers ?? []) {
-        found.push({ ...listedObject(connection, entry), version, isDeletion: true, rank: IsLatest ? 2 : 1 });
+        found.push({
+          ...listedObject(connection, entry),
+          ...timeInId(version),
+          version,
+          isDeletion: true,
+          rank: IsLatest ? 2 : 1,
+        });
       }
       isLast = !page.IsTruncated || page.NextKeyMarker === undefined;
       input = { ...input, KeyMarker: page.NextKeyMarker, VersionIdMarker: page.NextVersionIdMarker };
