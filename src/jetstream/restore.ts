@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError, RelightError } from "../errors.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { StreamConfig, StreamInfo } from "./api-types.ts";
@@ -119,13 +120,17 @@ async function requestRestore(
 
 /** Deletes the name that our stalled request has taken. Returns false if that fails, or if a stream has the name. */
 async function freeName(api: JetStreamApi<Wire>, stream: string): Promise<boolean> {
-  try {
-    if (await api.findStream(stream)) return false;
-    await api.deleteStream(stream);
-    return true;
-  } catch {
-    return false;
+  // The servers are removing what the request left, and may not answer at once.
+  for (let attempt = 1; attempt <= 3; attempt++) {
+    try {
+      if (await api.findStream(stream)) return false;
+      await api.deleteStream(stream);
+      return true;
+    } catch {
+      await sleep(500);
+    }
   }
+  return false;
 }
 
 function refused(config: StreamConfig, error: unknown): unknown {
