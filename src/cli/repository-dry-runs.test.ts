@@ -54,6 +54,7 @@ describe("--dry-run", () => {
       "key rotate": [],
       copy: ["--to", other.address, "--to-identity", story.path("identity")],
       hold: ["latest"],
+      thaw: [],
       release: ["latest"],
       import: [story.path("all")],
     };

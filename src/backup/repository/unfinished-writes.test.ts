@@ -108,7 +108,10 @@ for (const version of testedVersions(["2.15"], "2.12", "2.14")) {
         });
         for (const messages of backups) {
           const last = messages.at(-1)?.payload;
-          assert.equal(messages.filter(({ payload }) => payload === last).length, size);
+          const batch = messages.filter(({ payload }) => payload === last).map(({ subject }) => subject);
+          const whole = Array.from({ length: size }, (_, at) => `S.${at + 1}`);
+          // max_msgs removes the start of a batch before a slow reader gets there.
+          assert.deepEqual(batch, "max_msgs" in limit ? whole.slice(size - batch.length) : whole);
         }
       });
     }
