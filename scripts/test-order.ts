@@ -2,13 +2,20 @@ import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 
 /** These take longest, in this order. */
-const longFiles = `cluster-apply install killed-recovery first-meeting verify-cluster from-2-15 extracted-streams
-  send-backup crashed-repositories cut-message-restores trials drill-cluster lost-meta killed-replacements agent-takeover
-  page interrupted-snapshots moving-streams encrypted first-sentence failed-restores damaged-archives test-runner
-  edit-archive render-schemas plan-property archive-damage`.split(/\s+/);
+const longFiles = `cluster-apply install killed-recovery first-meeting verify-cluster page merge-streams from-2-15
+  extracted-streams send-backup crashed-repositories trials lost-meta killed-replacements agent-takeover first-sentence
+  streamed-restores restored-queues failed-restores damaged-archives unruly-s3 wrong-clocks render-schemas
+  plan-property`.split(/\s+/);
 
-/** These test a demo or the tools of other tests, or have a script of their own. `npm run test:long` runs them. */
-const longOnly = ["demo-agent", "first-sentence", "histories", "stream-kinds", "trials"];
+/**
+ * `npm test` has no time for these. They test a demo or the tools of other tests, or widen what a quicker file tests.
+ * `npm run test:all` and `npm run test:long` run them.
+ */
+const longOnly = `demo-agent first-sentence histories stream-kinds trials cluster-harness test-runner install
+  extracted-streams extracted-index from-2-10 encrypted cluster-verify first-meeting no-action drill-cluster
+  killed-replacements killed-backups interrupted-snapshots cut-message-restores moving-streams busy-interest-streams
+  offline-streams salvaged-backups many-small-streams slow-links large-archives odd-names library-examples completion
+  edit-archive archive-damage unattended-property`.split(/\s+/);
 
 export const isLongOnly = (file: string): boolean => longOnly.includes(basename(file, ".test.ts"));
 

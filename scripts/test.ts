@@ -1,5 +1,6 @@
 // npm test: runs the formatter, linter, type check, build and all tests. With parts of paths as arguments, it runs only
 // those files, and prepares only what they need. --unit (npm run test:unit) takes the files that need no server.
+// --all (npm run test:all) adds the files that test-order.ts leaves out for lack of time.
 // --long (npm run test:long) adds the long loops of some tests, like RELIGHT_LONG=1, and shares no processes.
 // --wide (npm run test:wide) takes the *.wide.test.ts files instead. The last line is plain text:
 // "N passed, N failed", and ", N skipped" if some were.
@@ -26,7 +27,7 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 process.chdir(root);
 // With this cache, processes and worker threads do not strip the types again.
 process.env.NODE_COMPILE_CACHE ??= join(root, "node_modules", ".cache", "node-compile");
-const filters = process.argv.slice(2).filter((argument) => !["--long", "--unit", "--wide"].includes(argument));
+const filters = process.argv.slice(2).filter((argument) => !["--all", "--long", "--unit", "--wide"].includes(argument));
 const unit = process.argv.includes("--unit");
 const long = process.argv.includes("--long");
 if (long) process.env.RELIGHT_LONG = "1";
@@ -35,6 +36,7 @@ else {
   // With huge pages for their buffers, the processes cause a third fewer page faults.
   process.env.GLIBC_TUNABLES ??= "glibc.malloc.hugetlb=1";
 }
+const all = long || process.argv.includes("--all");
 const wide = process.argv.includes("--wide");
 /** 2.9 has no wheel, so it may have to be compiled. */
 const versions = [...(long || wide ? ["2.9"] : []), "2.10", "2.12", "2.14", "2.15"];
@@ -85,7 +87,7 @@ const indent = (text: string): string => text.replace(/^/gm, "         ");
 const chosen = globSync("{src,test,scripts}/**/*.test.ts")
   .filter((file) => file.endsWith(".wide.test.ts") === wide && !(wide && /s3-store|\.clouds\.|matrix/.test(file)))
   .filter((file) =>
-    filters.length === 0 ? long || !isLongOnly(file) : filters.some((filter) => file.includes(filter)),
+    filters.length === 0 ? all || !isLongOnly(file) : filters.some((filter) => file.includes(filter)),
   );
 const files = inStartOrder(chosen)
   .map((file) => ({ file, ...needsOf(file) }))
