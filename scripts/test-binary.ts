@@ -12,7 +12,9 @@ import { isLongOnly } from "./test-order.ts";
 process.chdir(root);
 const filters = process.argv.slice(2);
 const isChosen = (file: string): boolean =>
-  filters.length === 0 ? !isLongOnly(file) : filters.some((filter) => file.includes(filter));
+  filters.length === 0
+    ? !isLongOnly(file) || file.startsWith("src/cli/")
+    : filters.some((filter) => file.includes(filter));
 const own = globSync("scripts/binary/*-tests.ts").filter(isChosen).sort();
 const commands = globSync("{src,test}/**/*.test.ts").filter(
   (file) => !file.endsWith(".wide.test.ts") && isChosen(file) && startsRelight(file),
