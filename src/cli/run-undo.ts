@@ -17,7 +17,7 @@ import { repositorySources } from "../source/repository-source.ts";
 import { selectStreams } from "../source/select-streams.ts";
 import { nameList } from "../text.ts";
 import type { RestoreFlags } from "./options/restore-options.ts";
-import { printSummary, printText } from "./output/print-text.ts";
+import { printSummary, printText, reportError } from "./output/print-text.ts";
 import { suggest } from "./output/suggest.ts";
 import type { SessionContext } from "./run-command.ts";
 import { runRestore } from "./run-restore.ts";

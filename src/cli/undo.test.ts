@@ -56,6 +56,21 @@ describe("relight undo", () => {
     assert.match(stderr, /last backup of ORDERS lacks what a merge has brought back/);
   });
 
+  it("says which limit to raise if the stream has no room for what it has lost", async () => {
+    const scene = await new UndoScene("FULL", story.server.session, story.repository).create({ max_msgs: 10 });
+    await scene.publish(5);
+    await scene.backUp();
+    await scene.createAgain({ max_msgs: 10 });
+    const texts = await scene.publish(10);
+    const { code, stderr } = await run("undo", "FULL", "--yes", ...flags);
+    assert.match(stderr, /limits of "FULL" leave no room[\s\S]*Raise max_msgs/);
+    assert.notEqual(code, 0);
+    assert.deepEqual(await scene.texts(), texts);
+    await story.server.session.api.updateStream({ name: "FULL", subjects: ["FULL.>"], max_msgs: 20 });
+    assert.equal((await run("undo", "FULL", "--yes", ...flags)).code, 0);
+    assert.equal((await scene.texts()).length, 15);
+  });
+
   /** Kills a command when it sends a request. The server may or may not have carried that out. */
   async function killedAt(request: string, words: readonly string[]): Promise<void> {
     const { nc } = story.server;

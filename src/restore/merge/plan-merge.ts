@@ -174,7 +174,8 @@ async function planOnce(
           action: work === "open" ? "merge" : "skip",
           warnings: [],
           refusals: [],
-          merge: { ...summary, consumers: [] },
+          // A killed merge has brought back what there was room for.
+          merge: { ...summary, consumers: [], ...(unfinished && { removedAgain: [] }) },
         };
   return {
     prepared: { ...prepared, plan: decided },

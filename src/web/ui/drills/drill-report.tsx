@@ -27,7 +27,7 @@ export function DrillReport({ id, repository }: Props) {
             ? `Everything came back: ${groupDigits(messages)} messages of ${groupDigits(streams)} ${streams === 1 ? "stream" : "streams"}.`
             : "Not everything came back."}
         </h1>
-        <button type="button" onClick={() => print()}>
+        <button type="button" onClick={() => window.print()}>
           Print
         </button>
       </div>
