@@ -13,7 +13,7 @@ const harmlessRivals = 3;
 
 /**
  * Keeps a controller from creating a stream at the moment of its restore. Once one has taken the name, a temporary
- * stream overlaps the subjects, so that the server refuses further creations. That is not done from the start, because
+ * stream overlaps the subjects, so that the server refuses further creations. Only an interest stream gets it from the start, because
  * after a kill the applications could not create their stream.
  */
 export class NameKeeper {
@@ -27,9 +27,11 @@ export class NameKeeper {
     this.#config = config;
   }
 
-  /** Call this before a rival is deleted. Without the permission or room for another stream, it does nothing. */
-  async meetRival(): Promise<void> {
-    if (++this.#rivals < harmlessRivals && !this.#mayCollide) return;
+  /** Without the permission or room for another stream, it does nothing. */
+  async beforeDeletion({ isRival }: { readonly isRival: boolean }): Promise<void> {
+    // A new interest stream acknowledges and drops every message until it has consumers.
+    const wouldDrop = this.#config.retention === "interest";
+    if (!wouldDrop && !(isRival && (++this.#rivals >= harmlessRivals || this.#mayCollide))) return;
     const id = nuid.next();
     const config = placeholderOf(this.#config, id);
     if (!config || this.#placeholder) return;

@@ -110,7 +110,9 @@ export class Swap {
         const isPassing = passing.some((code) => isRelightError(error, code));
         // A cluster has many ways to fail a restore that meets a creation, so a new rival starts the count again.
         if (this.#deleted.length > deleted) failed = 0;
-        const mayFail = !isPassing && (this.#deleted.length === 0 || ++failed === failures);
+        // A cluster needs a while to clear away the restore of a killed merge.
+        const isGone = this.#deleted.length > 0 || (this.#planned.unfinished && isRelightError(error, "TIMEOUT"));
+        const mayFail = !isPassing && (!isGone || ++failed === failures);
         if (mayFail || attempt === attempts) throw error;
         this.#hasFailed = true;
         await sleep(isPassing ? pauseMs * (attempt - 1) : 1_000);
@@ -125,6 +127,7 @@ export class Swap {
     const taken = isOurs || (!found && this.#merged) ? undefined : await this.#take(found);
     let isFree = false;
     const free = async (): Promise<void> => {
+      if (!taken && this.#planned.unfinished) await this.#keeper.beforeDeletion({ isRival: false });
       if (taken) await this.#delete(taken);
       else if (isOurs) await session.api.deleteStream(stream);
       if (taken || isOurs) await this.#keeper.letRivalGoFirst();
@@ -185,7 +188,7 @@ export class Swap {
 
   /** Deletes a stream, if all that it has is saved. */
   async #delete(taken: Taken): Promise<void> {
-    if (this.#merged) await this.#keeper.meetRival();
+    await this.#keeper.beforeDeletion({ isRival: this.#merged !== undefined });
     const consumers = await reportedConsumers(this.#session, taken.info);
     await requireSaved(this.#session, taken.info, taken.saved.history);
     if (this.#deleted.length === 0) this.#options.signal?.throwIfAborted();

@@ -10,6 +10,11 @@ import type { StreamRestoreEvent } from "./restore-plan.ts";
 
 /** How long to wait for replicas before the retention changes. Offline servers are not waited for. */
 const timeoutMs = 10 * 60_000;
+/**
+ * Publishers wait for a merge, so it allows only what the size explains, at 5 MB a second. One replica of a consumer
+ * never catches up if a controller has created that consumer during the restore.
+ */
+const mergeTimeoutMs = (bytes: number): number => Math.min(timeoutMs, 15_000 + bytes / 5_000);
 
 /**
  * Consumers that are created by request once the stream is there. They have no position, and a server refuses a v2
@@ -46,7 +51,7 @@ export function configToSend({ api }: Session, prepared: PreparedRestore): Strea
 /** Sets the final configuration, once all replicas have all messages and consumers. */
 export async function setInterestRetention(
   { api }: Session,
-  { plan }: PreparedRestore,
+  { plan, facts }: PreparedRestore,
   options: {
     readonly signal?: AbortSignal | undefined;
     readonly onEvent?: ((event: StreamRestoreEvent) => void) | undefined;
@@ -55,7 +60,7 @@ export async function setInterestRetention(
   await replicasBehind(
     api,
     plan.stream,
-    { leftMs: timeoutMs },
+    { leftMs: plan.action === "merge" ? mergeTimeoutMs(facts.decodedBytes) : timeoutMs },
     {
       signal: options.signal,
       onWait: () => options.onEvent?.({ kind: "replicating", stream: plan.stream }),
