@@ -34,7 +34,8 @@ export async function findOrFree(api: JetStreamApi, config: StreamConfig): Promi
     const led = answers.find((one): one is StreamInfo => !isRefusal(one) && Boolean(one.cluster?.leader));
     if (led) {
       // A controller goes on to create consumers, and a list of them would wait for seconds.
-      await awaitLeaders(api, name, await api.consumerNames(name));
+      const consumers = await api.consumerNames(name).catch(ignoring("STREAM_NOT_FOUND"));
+      await awaitLeaders(api, name, consumers ?? []);
       return led;
     }
     if (isLate && holdsNothing(answers, num_replicas)) {
