@@ -58,9 +58,9 @@ async function askVersion(path: string): Promise<string> {
       throw new Error(`${path} prints no version`);
     } catch (error) {
       // A new binary is busy while a process that was forked during its creation has it open.
-      const busy = ((error as Error).cause as NodeJS.ErrnoException | undefined)?.code === "ETXTBSY";
-      if (!busy || attempt === 20) throw error;
-      await sleep(25);
+      const { code } = ((error as Error).cause ?? error) as NodeJS.ErrnoException;
+      if (code !== "ETXTBSY" || attempt === 100) throw error;
+      await sleep(50);
     }
   }
 }
