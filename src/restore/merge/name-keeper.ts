@@ -13,8 +13,8 @@ const harmlessRivals = 3;
 
 /**
  * Keeps a controller from creating a stream at the moment of its restore. Once one has taken the name, a temporary
- * stream overlaps the subjects, so that the server refuses further creations. Only an interest stream gets it from the start, because
- * after a kill the applications could not create their stream.
+ * stream overlaps the subjects, so that the server refuses further creations. Only an interest stream gets it from the
+ * start: after a kill, it keeps the applications from creating their stream.
  */
 export class NameKeeper {
   readonly #api: JetStreamApi;
