@@ -1,6 +1,6 @@
-// npm run test:binary: builds build/relight, and tests it. First come the tests of the file itself, of the files for
-// other systems and of the image. Then every test of `npm test` that starts the command runs against the file. With parts
-// of paths as arguments, it runs only those files.
+// npm run test:binary: builds build/relight, and tests it. It first tests the file itself, the files for other systems
+// and the image. Then it runs the tests that start the command against the file.
+// With parts of paths as arguments, it runs only those files.
 import { spawnSync } from "node:child_process";
 import { globSync } from "node:fs";
 import { join } from "node:path";

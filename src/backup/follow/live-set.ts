@@ -50,7 +50,10 @@ export class LiveSet {
     this.#segments = [...segments, ...this.#segments.filter(({ last }) => last > through)];
   }
 
-  /** Finds the stream's messages, if that is cheap or due. The result may be a later look. Throws what the API throws. */
+  /**
+   * Lists the stream's messages, if that is cheap or due. The result may be newer than `seen`.
+   * Throws what the API throws.
+   */
   async list(session: Session, seen: SeenStream, now: () => string): Promise<Look> {
     const { state } = seen.info;
     if (!hasGaps(state)) return { ...seen, live: messagesThere({ ...state, deleted: [] }) };

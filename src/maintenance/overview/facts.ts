@@ -117,7 +117,7 @@ export interface StreamDrills {
 export interface RepositoryFacts {
   /** The last backup of each stream. */
   readonly streams: readonly StreamEntry[];
-  /** What a follower has stored: the streams with a state after their last backup, and since when it has every moment. */
+  /** `streams` have a followed state after their last backup. The log has every moment from `since` on. */
   readonly followed?: { readonly streams: ReadonlyMap<string, StreamEntry>; readonly since: string } | undefined;
   /** What the last runs did not expect. */
   readonly unexpected: readonly (Unexpected & { readonly at: string })[];
