@@ -14,7 +14,7 @@ import { printUndoCommands } from "./output/losses.ts";
 import { printJson, printMessage, printSummary, printText } from "./output/print-text.ts";
 import { tool } from "./version.ts";
 
-interface FollowFlags extends Pick<FollowOptions, "exclude" | "expectPurges" | "allowEmpty" | "signal"> {
+interface FollowFlags extends Pick<FollowOptions, "exclude" | "shard" | "expectPurges" | "allowEmpty" | "signal"> {
   readonly streams: readonly string[];
   readonly compareWithin: number;
   readonly snapshotEvery: number;
@@ -23,10 +23,10 @@ interface FollowFlags extends Pick<FollowOptions, "exclude" | "expectPurges" | "
 
 /** `relight backup --follow`. It ends with 0 when it is stopped. Throws what the first backup throws. */
 export async function runFollow(command: Command, repository: Repository, flags: FollowFlags): Promise<ExitCode> {
-  const { streams, exclude, expectPurges, allowEmpty, signal, json } = flags;
+  const { streams, exclude, shard, expectPurges, allowEmpty, signal, json } = flags;
   await using connections = new Connections(command);
   const { last, isStored } = await followStreams(repository, {
-    ...{ tool, signal, exclude, expectPurges, allowEmpty, streams: streams.length > 0 ? streams : undefined },
+    ...{ tool, signal, exclude, shard, expectPurges, allowEmpty, streams: streams.length > 0 ? streams : undefined },
     ...{ compareWithinMs: flags.compareWithin, snapshotEveryMs: flags.snapshotEvery },
     connect: () => connections.connect(signal),
     onEvent: (event) => {

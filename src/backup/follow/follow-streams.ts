@@ -20,7 +20,7 @@ export interface Connected {
 export interface FollowOptions
   extends Pick<
     RepositoryBackupOptions,
-    "tool" | "streams" | "exclude" | "expectPurges" | "allowEmpty" | "compareWithinMs"
+    "tool" | "streams" | "exclude" | "shard" | "expectPurges" | "allowEmpty" | "compareWithinMs"
   > {
   /** Called before each snapshot. It returns the same sessions while they are open. */
   readonly connect: () => Promise<Connected>;

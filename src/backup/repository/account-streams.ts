@@ -4,6 +4,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { asideStage } from "../../jetstream/aside.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { RestoreRecord } from "../../repository/restore-records.ts";
+import { isInShard, type Shard } from "../../repository/shard.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import { type UnreleasedLoss, unreleasedLosses } from "../../repository/unreleased-losses.ts";
 import { isNamed } from "../../source/select-streams.ts";
@@ -13,6 +14,8 @@ export interface BackupSelection {
   /** Names such as "ORDERS" or "APP/ORDERS"; default: all. */
   readonly streams?: readonly string[] | undefined;
   readonly exclude?: readonly string[] | undefined;
+  /** Only the streams of this shard. No other stream counts as gone. */
+  readonly shard?: Shard | undefined;
   /** Streams whose messages are deleted on purpose: that is not reported as a loss. */
   readonly expectPurges?: readonly string[] | undefined;
   readonly allowEmpty?: boolean | undefined;
@@ -43,8 +46,11 @@ export interface AccountStreams {
 
 export const isSelected = (
   one: Pick<StreamEntry, "account" | "stream">,
-  { streams, exclude }: BackupSelection,
-): boolean => (streams?.some((name) => isNamed(one, name)) ?? true) && !exclude?.some((name) => isNamed(one, name));
+  { streams, exclude, shard }: BackupSelection,
+): boolean =>
+  isInShard(one, shard) &&
+  (streams?.some((name) => isNamed(one, name)) ?? true) &&
+  !exclude?.some((name) => isNamed(one, name));
 
 const largestFirst = (a: StreamInfo, b: StreamInfo): number => b.state.bytes - a.state.bytes;
 
@@ -62,7 +68,7 @@ export function selectedLosses(
 export async function accountStreams(
   { session, account }: { readonly session: Session; readonly account: string },
   known: ReadonlyMap<string, StreamEntry>,
-  { streams: wanted, exclude = [], allowEmpty = false, listed }: BackupSelection,
+  { streams: wanted, exclude = [], allowEmpty = false, listed, shard }: BackupSelection,
 ): Promise<AccountStreams> {
   if (listed) return { streams: listed.toSorted(largestFirst), silent: [], present: [], vanished: [], blocked: [] };
   const { streams, missing, offline } = await session.api.streams();
@@ -70,7 +76,7 @@ export async function accountStreams(
   // If the last backup had streams, the run reports them as lost.
   const areLost = before.some(({ vanishedAt }) => vanishedAt === null);
   if (streams.length + missing.length === 0 && !areLost && !allowEmpty) throw await noStreams(session.api);
-  const isMeant = (stream: string): boolean => isSelected({ account, stream }, { streams: wanted, exclude });
+  const isMeant = (stream: string): boolean => isSelected({ account, stream }, { streams: wanted, exclude, shard });
   const present = new Set([...streams.map(({ config }) => config.name), ...missing]);
   return {
     streams: streams.filter(({ config }) => isMeant(config.name)).sort(largestFirst),
@@ -78,7 +84,7 @@ export async function accountStreams(
       return { account, stream, status: "failed", error: silentStream(stream, offline[stream]) };
     }),
     present: [...present].map((stream) => ({ account, stream })),
-    vanished: before.filter(({ stream }) => !present.has(stream)),
+    vanished: before.filter((one) => !present.has(one.stream) && isInShard(one, shard)),
     blocked: streams.flatMap(({ config }) => (asideStage(config) ? [{ account, stream: config.name }] : [])),
   };
 }

@@ -12,6 +12,7 @@ import { keepHeapSmall } from "../keep-heap-small.ts";
 import type { AccountSessions } from "../open-session.ts";
 import { addAccountOptions, addConnectionOptions } from "../options/connection-options.ts";
 import { addRepositoryOptions, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { type ShardFlags, shardOption } from "../options/shard-option.ts";
 import { durationOption, streamNames, streamToBackUp } from "../options/values.ts";
 import { type ConnectionOf, printUndoCommands, printUnreleasedLosses } from "../output/losses.ts";
 import { printJson, printMessage, printSummary, printText } from "../output/print-text.ts";
@@ -19,7 +20,7 @@ import { suggest } from "../output/suggest.ts";
 import { type DryRunFlags, type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
 import { tool } from "../version.ts";
 
-interface Flags extends RepositoryFlags, ProgressFlags, DryRunFlags {
+interface Flags extends RepositoryFlags, ProgressFlags, DryRunFlags, ShardFlags {
   readonly exclude?: readonly string[];
   readonly expectPurges?: readonly string[];
   readonly compareWithin: number;
@@ -41,6 +42,7 @@ export function registerRepositoryBackup(parent: Command): void {
       ),
   )
     .option("--exclude <stream>", "leave out this stream; may be repeated", streamNames)
+    .addOption(shardOption("back up"))
     .option("--expect-purges <stream>", "do not report purges of this stream as losses; may be repeated", streamNames)
     .addOption(
       durationOption(
@@ -97,7 +99,7 @@ export function registerRepositoryBackup(parent: Command): void {
         several ? `${one.account}/${one.stream}` : one.stream;
       const selection = {
         ...{ streams: streams.length > 0 ? streams : undefined, exclude: flags.exclude, allowEmpty: flags.allowEmpty },
-        ...{ expectPurges: flags.expectPurges, unreachable, signal },
+        ...{ expectPurges: flags.expectPurges, shard: flags.shard, unreachable, signal },
       };
       if (flags.dryRun) {
         const { planBackup } = await import("../../backup/repository/plan-backup.ts");
