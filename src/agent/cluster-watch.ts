@@ -1,9 +1,9 @@
+import type { ClusterSession } from "../cluster/apply/cluster-session.ts";
 import { findLedgerPath } from "../cluster/ledger/find-ledger-path.ts";
 import { mergeLedgerFile } from "../cluster/ledger/ledger-file.ts";
 import { shareLedger, takeOverLedger } from "../cluster/ledger/open-ledger.ts";
 import type { ClusterState } from "../cluster/state/cluster-state.ts";
 import { watchCluster } from "../cluster/watch/watch-cluster.ts";
-import type { WatchConnections } from "../cluster/watch/watch-request.ts";
 import { type WatchedThing, watchedThings } from "../cluster/watch/watched-things.ts";
 import { asRelightError } from "../errors.ts";
 import type { Alarm } from "../maintenance/overview/alarm.ts";
@@ -40,7 +40,7 @@ export class ClusterWatch {
   /** Ends when the signal is aborted. Never throws: what cannot be reached is an alarm, too. */
   async run(signal: AbortSignal, sleep: (ms: number) => Promise<void>): Promise<void> {
     const { settings, tool } = this.#context;
-    const open = (told: readonly string[]): Promise<WatchConnections> => openCluster(settings, told, signal);
+    const open = (told: readonly string[]): Promise<ClusterSession> => openCluster(settings, told, signal);
     while (!signal.aborted) {
       try {
         const first = await open([]);

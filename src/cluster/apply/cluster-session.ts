@@ -3,7 +3,7 @@ import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { ObserveOptions } from "../observe/observe-cluster.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
-import { byAccount, nameless, type Probe } from "../state/cluster-state.ts";
+import { byAccount, nameless, type Probe, type UnopenedAccount } from "../state/cluster-state.ts";
 import type { RecoveryRequest } from "./recovery-request.ts";
 
 /** Connections to one cluster. At least one of `session` and `system` is present. */
@@ -14,17 +14,22 @@ export interface ClusterSession extends AsyncDisposable {
   readonly account: JetStreamApi | undefined;
   /** Further accounts. */
   readonly others: readonly Session[];
+  /** Only with `--all-accounts`: the accounts that could not be connected to. */
+  readonly unopened?: readonly UnopenedAccount[] | undefined;
   /** The system account, which can query the servers themselves. */
   readonly system: NatsConnection | undefined;
+  /** Looks for accounts again, and changes `others` and `unopened`. Never call it during a probe or a recovery. */
+  readonly findAccounts?: (() => Promise<void>) | undefined;
 }
 
 /** The connections in the form that {@link observeCluster} takes. */
 export function observersOf({
   account,
   others,
+  unopened,
   system,
-}: ClusterSession): Pick<ObserveOptions, "account" | "others" | "system"> {
-  return { account, others: others.map(({ api }) => api), system };
+}: ClusterSession): Pick<ObserveOptions, "account" | "others" | "unopened" | "system"> {
+  return { account, others: others.map(({ api }) => api), unopened, system };
 }
 
 type Sessions = Pick<RecoveryRequest, "account" | "others">;

@@ -3,7 +3,7 @@ import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import type { OperatorWords, PlanRequest, Thresholds } from "../plan/plan-request.ts";
-import type { Probe } from "../state/cluster-state.ts";
+import type { Probe, UnopenedAccount } from "../state/cluster-state.ts";
 
 /** What a recovery works with. Durations are in ms. */
 export interface RecoveryRequest {
@@ -13,6 +13,8 @@ export interface RecoveryRequest {
   readonly account: Session | undefined;
   /** Further accounts whose streams are recovered. */
   readonly others?: readonly Session[];
+  /** Accounts that should be among them, but could not be connected to. */
+  readonly unopened?: readonly UnopenedAccount[] | undefined;
   readonly words: OperatorWords;
   /** Streams ("ACCOUNT/STREAM") whose present state is correct, even if the ledger says otherwise. */
   readonly accept?: readonly string[];

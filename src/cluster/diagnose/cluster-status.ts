@@ -70,7 +70,9 @@ export function clusterStatus(
   // Without a system credential Relight knows nothing about the servers. `notSeen` says so.
   const blind = !isKnown(later.sight.system);
   const told = [meta, ...servers].filter(({ light }) => !(blind && light === "unknown"));
-  const light = worstLight([...told, ...streams].map((verdict) => verdict.light));
+  // An account that could not be opened may have lost streams that nobody else can see.
+  const unopened = (later.sight.unopened ?? []).map(() => "yellow" as const);
+  const light = worstLight([...[...told, ...streams].map((verdict) => verdict.light), ...unopened]);
   const returned = later.servers.filter((server) => {
     const back = removedAndBack(server, later, ledger);
     return back !== null && back.kind !== "member-again";

@@ -1,5 +1,6 @@
 import type { ClusterState } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
+import { checkAccounts } from "./check-accounts.ts";
 import { checkBackups, checkRegressions } from "./check-backups.ts";
 import { checkMembers, checkReturned } from "./check-members.ts";
 import { checkMirrors } from "./check-mirrors.ts";
@@ -54,7 +55,10 @@ export function examine(
   const findings: Finding[] = [];
   const passed: CheckName[] = [];
   const skipped: (CheckName & { why: string })[] = [];
-  for (const { id, title, needs, examine: run } of checks) {
+  // Without --all-accounts nobody tried to open every account, so that check neither passes nor is missed.
+  for (const { id, title, needs, examine: run } of clusterState.later.sight.unopened
+    ? [...checks, checkAccounts]
+    : checks) {
     const missing = needs.find((need) => lacks(clusterState, background, need));
     if (missing !== undefined) {
       const unnamed = missing === "ledger" && clusterState.later.sight.standalone;

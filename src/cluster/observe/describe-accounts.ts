@@ -2,7 +2,7 @@ import { inParallel } from "../../in-parallel.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { nameList } from "../../text.ts";
-import { nameless, type ObservedAccount } from "../state/cluster-state.ts";
+import { nameless, type ObservedAccount, type UnopenedAccount } from "../state/cluster-state.ts";
 import { isKnown, isUnknown, type Known, knownOr } from "../state/known.ts";
 import type { ObservedStream } from "../state/observed-stream.ts";
 import type { AccountView, StreamView } from "./account-view.ts";
@@ -15,6 +15,7 @@ export interface AccountsEvidence {
   readonly system: Known<SystemView>;
   /** What the accounts reported that Relight has credentials of. */
   readonly asked: readonly AskedAccount[];
+  readonly unopened?: readonly UnopenedAccount[] | undefined;
   readonly timeoutMs: number;
 }
 
@@ -26,9 +27,9 @@ export interface AskedAccount {
 /** Streams whose consumers are asked for at a time. */
 const atOnce = 16;
 
-/** All known accounts: those of the credentials, and those with a stream on any server. */
+/** All known accounts: those of the credentials, those that could not be opened, and those with a stream on any server. */
 export async function describeAccounts(evidence: AccountsEvidence): Promise<readonly ObservedAccount[]> {
-  const { system, asked } = evidence;
+  const { system, asked, unopened = [] } = evidence;
   const held = heldByAccount(system);
   const own = new Map<string, AskedAccount>();
   for (const one of asked) {
@@ -37,7 +38,7 @@ export async function describeAccounts(evidence: AccountsEvidence): Promise<read
     if (!own.has(name)) own.set(name, one);
   }
   // In operator mode servers call an account by its nametag and by its id, and the account calls itself by its id.
-  const names = new Set([...held.keys(), ...own.keys()]);
+  const names = new Set([...held.keys(), ...own.keys(), ...unopened.map(({ account }) => account)]);
   const observed: ObservedAccount[] = [];
   for (const name of [...names].sort()) {
     // An account without JetStream has no streams to show.

@@ -8,6 +8,7 @@ import {
   type ObservedAccount,
   type Probe,
   type Sight,
+  type UnopenedAccount,
 } from "../state/cluster-state.ts";
 import { isKnown, isUnknown, type Known, knownOr, type Unknown } from "../state/known.ts";
 import type { ObservedMeta, ObservedPeer, ObservedServer } from "../state/observed-server.ts";
@@ -23,6 +24,8 @@ export interface ObserveOptions {
   readonly account?: JetStreamApi | undefined;
   /** The same of further accounts. */
   readonly others?: readonly JetStreamApi[] | undefined;
+  /** Accounts that should be among those, but could not be connected to. Only they could list their dead streams. */
+  readonly unopened?: readonly UnopenedAccount[] | undefined;
   /** A connection of the system account. Without it no servers are seen, only the account's own streams. */
   readonly system?: NatsConnection | undefined;
   /** How long to wait for PING answers if a server is missing, in ms. Default 2000. */
@@ -48,7 +51,7 @@ const briefSilentMs = 500;
  * Takes a few seconds if something is dead.
  */
 export async function observeCluster(options: ObserveOptions): Promise<Probe> {
-  const { account, others = [], system, pingMs, streamMs = 2_000, earlier, brief, signal } = options;
+  const { account, others = [], unopened, system, pingMs, streamMs = 2_000, earlier, brief, signal } = options;
   const expected = brief && earlier ? namesOfAnswering(earlier) : undefined;
   const start = Date.now();
   const noSystem: Unknown = { unseen: "no-system-credential" };
@@ -60,7 +63,7 @@ export async function observeCluster(options: ObserveOptions): Promise<Probe> {
   const asked = await Promise.all(
     lists.map((listed, index) => observeAccount(apis[index] as JetStreamApi, listed, view, options)),
   );
-  const accounts = await describeAccounts({ system: view, asked, timeoutMs: streamMs });
+  const accounts = await describeAccounts({ system: view, asked, unopened, timeoutMs: streamMs });
   const meta = isUnknown(view) ? view : describeMeta(view.servers);
   const servers = gatherServers({ view, meta, accounts, earlier });
   const names = asked.map((one) => ownAccount(view, one.view));
@@ -72,6 +75,7 @@ export async function observeCluster(options: ObserveOptions): Promise<Probe> {
     ...(isStandalone(view, asked) ? { standalone: true } : {}),
     account: account ? (names[0] ?? noAccount) : noAccount,
     others: account ? names.slice(1) : names,
+    ...(unopened ? { unopened: unopened.filter((one) => !names.includes(one.account)) } : {}),
   };
   return { takenAt: new Date(start).toISOString(), tookMs: Date.now() - start, sight, servers, meta, accounts };
 }

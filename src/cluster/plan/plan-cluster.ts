@@ -15,7 +15,7 @@ import { serversOfKind, type View, viewOf } from "./view.ts";
 /** What recovers a cluster, in order, for the versions that it runs. Pure. See docs/design/cluster-plan.md. */
 export function planCluster(request: PlanRequest): ClusterPlan {
   const view = viewOf(request);
-  const steps = stepsOf(view);
+  const steps = [...stepsOf(view), ...unopenedSteps(view)];
   const complete = steps.every(({ by, blockers }) => by === "relight" && blockers.length === 0);
   const outlook = outlookOf(view, steps);
   return {
@@ -69,6 +69,19 @@ function stepsOf(view: View): readonly PlanStep[] {
   }
   if (view.meta.kind === "down") return planMetaDown(view);
   return planWithMetaLeader(view);
+}
+
+/** The operator asked for all accounts, so the cluster is not whole while one of them cannot be looked into. */
+function unopenedSteps({ request }: View): readonly PlanStep[] {
+  return (request.clusterState.later.sight.unopened ?? [])
+    .filter(({ account }) => !request.words.released.includes(`${account}/*`))
+    .map(({ account, reason, hint }) =>
+      ask(
+        `account:${account}`,
+        `Relight cannot open account ${account}, so it cannot recover its streams: ${reason}`,
+        hint,
+      ),
+    );
 }
 
 const sightHints: Partial<Record<UnknownReason, string>> = {

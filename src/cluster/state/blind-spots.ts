@@ -58,9 +58,13 @@ export function blindSpots({ sight, meta, servers, accounts }: Probe): readonly 
       add(`the replicas on ${name}`, jetstream.streams);
     }
   }
-  const others = accounts.filter(
-    ({ inventory }) => isUnknown(inventory) && inventory.unseen === "no-account-credential",
-  );
+  const { unopened = [] } = sight;
+  for (const { account, reason, hint } of unopened) {
+    add(`lost R1 streams of account ${account}`, { unseen: "no-account-credential", detail: reason }, hint);
+  }
+  const others = accounts
+    .filter(({ inventory }) => isUnknown(inventory) && inventory.unseen === "no-account-credential")
+    .filter(({ name }) => !unopened.some(({ account }) => account === name));
   if (others.length > 0) {
     add(
       `lost R1 streams of ${others.length === 1 ? "account" : "accounts"} ${others.map(({ name }) => name).join(", ")}: only streams on living servers are seen`,

@@ -53,6 +53,14 @@ export interface Sight {
   readonly account: Known<string>;
   /** The accounts of further credentials, in their order. */
   readonly others: readonly Known<string>[];
+  /** Only present with `--all-accounts`: the accounts that Relight could not connect to. */
+  readonly unopened?: readonly UnopenedAccount[];
+}
+
+export interface UnopenedAccount {
+  readonly account: string;
+  readonly reason: string;
+  readonly hint: string;
 }
 
 export interface ObservedAccount {

@@ -1,5 +1,6 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { asRelightError, type ErrorCode } from "../../errors.ts";
+import type { ClusterSession } from "../apply/cluster-session.ts";
 import { recoverCluster } from "../apply/recover-cluster.ts";
 import type { LeftOver, RecoveryOutcome } from "../apply/recovery-request.ts";
 import type { ClusterPlan } from "../plan/cluster-plan.ts";
@@ -9,7 +10,7 @@ import { ServerAddresses } from "./server-addresses.ts";
 import type { Contacts } from "./server-contacts.ts";
 import { signOfLife } from "./sign-of-life.ts";
 import { mayActUnattended, type Unattended } from "./unattended.ts";
-import type { Proposal, WatchConnections, WatchEvent, WatchOptions, WatchRequest } from "./watch-request.ts";
+import type { Proposal, WatchEvent, WatchOptions, WatchRequest } from "./watch-request.ts";
 
 /** The pause after an attempt that did not end well, in ms. */
 const pauseMs = 30_000;
@@ -66,7 +67,7 @@ export class Replacements {
   async actOn(
     proposal: Proposal,
     { clusterState }: PlanRequest,
-    { system, session, others = [] }: WatchConnections,
+    { system, session, others, unopened }: ClusterSession,
     { contacts, backups }: { readonly contacts: Contacts; readonly backups: readonly string[] },
   ): Promise<RecoveryOutcome | null> {
     const { auto, ledger, goneAfterMs, audit, tool } = this.#request;
@@ -82,6 +83,7 @@ export class Replacements {
           system,
           account: session,
           others,
+          unopened,
           words: noWords,
           backups,
           repository: this.#request.repository,

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { asRelightError } from "../../errors.ts";
 import { announcedServers } from "../../jetstream/connection/announced-servers.ts";
+import { type ClusterSession, observersOf } from "../apply/cluster-session.ts";
 import { clusterStatus, vanishedStreams } from "../diagnose/cluster-status.ts";
 import { mergeLedgerFile } from "../ledger/ledger-file.ts";
 import { observeCluster } from "../observe/observe-cluster.ts";
@@ -16,7 +17,6 @@ import { noContacts, noteContacts } from "./server-contacts.ts";
 import {
   type Proposal,
   proposalSignature,
-  type WatchConnections,
   type WatchEvent,
   type WatchOptions,
   type WatchRequest,
@@ -27,6 +27,8 @@ import { type WatchedThing, watchedChanges, watchedThings } from "./watched-thin
 
 /** The pause before a lost connection is tried again, in ms. */
 const retryMs = 2_000;
+/** The longest time until a new account is found, or one that could not be opened is tried again, in ms. */
+const findAccountsMs = 30_000;
 
 /**
  * Watches a cluster until the signal ends it. Reports every change and what could be done about it. With `auto`,
@@ -48,7 +50,7 @@ class Watch implements AsyncDisposable {
   readonly #backups: WatchedBackups;
   readonly #replacements: Replacements;
   readonly #began = Date.now();
-  #connections: WatchConnections | null;
+  #connections: ClusterSession | null;
   readonly #history = new ProbeHistory();
   #contacts = noContacts;
   #things: readonly WatchedThing[] | null = null;
@@ -57,6 +59,7 @@ class Watch implements AsyncDisposable {
   #told: readonly string[] = [];
   #lostAt: number | null = null;
   #probes = 0;
+  #accountsFoundAt = Date.now();
   readonly #troubles = new Set<string>();
   /** Why the ledger could not be written. Empty if it could. */
   #unwritten = "";
@@ -91,7 +94,7 @@ class Watch implements AsyncDisposable {
   }
 
   /** Returns the connections, and replaces them if they were closed for good. Null if no connection is possible now. */
-  async #open(): Promise<WatchConnections | null> {
+  async #open(): Promise<ClusterSession | null> {
     if (this.#connections !== null) {
       const { system, account } = this.#connections;
       const told = announcedServers(system ?? account?.connection);
@@ -111,12 +114,17 @@ class Watch implements AsyncDisposable {
   }
 
   /** Probes once and acts on it. Returns true if the watch was ended during a recovery. */
-  async #probe(connections: WatchConnections): Promise<boolean> {
-    const { account, system } = connections;
-    const others = connections.others?.map(({ api }) => api);
+  async #probe(connections: ClusterSession): Promise<boolean> {
+    const { system } = connections;
     const { signal } = this.#options;
     const last = this.#history.last;
-    const probe = await observeCluster({ account, others, system, earlier: last, brief: last !== undefined, signal });
+    if (last !== undefined) await this.#findAccounts(connections, last);
+    const probe = await observeCluster({
+      ...observersOf(connections),
+      earlier: last,
+      brief: last !== undefined,
+      signal,
+    });
     this.#probes += 1;
     this.#contacts = noteContacts(this.#contacts, probe);
     if (isSilent(probe, connections)) {
@@ -151,6 +159,19 @@ class Watch implements AsyncDisposable {
     if (acted === null) return false;
     this.#history.clear();
     return acted.status === "cancelled";
+  }
+
+  /** Looks for new accounts now and then, and at once if servers have shown streams of one. */
+  async #findAccounts({ findAccounts }: ClusterSession, { sight, accounts }: Probe): Promise<void> {
+    const tried = new Set([sight.account, ...sight.others, ...(sight.unopened ?? []).map(({ account }) => account)]);
+    const isDue = Date.now() >= this.#accountsFoundAt + findAccountsMs || accounts.some(({ name }) => !tried.has(name));
+    if (!findAccounts || !isDue) return;
+    this.#accountsFoundAt = Date.now();
+    await findAccounts().catch((error: unknown) => {
+      this.#options.signal.throwIfAborted();
+      const { message, hint } = asRelightError(error);
+      this.#trouble(`cannot look for new accounts: ${message}`, hint);
+    });
   }
 
   /** Without the system account, the cluster state is incomplete and must not be added to the ledger. */
@@ -225,19 +246,19 @@ class Watch implements AsyncDisposable {
 }
 
 /** Closing a closed connection may throw. */
-async function closeQuietly(connections: WatchConnections | null): Promise<void> {
+async function closeQuietly(connections: ClusterSession | null): Promise<void> {
   try {
     await connections?.[Symbol.asyncDispose]();
   } catch {}
 }
 
 /** True if a connection was closed for good. One that is reconnecting is not closed. */
-function isClosed({ system, account }: WatchConnections): boolean {
+function isClosed({ system, account }: ClusterSession): boolean {
   return system?.isClosed() === true || account?.connection.isClosed() === true;
 }
 
 /** True if nobody answers on these connections. Either the connection is lost or the cluster is. */
-function isSilent({ sight, accounts }: Probe, { system }: WatchConnections): boolean {
+function isSilent({ sight, accounts }: Probe, { system }: ClusterSession): boolean {
   if (system) return !isKnown(sight.system);
   return accounts.every(({ inventory }) => !isKnown(inventory));
 }

@@ -1,7 +1,5 @@
-import type { NatsConnection } from "@nats-io/nats-core";
-import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
+import type { ClusterSession } from "../apply/cluster-session.ts";
 import type { RecoveryEvent, RecoveryOutcome } from "../apply/recovery-request.ts";
 import type { ClusterStatus } from "../diagnose/cluster-status.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
@@ -9,21 +7,12 @@ import type { ClusterState } from "../state/cluster-state.ts";
 import type { Unattended } from "./unattended.ts";
 import type { WatchedChange } from "./watched-things.ts";
 
-/** The connections of a watch. Without `system`, only the accounts' own streams are visible and nothing is planned. */
-export interface WatchConnections extends AsyncDisposable {
-  readonly account: JetStreamApi | undefined;
-  readonly session: Session | undefined;
-  /** Sessions of further accounts. */
-  readonly others?: readonly Session[];
-  readonly system: NatsConnection | undefined;
-}
-
 /** What to watch, and what the watch may do. Durations are in ms. */
 export interface WatchRequest {
-  /** The first connections. The watch closes them. */
-  readonly first: WatchConnections;
+  /** The first connections. The watch closes them. Without `system`, nothing is planned. */
+  readonly first: ClusterSession;
   /** Opens new connections after the old ones were closed for good. Also tries the announced servers. */
-  readonly open: (told: readonly string[]) => Promise<WatchConnections>;
+  readonly open: (told: readonly string[]) => Promise<ClusterSession>;
   /** The time between the starts of two probes. */
   readonly intervalMs: number;
   /** How long a server must be silent to count as gone, for proposals and for automatic steps. */

@@ -47,7 +47,7 @@ const foundingMs = 20_000;
  * A cluster of nats-servers n1, n2, ... on loopback, with JetStream and the system account SYS (user sys, password
  * sys).
  *
- * Without `accounts`, clients without credentials use the account APP. Nodes keep their ports while they are down. You
+ * With `operator` it has that operator's accounts instead. Without `accounts`, clients without credentials use the account APP. Nodes keep their ports while they are down. You
  * can kill, launch and restart each of `servers`, then wait with `ready` until the cluster has recovered.
  */
 export class LocalCluster implements AsyncDisposable {

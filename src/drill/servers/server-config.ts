@@ -31,6 +31,8 @@ export interface ServerConfig {
   readonly systemAccount?: boolean | undefined;
   /** Further users of SYS. */
   readonly systemUsers?: readonly UserConfig[] | undefined;
+  /** Runs in operator mode. `accounts` and `systemAccount` do not count then. */
+  readonly operator?: OperatorConfig | undefined;
   /** The user for clients without credentials. */
   readonly noAuthUser?: string | undefined;
   readonly tls?: TlsConfig | undefined;
@@ -42,6 +44,15 @@ export interface ServerConfig {
   readonly cluster?: ClusterConfig | undefined;
   /** Further lines of configuration. */
   readonly config?: string | undefined;
+}
+
+/** The server gets a full resolver inside its store directory, so that a wiped store is an empty resolver too. */
+export interface OperatorConfig {
+  readonly jwt: string;
+  /** The public key of the system account. */
+  readonly systemAccount: string;
+  /** The JWTs that the resolver starts with, by public key. The system account must be among them. */
+  readonly preload: Readonly<Record<string, string>>;
 }
 
 export interface AccountConfig {
@@ -108,7 +119,7 @@ export function serverConfigText(config: ServerConfig, ports: ServerPorts, store
     ...(config.tags?.length ? [`server_tags: ${JSON.stringify(config.tags)}`] : []),
     ...(config.tls ? [tlsText(config.tls)] : []),
     ...(config.cluster ? [clusterText(config.cluster)] : []),
-    ...accountsText(config),
+    ...(config.operator ? operatorText(config.operator, storeDirectory) : accountsText(config)),
     ...(config.jetStreamEnabled === false ? [] : jetStreamText(config, storeDirectory)),
     ...(config.config ? [config.config] : []),
     "",
@@ -155,6 +166,17 @@ function accountsText(config: ServerConfig): readonly string[] {
     "authorization { timeout: 60 }",
     ...(systemAccount ? ["system_account: SYS"] : []),
     ...(noAuthUser ? [`no_auth_user: ${value(noAuthUser)}`] : []),
+  ];
+}
+
+function operatorText({ jwt, systemAccount, preload }: OperatorConfig, storeDirectory: string): readonly string[] {
+  return [
+    `operator: ${value(jwt)}`,
+    `system_account: ${value(systemAccount)}`,
+    // Without a resolver of its own, the server would ask the account server that the operator's JWT names.
+    `resolver { type: full, dir: ${value(join(storeDirectory, "resolver"))} }`,
+    `resolver_preload: ${JSON.stringify(preload)}`,
+    "authorization { timeout: 60 }",
   ];
 }
 
