@@ -1,8 +1,10 @@
-// npm run bench:follow -- [cases] [--rounds 100] [--moments 1000] [--seconds 30] [--rate 20000]: measures what
-// `relight backup --follow` promises, and fails if a promise does not hold. The cases are the keys below; default: all.
+// npm run bench:follow -- [cases] [--rounds 100] [--moments 1000] [--seconds 30] [--rate 20000] [--streams 1]
+// [--idle 1000]: measures what `relight backup --follow` promises, and fails if a promise does not hold. The cases are the
+// keys below; default: all.
 import { parseArgs } from "node:util";
 import { busy, idle, publishers, requests } from "./bench-follow/costs.ts";
-import { kills, moments } from "./bench-follow/losses.ts";
+import { kills } from "./bench-follow/kills.ts";
+import { moments } from "./bench-follow/moments.ts";
 import { buildIfStale } from "./build-if-stale.ts";
 
 const { values, positionals } = parseArgs({
@@ -12,18 +14,22 @@ const { values, positionals } = parseArgs({
     moments: { type: "string", default: "1000" },
     seconds: { type: "string", default: "30" },
     rate: { type: "string", default: "20000" },
+    streams: { type: "string", default: "1" },
+    idle: { type: "string", default: "1000" },
   },
 });
-const numbers = [values.rounds, values.moments, values.seconds, values.rate].map(Number);
-const [rounds = 0, count = 0, seconds = 0, rate = 0] = numbers;
+const numbers = [values.rounds, values.moments, values.seconds, values.rate, values.streams, values.idle].map(Number);
+const [rounds = 0, count = 0, seconds = 0, rate = 0, streams = 0, idleStreams = 0] = numbers;
+const traffic = { rate, streams };
 
 const cases: Readonly<Record<string, () => Promise<boolean>>> = {
-  "kills-disk": () => kills("disk", rounds, rate),
-  "kills-s3": () => kills("s3", rounds, rate),
+  "kills-disk": () => kills("disk", rounds, traffic),
+  "kills-s3": () => kills("s3", rounds, traffic),
   moments: () => moments(count, seconds),
-  busy: () => busy(rate, seconds),
-  idle: () => idle(seconds),
-  publishers: () => publishers(rate, Math.min(seconds, 10)),
+  "busy-disk": () => busy("disk", traffic, seconds),
+  "busy-s3": () => busy("s3", traffic, seconds),
+  idle: () => idle(idleStreams, seconds),
+  publishers: () => publishers(traffic, seconds),
   requests,
 };
 if (!numbers.every((one) => Number.isSafeInteger(one) && one > 0) || positionals.some((name) => !(name in cases))) {

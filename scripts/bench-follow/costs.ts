@@ -1,8 +1,12 @@
+import { randomInt } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { inParallel } from "../../src/in-parallel.ts";
+import { countText } from "../../src/text.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
-import { Load } from "./load.ts";
-import { Site } from "./site.ts";
+import { median } from "../measure-command.ts";
+import { Arrivals } from "./arrivals.ts";
+import { isReached } from "./load.ts";
+import { Site, type StoreKind, type Traffic } from "./site.ts";
 
 const mebibyte = 2 ** 20;
 
@@ -13,56 +17,79 @@ async function shareOf(site: Site, seconds: number): Promise<number> {
   return (1_000 * (site.usage.cpu - before)) / (performance.now() - began);
 }
 
-/** Returns whether following a load stays below half a core and 256 MiB. The time includes one snapshot. */
-export async function busy(rate: number, seconds: number): Promise<boolean> {
-  await using site = await Site.start("disk");
-  await createStream(site.server.nc, { name: "S", subjects: ["S"] });
+/**
+ * Returns whether following a load stays below half a core and 256 MiB, and whether a kill at any moment would have cost
+ * at most 2 s. The time includes a snapshot of most of the messages.
+ */
+export async function busy(kind: StoreKind, { rate, streams }: Traffic, seconds: number): Promise<boolean> {
+  await using site = await Site.start(kind);
+  const load = await site.load(streams);
   await site.follow("--snapshot-every", `${Math.round(seconds * 0.7)}s`);
-  using load = new Load(site.server.nc, rate);
+  using arrivals = new Arrivals(site);
+  load.publish(rate);
   const share = await shareOf(site, seconds);
-  const { peak } = site.usage;
+  const [{ peak }, { perSecond }, snapshots] = [site.usage, load, site.snapshots - 1];
+  await site.kill();
+  const lostMs = await arrivals.worstLossMs(load, streams);
   console.log(
-    `busy: ${load.perSecond} messages a second take ${(100 * share).toFixed(0)} % of a core and ${(peak / mebibyte).toFixed(0)} MiB`,
+    `busy, ${kind}: ${perSecond} messages a second for ${seconds} s, with ${countText(snapshots, "snapshot")}`,
   );
-  return share < 0.5 && peak < 256 * mebibyte;
+  console.log(`  ${(100 * share).toFixed(0)} % of a core and ${(peak / mebibyte).toFixed(0)} MiB`);
+  console.log(`  a kill at the worst moment would have lost ${(lostMs / 1_000).toFixed(2)} s`);
+  return share < 0.5 && peak < 256 * mebibyte && lostMs <= 2_000 && snapshots > 0 && isReached(perSecond, rate);
 }
 
-/** Returns whether 1,000 idle streams, a tenth of them buckets, take under 2 % of a core. */
-export async function idle(seconds: number): Promise<boolean> {
+/**
+ * Returns whether idle streams take under 2 % of a core for each thousand, and whether a message to one of them is
+ * stored within 2 s. A tenth of them are buckets, and a tenth have a consumer.
+ */
+export async function idle(count: number, seconds: number): Promise<boolean> {
   await using site = await Site.start("disk");
-  const names = Array.from({ length: 1_000 }, (_, index) => `S${index}`);
+  const { nc, session } = site.server;
+  const names = Array.from({ length: count }, (_, index) => `S${index}`);
   await inParallel(names, 8, async (name) => {
-    await createStream(site.server.nc, {
-      name,
-      subjects: [name],
-      ...(name.endsWith("0") && { max_msgs_per_subject: 1 }),
-    });
-    await site.server.nc.request(name, "one", { timeout: 60_000 });
+    await createStream(nc, { name, subjects: [name], ...(name.endsWith("0") && { max_msgs_per_subject: 1 }) });
+    await nc.request(name, "one", { timeout: 60_000 });
+    const config = { durable_name: "C", ack_policy: "explicit", deliver_policy: "new" };
+    if (name.endsWith("1")) await session.api.request(`CONSUMER.CREATE.${name}.C`, { stream_name: name, config });
   });
   await site.follow();
   await sleep(10_000);
   const share = await shareOf(site, seconds);
-  const written = (await site.repository.store.list("logs/")).length;
-  console.log(`idle: 1,000 streams take ${(100 * share).toFixed(1)} % of a core; ${written} objects were written`);
-  return share < 0.02 && written === 0;
+  const written = site.objectsIn("logs").length;
+  console.log(`idle: ${count} streams take ${(100 * share).toFixed(1)} % of a core; ${written} objects were written`);
+  const delays: number[] = [];
+  for (let round = 0; round < 5; round++) {
+    await sleep(1_000 + randomInt(count + 1_000));
+    const before = site.objectsIn("logs").length;
+    await nc.request(names[randomInt(count)] as string, "two");
+    const began = performance.now();
+    while (site.objectsIn("logs").length === before && performance.now() < began + 120_000) await sleep(20);
+    delays.push((performance.now() - began) / 1_000);
+  }
+  console.log(`  a message to one of them was stored after ${delays.map((one) => one.toFixed(1)).join(", ")} s`);
+  return share < 0.02 * Math.max(1, count / 1_000) && written === 0 && Math.max(...delays) <= 2;
 }
 
-export async function publishers(rate: number, seconds: number): Promise<boolean> {
-  await using site = await Site.start("disk");
-  await createStream(site.server.nc, { name: "S", subjects: ["S"], max_bytes: 1024 * mebibyte });
-  const run = async (perSecond: number): Promise<Load> => {
-    using load = new Load(site.server.nc, perSecond);
-    await sleep(seconds * 1_000);
-    return load;
-  };
-  for (const title of ["without following", "with following"]) {
-    if (title === "with following") await site.follow();
-    const paced = await run(rate);
-    const fastest = await run(Number.POSITIVE_INFINITY);
-    const [usual, slow] = [0.5, 0.99].map((share) => paced.latencyMs(share).toFixed(1));
-    console.log(
-      `publishers ${title}: at most ${fastest.perSecond} a second; at ${paced.perSecond}, ${usual} ms in the median and ${slow} ms for 99 %`,
-    );
+/** Takes turns without and with a follower, so that both meet the same machine. */
+export async function publishers({ rate, streams }: Traffic, seconds: number): Promise<boolean> {
+  const turns = 3;
+  const results = { without: [] as number[][], with: [] as number[][] };
+  for (let turn = 0; turn < 2 * turns; turn++) {
+    await using site = await Site.start("disk");
+    const load = await site.load(streams);
+    if (turn % 2 === 1) await site.follow();
+    load.publish(rate);
+    await sleep((seconds * 1_000) / (2 * turns));
+    const paced = [load.perSecond, ...load.latenciesMs([0.5, 0.99])];
+    load.publish(Number.POSITIVE_INFINITY);
+    await sleep((seconds * 500) / (2 * turns));
+    results[turn % 2 === 1 ? "with" : "without"].push([...paced, load.perSecond]);
+  }
+  for (const [title, rows] of Object.entries(results)) {
+    const [paced, usual, slow, most] = [0, 1, 2, 3].map((column) => median(rows.map((row) => row[column] as number)));
+    console.log(`publishers ${title} following: at most ${most} messages a second`);
+    console.log(`  at ${paced} a second: ${usual?.toFixed(1)} ms in the median, ${slow?.toFixed(1)} ms for 99 %`);
   }
   return true;
 }
@@ -72,9 +99,9 @@ export async function requests(): Promise<boolean> {
   const everySeconds = 20;
   for (const rate of [0, 100]) {
     await using site = await Site.start("s3");
-    await createStream(site.server.nc, { name: "S", subjects: ["S"] });
+    const load = await site.load(1);
     await site.follow("--snapshot-every", `${everySeconds}s`);
-    using _load = new Load(site.server.nc, rate);
+    load.publish(rate);
     const all = site.s3?.requests ?? [];
     await sleep(everySeconds * 1_500);
     const before = all.length;

@@ -1,17 +1,35 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
+import { inParallel } from "../../src/in-parallel.ts";
 import { Repository } from "../../src/repository/repository.ts";
 import { openStore } from "../../src/repository/store/store-kinds.ts";
 import { builtRelight } from "../../test/support/relight-process.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
+import { createStream } from "../../test/support/stream-setup.ts";
 import { UnrulyS3 } from "../../test/support/unruly-s3.ts";
 import { type Measured, usageOf } from "../measure-command.ts";
+import { Load } from "./load.ts";
 
 export type StoreKind = "disk" | "s3";
 
+/** The load: messages a second, and the streams that share them. */
+export interface Traffic {
+  readonly rate: number;
+  readonly streams: number;
+}
+
 const requestMs = 30;
+
+/** A follower never ends by itself, not even when the benchmark fails. */
+const followers = new Set<ChildProcess>();
+process.on("exit", () => {
+  for (const child of followers) child.kill("SIGKILL");
+});
 
 /** A server, a repository, and the built command that follows the one into the other. */
 export class Site implements AsyncDisposable {
@@ -19,6 +37,9 @@ export class Site implements AsyncDisposable {
   readonly s3: UnrulyS3 | undefined;
   readonly repository: Repository;
   #child: ChildProcess | undefined;
+  #load: Load | undefined;
+  /** How many snapshots the follower has finished. */
+  snapshots = 0;
 
   private constructor(server: StoryServer, s3: UnrulyS3 | undefined, repository: Repository) {
     this.server = server;
@@ -35,6 +56,26 @@ export class Site implements AsyncDisposable {
     });
     // Its objects are encrypted like any others. Only the key file is not.
     return new Site(server, s3, await Repository.init(store, undefined));
+  }
+
+  /** Creates the streams "S0", "S1" and so on, and connects their publisher. */
+  async load(streams: number, config: object = {}): Promise<Load> {
+    const names = Array.from({ length: streams }, (_, index) => `S${index}`);
+    await inParallel(names, 8, async (name) => {
+      await createStream(this.server.nc, { name, subjects: [name], ...config });
+    });
+    this.#load = await Load.connect(this.server.server.port, streams);
+    return this.#load;
+  }
+
+  /** The objects that the store has now. It costs the store no request. */
+  objectsIn(folder: string): readonly string[] {
+    if (this.s3) {
+      const keys = [...this.s3.objects.keys()];
+      return keys.filter((key) => key.startsWith(`nats/${folder}/`)).map((key) => key.slice("nats/".length));
+    }
+    const path = join(this.repository.store.address, folder);
+    return existsSync(path) ? readdirSync(path).map((name) => `${folder}/${name}`) : [];
   }
 
   /** The words of a command for this repository. */
@@ -55,8 +96,15 @@ export class Site implements AsyncDisposable {
     );
     const child = spawn(program, words, { stdio: ["ignore", "pipe", "inherit"] });
     this.#child = child;
+    followers.add(child);
+    child.once("exit", () => followers.delete(child));
     await new Promise<void>((resolve, reject) => {
-      child.stdout.on("data", (text) => String(text).includes('"following"') && resolve());
+      createInterface(child.stdout).on("line", (line) => {
+        const { type } = JSON.parse(line) as { readonly type: string };
+        if (type === "following") resolve();
+        else if (type === "snapshot") this.snapshots++;
+        else console.log(`  the follower says: ${line}`);
+      });
       child.once("exit", (code) => reject(new Error(`relight has ended with ${code}`)));
     });
   }
@@ -73,6 +121,7 @@ export class Site implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.kill();
+    await this.#load?.[Symbol.asyncDispose]();
     await this.s3?.[Symbol.asyncDispose]();
     await this.server[Symbol.asyncDispose]();
   }
