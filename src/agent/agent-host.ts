@@ -46,14 +46,14 @@ export interface PreparedPage {
 export interface PageAgent {
   /** Writes a warning to the agent's log. */
   readonly log: (text: string) => void;
-  /** Undefined while the agent stands by. */
+  /** Undefined while an agent without shards stands by. */
   readonly work: () => AgentWork | undefined;
 }
 
 export interface AgentWork {
   readonly backups: BackupState;
-  /** Returns at once. The backup begins within seconds, or after the one that is running. */
-  readonly backUpNow: () => void;
+  /** Only asks. The backup begins within seconds, or after the one that is running. */
+  readonly backUpNow: () => void | Promise<void>;
 }
 
 /** Times are RFC 3339, by the store's clock. */

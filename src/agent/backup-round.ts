@@ -8,6 +8,7 @@ import { inParallel } from "../in-parallel.ts";
 import type { RepositoryFacts } from "../maintenance/overview/facts.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
+import { isInShard, type Shard } from "../repository/shard.ts";
 import { coverage, type Targets } from "../repository/targets.ts";
 import type { AccountLine, AccountProbe } from "./account-line.ts";
 
@@ -15,6 +16,8 @@ export interface BackupRound {
   readonly repository: Repository;
   readonly facts: RepositoryFacts;
   readonly targets: Pick<Targets, "streams" | "exclude" | "expectPurges" | "compareWithinMs">;
+  /** Undefined: all streams. */
+  readonly shard?: Shard | undefined;
   readonly tool: string;
   readonly signal: AbortSignal;
   /** Whether an account may still wait for its cluster to be well. */
@@ -45,7 +48,7 @@ const atOnce = 16;
  * trouble wait. Throws what the repository throws, and CANCELLED.
  */
 export async function backUpRound(lines: readonly AccountLine[], round: BackupRound): Promise<RoundResult> {
-  const { repository, facts, targets, tool, signal } = round;
+  const { repository, facts, targets, shard, tool, signal } = round;
   const probes: AccountProbe[] = [];
   const unreachable: FailedAccount[] = [];
   const obstacles = new Map<AccountLine, readonly string[]>();
@@ -71,11 +74,11 @@ export async function backUpRound(lines: readonly AccountLine[], round: BackupRo
   });
   await round.onListed(listed);
   const stored = new Set(facts.streams.map(keyOf));
-  const { large, count, ...chosen } = chooseStreams(probes, targets, stored);
+  const { large, count, ...chosen } = chooseStreams(probes, targets, stored, shard);
   const sessions = probes.map(({ session }) => session);
   const { expectPurges, compareWithinMs } = targets;
   const run = (also: Partial<Parameters<typeof backupToRepository>[2]>): Promise<RepositoryBackup> =>
-    backupToRepository(repository, sessions, { tool, signal, expectPurges, compareWithinMs, ...also });
+    backupToRepository(repository, sessions, { tool, signal, shard, expectPurges, compareWithinMs, ...also });
   const fresh = large.filter((name) => !round.underWay.has(name));
   const result = { obstacles, waiting, large: fresh, beginLarge: () => run({ streams: fresh }) };
   if (count === 0 && large.length > 0 && unreachable.length === 0) return { ...result, backup: undefined };
@@ -90,8 +93,7 @@ export async function backUpRound(lines: readonly AccountLine[], round: BackupRo
     // A run with a single account throws and writes no snapshot, so a second run records the failure.
     const account = probes[0]?.account ?? "";
     const backup = await backupToRepository(repository, [], {
-      tool,
-      signal,
+      ...{ tool, signal, shard },
       unreachable: [{ account, error: failed }],
     });
     return { ...result, backup };
@@ -132,6 +134,7 @@ export function chooseStreams(
   probes: readonly Pick<AccountProbe, "account" | "list">[],
   targets: Pick<Targets, "streams" | "exclude">,
   stored: ReadonlySet<string>,
+  shard?: Shard,
 ): ChosenStreams {
   const isCovered = coverage(targets);
   const large: string[] = [];
@@ -139,12 +142,13 @@ export function chooseStreams(
   const excluded: string[] = [];
   for (const { account, list } of probes) {
     for (const { config, state } of list.streams) {
+      if (!isInShard({ account, stream: config.name }, shard)) continue;
       const key = keyOf({ account, stream: config.name });
       if (!isCovered({ account, stream: config.name })) excluded.push(key);
       else if (state.bytes > largeBytes && !stored.has(key)) large.push(key);
       else others.push(key);
     }
-    for (const stream of list.missing)
+    for (const stream of list.missing.filter((stream) => isInShard({ account, stream }, shard)))
       (isCovered({ account, stream }) ? others : excluded).push(keyOf({ account, stream }));
   }
   const left = [...excluded, ...large];

@@ -7,6 +7,7 @@ import { ifWritable } from "../repository/reports.ts";
 import { countText, groupDigits, shortNameList, shortTextList } from "../text.ts";
 import type { AccountLine } from "./account-line.ts";
 import { backUpRound } from "./backup-round.ts";
+import { partOfShard } from "./due-work.ts";
 import type { Following } from "./following.ts";
 import type { JobContext, JobName } from "./job-context.ts";
 import { request } from "./notifications/request.ts";
@@ -17,12 +18,19 @@ const failuresSaid = 5;
 
 type BeginJob = (job: JobName, work: () => Promise<boolean>) => void;
 
+interface BackupsOptions {
+  readonly following?: Following;
+  /** Whether this agent does the work for the whole repository. Default: always. */
+  readonly isLeading?: () => boolean;
+}
+
 /** The backups of a scheduler, and why some of them wait. */
 export class Backups {
   readonly #context: JobContext;
   readonly #signal: AbortSignal;
   readonly #begin: BeginJob;
   readonly #following: Following | undefined;
+  readonly #isLeading: () => boolean;
   /** Accounts whose cluster is in trouble, since when, and whether that was said. */
   readonly #troubled = new Map<AccountLine, { readonly since: number; isSaid: boolean }>();
   /** Large streams whose first backup is under way. */
@@ -36,8 +44,9 @@ export class Backups {
   restsUntil = 0;
 
   /** `begin`: begins a job beside this one. */
-  constructor(context: JobContext, signal: AbortSignal, begin: BeginJob, following?: Following) {
+  constructor(context: JobContext, signal: AbortSignal, begin: BeginJob, { following, isLeading }: BackupsOptions = {}) {
     this.#following = following;
+    this.#isLeading = isLeading ?? (() => true);
     this.#context = context;
     this.#signal = signal;
     this.#begin = begin;
@@ -53,9 +62,11 @@ export class Backups {
     const [began, since] = [view.now.toISOString(), performance.now()];
     const round = await backUpRound(lines, {
       ...{ repository, facts: view.facts, targets: settings.targets, tool, signal: this.#signal },
+      shard: settings.shard,
       mayWait: (line) => this.#mayWait(line),
       underWay: this.#first,
       onListed: async (listed) => {
+        if (!this.#isLeading()) return;
         const streams = nextNewStreams(view.facts, listed, view.now.toISOString());
         if (streams) await ifWritable(reportOf(repository, "new-streams", { streams }));
       },
@@ -107,9 +118,8 @@ export class Backups {
     if (more > 0) report("backup-failed", `and ${more} more were not backed up`);
     if (failures.length > 0) return false;
     await view.refresh({ atOnce: true });
-    const isLate = view.alarms.some(({ kind }) => kind === "no-backup" || kind === "stream-not-backed-up");
-    const isComplete = results.length > 0 && this.#first.size === 0 && streamsWithoutBackup(view.facts).length === 0;
-    if (settings.heartbeat !== undefined && isComplete && !isLate && snapshot.unexpected.length === 0) {
+    const hasStreams = settings.shard ? view.overview.total !== null : results.length > 0;
+    if (settings.heartbeat !== undefined && hasStreams && snapshot.unexpected.length === 0 && this.#isAllWell()) {
       await request(settings.heartbeat, { method: "GET" }).catch(({ message, hint }: RelightError) => {
         report("trouble", `the heartbeat did not arrive: ${message}`, hint);
       });
@@ -117,11 +127,19 @@ export class Backups {
     return true;
   }
 
+  /** One shard calls the heartbeat for all, so the calls stop when any of them does. */
+  #isAllWell(): boolean {
+    const { facts, alarms } = this.#context.view;
+    const isLate = alarms.some(({ kind }) => ["no-backup", "stream-not-backed-up", "no-shard"].includes(kind));
+    const isComplete = this.#first.size === 0 && streamsWithoutBackup(facts).length === 0;
+    return this.#isLeading() && isComplete && !isLate && !facts.shards?.some(({ isRunning }) => !isRunning);
+  }
+
   /** An account waits for its cluster until two thirds of what it may lose are used up. */
   #mayWait(line: AccountLine): boolean {
     const { view, settings } = this.#context;
     const since = this.#troubled.get(line)?.since ?? view.now.getTime();
-    const streams = view.overview.streams.filter(
+    const streams = partOfShard(view, settings.shard).overview.streams.filter(
       ({ account, vanishedAt }) => account === line.name && vanishedAt === null,
     );
     const strictest = Math.min(settings.targets.loseAtMostMs, ...streams.map(({ target }) => target.loseAtMostMs));

@@ -1,7 +1,8 @@
 import { asRelightError } from "../errors.ts";
-import { nextAttempts } from "../maintenance/overview/drill-attempts.ts";
+import { attemptsKind, nextAttempts } from "../maintenance/overview/drill-attempts.ts";
 import { reportOf } from "../maintenance/overview/facts.ts";
 import { countText, shortNameList } from "../text.ts";
+import { partOfShard } from "./due-work.ts";
 import type { JobContext } from "./job-context.ts";
 import type { UpkeepContext, UpkeepResult } from "./upkeep.ts";
 
@@ -51,7 +52,8 @@ async function drillTogether(
     beforeStart: async () => {
       await view.refresh({ atOnce: true });
       const at = (await repository.store.now()).toISOString();
-      await reportOf(repository, "drill-attempts", { attempts: nextAttempts(view.facts, streams, at) });
+      const attempts = nextAttempts(partOfShard(view, settings.shard).facts, streams, at);
+      await reportOf(repository, attemptsKind(settings.shard), { attempts });
     },
     onEvent: () => {},
   });

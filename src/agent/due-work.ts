@@ -10,6 +10,7 @@ import {
 import type { RepositoryOverview, StreamOverview } from "../maintenance/overview/overview.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import { restoresSince } from "../repository/restore-records.ts";
+import { isInShard, type Shard } from "../repository/shard.ts";
 import { ageOf, isInFuture } from "../repository/times.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 import { isDue, longestGap, nextDue, type Schedule } from "./schedule.ts";
@@ -40,17 +41,29 @@ const drilledAtOnce = 50;
 
 type Schedules = Pick<AgentSettings, "backup" | "verify" | "retention" | "drill" | "copies">;
 
+type Known = { readonly facts: RepositoryFacts; readonly overview: RepositoryOverview };
+
+/** What a shard decides by: its own streams. That another shard has failed must not postpone its backups. Pure. */
+export function partOfShard({ facts, overview }: Known, shard: Shard | undefined): Known {
+  if (shard === undefined) return { facts, overview };
+  const isOwn = (one: Pick<StreamOverview, "account" | "stream">): boolean => isInShard(one, shard);
+  return {
+    facts: { ...facts, streams: facts.streams.filter(isOwn), unexpected: [] },
+    overview: { ...overview, streams: overview.streams.filter(isOwn) },
+  };
+}
+
 /** Decides from the settings, from what the repository says was done, and from the time. Pure. */
 export function dueWork(
   { backup, verify, retention, drill, copies }: Schedules,
   accounts: readonly DueAccount[],
   facts: RepositoryFacts,
   overview: RepositoryOverview,
+  hasBackups = facts.streams.length > 0,
 ): DueWork {
   const now = new Date(overview.at);
   const since = (time: string | undefined): Date | undefined => (time === undefined ? undefined : new Date(time));
   const { verification: verified, retention: retained } = facts.newest;
-  const hasBackups = facts.streams.length > 0;
   const unfinished = unfinishedDrills(facts);
   const drilled = overview.streams
     .filter(({ vanishedAt }) => vanishedAt === null)

@@ -3,6 +3,7 @@ import { Follower } from "../backup/follow/follower.ts";
 import type { RepositoryBackup } from "../backup/repository/backup-to-repository.ts";
 import { asRelightError } from "../errors.ts";
 import { mergeLog } from "../repository/log/merge-log.ts";
+import { isInShard } from "../repository/shard.ts";
 import { coverage, strictestLossMs, targetFinder } from "../repository/targets.ts";
 import type { JobContext } from "./job-context.ts";
 
@@ -32,7 +33,7 @@ export class Following {
     }
     const [isCovered, targetOf] = [coverage(settings.targets), targetFinder({ ...settings.targets, accounts: [] })];
     this.#follower = new Follower(repository, {
-      isWanted: (stream) => isCovered(stream) && targetOf(stream).loseAtMostMs < followedBelowMs,
+      isWanted: (stream) => isInShard(stream, settings.shard) && isCovered(stream) && targetOf(stream).loseAtMostMs < followedBelowMs,
       expectPurges: settings.targets.expectPurges,
       onEvent: (event) => report("following", followText(event)),
     });

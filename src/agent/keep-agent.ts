@@ -1,4 +1,5 @@
 import { asRelightError, isRelightError } from "../errors.ts";
+import type { Shard } from "../repository/shard.ts";
 import { type AgentHost, openConfigured } from "./agent-host.ts";
 import { describeSettings } from "./configuration/describe-settings.ts";
 import { type AgentSettings, loadSettings } from "./configuration/settings.ts";
@@ -11,6 +12,8 @@ const soonMs = 10_000;
 export interface KeepOptions extends RunOptions {
   /** `keepAgent` sets this function. Call it to reload the configuration. */
   readonly reload: { now: () => void };
+  /** Replaces the shard that the file names. */
+  readonly shard?: Shard | undefined;
 }
 
 /**
@@ -20,7 +23,7 @@ export interface KeepOptions extends RunOptions {
 export async function keepAgent(
   path: string,
   host: AgentHost,
-  { signal, onEvent, reload }: KeepOptions,
+  { signal, onEvent, reload, shard }: KeepOptions,
 ): Promise<void> {
   const say = (kind: AgentEvent["kind"], text: string, hint: string): void =>
     onEvent({ kind, at: new Date().toISOString(), text, hint });
@@ -28,7 +31,7 @@ export async function keepAgent(
     for (const { what, text } of describeSettings(settings, new Date())) say("settings", `${what}: ${text}`, "");
     for (const warning of settings.warnings) say("warning", warning, "");
   };
-  let settings = await loadSettings(path);
+  let settings = await loadSettings(path, shard);
   describe();
   /** The last configuration that the agent could start with. */
   let good: AgentSettings | undefined;
@@ -36,7 +39,7 @@ export async function keepAgent(
     const renewal = new AbortController();
     reload.now = async () => {
       try {
-        const next = await loadSettings(path);
+        const next = await loadSettings(path, shard);
         await openConfigured(host, next.repository);
         await host.preparePage(next);
         settings = next;

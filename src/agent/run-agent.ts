@@ -1,9 +1,8 @@
-import { randomBytes } from "node:crypto";
-import { hostname } from "node:os";
-import { jsonIn } from "../formats/json/server-json.ts";
 import type { AlarmOrigin } from "../maintenance/overview/alarm.ts";
 import { noFacts } from "../maintenance/overview/facts.ts";
-import { Lease } from "../repository/lease.ts";
+import { shardText } from "../repository/shard.ts";
+import { agentLeases, holderText } from "./agent-lease.ts";
+import { workOfShards } from "./shard-post.ts";
 import { guardedStore } from "../repository/store/guarded-store.ts";
 import type { Store } from "../repository/store/store.ts";
 import { strictestLossMs } from "../repository/targets.ts";
@@ -19,7 +18,7 @@ import type { AgentEvent, JobContext, Report } from "./job-context.ts";
 import { channelsOf, publishOnce } from "./notifications/channels.ts";
 import { alarmOrigin } from "./notifications/messages.ts";
 import { StartAlarm } from "./notifications/start-alarm.ts";
-import { type AgentLease, optionalLease } from "./optional-lease.ts";
+import type { AgentLease } from "./optional-lease.ts";
 import { RepositoryView } from "./repository-view.ts";
 import { Scheduler } from "./scheduler.ts";
 import { rememberPlace } from "./store-faults.ts";
@@ -40,7 +39,7 @@ const startMs = 60_000;
 const hangingMs = 15 * 60_000;
 
 /**
- * Does the agent's work until the signal ends it. Of several agents on one repository one works. It waits for a store
+ * Does the agent's work until the signal ends it. Of several agents of one shard, one works. It waits for a store
  * that fails. Throws what else opening the repository throws, and USAGE if the port is taken. Later errors are events.
  */
 export async function runAgent(settings: AgentSettings, host: AgentHost, options: RunOptions): Promise<void> {
@@ -59,7 +58,7 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
     const channels = channelsOf(settings.alarms, origin, publishOnce(settings, signal));
     return {
       origin,
-      startAlarm: new StartAlarm(channels, report, Math.min(startMs, strictestLossMs(settings.targets))),
+      startAlarm: new StartAlarm(channels, report, Math.min(startMs, strictestLossMs(settings.targets)), settings.shard),
     };
   };
   let announced: ReturnType<typeof announce> | undefined;
@@ -76,17 +75,12 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
     unguarded = store;
     return guardedStore(store, confirm);
   });
-  const self = { host: hostname(), process: process.pid, id: randomBytes(8).toString("hex") };
   await rememberPlace(repository.store);
   // Unlike all other writes, those of the lease cannot wait for it.
   const store = unguarded ?? repository.store;
-  lease = optionalLease(new Lease(store, Buffer.from(JSON.stringify(self))), repository.store, (error) =>
-    report(
-      "warning",
-      `the agent works without its lease, so a second agent would work too: ${error.message}`,
-      error.hint,
-    ),
-  );
+  const { shard } = settings;
+  const { own, whole } = agentLeases(store, shard, report);
+  lease = own;
   const view = new RepositoryView(repository, (facts, account) => agentWhereabouts(settings, facts, account));
   let scheduler: Scheduler | undefined;
   const metrics = new Metrics({
@@ -95,9 +89,10 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
     isPaused: () => scheduler?.isPaused === true,
   });
   // What a person does on the page needs no lease, like a command. So it also works on an agent that stands by.
-  await using page = prepared.open(repository.through(unguarded ?? repository.store), view, {
+  const unleased = repository.through(store);
+  await using page = prepared.open(unleased, view, {
     log: (text) => report("warning", text),
-    work: () => scheduler,
+    work: () => (shard ? workOfShards(unleased, view, settings.backup) : scheduler),
   });
   const listen = { ...settings.listen, port: usedPort ?? settings.listen.port };
   await using server = await serveStatus(listen, {
@@ -114,16 +109,27 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
     }
   };
   const standingBy = standBy();
+  /** A shard does the work for the whole repository whenever no other agent does. */
+  const lead = async (of: AgentLease, shard: Scheduler, context: JobContext, end: AbortSignal): Promise<void> => {
+    const guard = (some: Store): Store => guardedStore(some, of.confirm);
+    const what = "alarms, verification, retention and copies";
+    const onWait = (other?: Uint8Array): void => report("settings", `${what} are done by ${holderText(other)}`);
+    await workUnderLease(of, { signal: end, onWait }, async (held) => {
+      report("working", `this shard does the ${what} for all shards`);
+      const openRepository: JobContext["openRepository"] = (other) => openConfigured(host, other, guard);
+      await shard.lead({ ...context, repository: repository.through(guard(store)), confirm: of.confirm, openRepository }, held);
+    });
+  };
   await workUnderLease(
     lease,
     {
       signal,
       onTrouble: ({ message, hint }) => report("trouble", message, hint),
       onAsked: (error) => startAlarm.see(error),
-      onWait: (other) => report("waiting", `another agent works: ${nameOf(other)}`),
+      onWait: (other) => report("waiting", `another agent works: ${holderText(other)}`),
     },
     async (held) => {
-      report("working", `working on ${repository.store.address}`);
+      report("working", `working on ${repository.store.address}${shard ? ` as shard ${shardText(shard)}` : ""}`);
       const lines = settings.accounts.map((account) => new AccountLine(account));
       const context: JobContext = {
         ...{ settings, repository, view, lines, tool: host.tool, report, origin, confirm },
@@ -131,18 +137,17 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
         onDone: (job, seconds, ok) => metrics.done(job, seconds, ok),
       };
       scheduler = new Scheduler(context, held);
+      const stop = new AbortController();
+      const leading = whole && lead(whole, scheduler, context, AbortSignal.any([held, stop.signal]));
       try {
         await scheduler.run();
       } finally {
+        stop.abort();
+        await leading;
         scheduler = undefined;
         for (const line of lines) await line[Symbol.asyncDispose]();
       }
     },
   );
   await standingBy;
-}
-
-function nameOf(holder: Uint8Array | undefined): string {
-  const other = jsonIn<{ host: string; process: number }>(Buffer.from(holder ?? []).toString());
-  return other ? `process ${other.process} on ${other.host}` : "unknown";
 }

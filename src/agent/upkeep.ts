@@ -1,6 +1,10 @@
 import { dayMs } from "../duration.ts";
 import { failureOf } from "../maintenance/overview/alarm.ts";
 import { type AgentReports, reportOf } from "../maintenance/overview/facts.ts";
+import { ignoring } from "../errors.ts";
+import { isShardKind } from "../maintenance/overview/shard-facts.ts";
+import { deleteLeftLeases } from "../repository/lease-objects.ts";
+import { shardLeaseStore } from "../repository/shard-lease.ts";
 import { findingsText } from "../repository/findings.ts";
 import { type ForgetPolicy, forgetSnapshots } from "../repository/forget.ts";
 import { defaultGraceMs, pruneRepository } from "../repository/prune.ts";
@@ -39,6 +43,10 @@ export async function verify({ repository, settings, signal }: UpkeepContext): P
 export async function retain({ repository, settings, signal }: UpkeepContext): Promise<UpkeepResult> {
   const retention = await thinOut(repository, settings.retention.policy, signal);
   await deleteOldReports(repository);
+  const { count = 0 } = settings.shard ?? {};
+  for (let index = 0; index < count; index++) {
+    await deleteLeftLeases(shardLeaseStore(repository.store, { index, count })).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
+  }
   await reportOf(repository, "retention", retention);
   const { forgotten, kept, freedBytes, lockFailure, lockWarning } = retention;
   const text = `deleted ${countText(forgotten, "snapshot")} and kept ${kept}; freed ${(freedBytes / 2 ** 20).toFixed(1)} MiB`;
@@ -71,10 +79,8 @@ async function deleteOldReports(repository: Repository): Promise<void> {
   const now = (await repository.store.now()).getTime();
   const newest = new Map(reports.map((report) => [report.kind, report]));
   for (const report of reports) {
-    const keptMs =
-      ["new-streams", "drill-attempts"].includes(report.kind) || report.kind.startsWith("copy-")
-        ? supersededMs
-        : reportsMs;
+    const isSuperseded = /^(?:new-streams|backup-request|drill-attempts|copy-)/.test(report.kind) || isShardKind(report.kind);
+    const keptMs = isSuperseded ? supersededMs : reportsMs;
     if (now - report.time.getTime() < keptMs || newest.get(report.kind) === report) continue;
     await repository.store.delete(report.name);
   }

@@ -17,6 +17,7 @@ const ownNames = new RegExp(
     String.raw`logs/${time}-[0-9a-f]{8}-\d{10}(?:-\d{10}-${snapshot})?`,
     String.raw`leases/\d{12}`,
     String.raw`claims/\d{12}-${claimSuffix}`,
+    String.raw`shards/\d+-of-\d+-(?:lease-\d{12}|claim-\d{12}-${claimSuffix})`,
   ].join("|")})$`,
 );
 

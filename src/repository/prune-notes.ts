@@ -3,6 +3,7 @@ import { isRelightError } from "../errors.ts";
 import { inParallel } from "../in-parallel.ts";
 import type { Catalogue } from "./catalogue.ts";
 import { isUnreadable } from "./latest-entries.ts";
+import { shardLeasePrefix } from "./shard-lease.ts";
 import { claimPrefix, leasePrefix } from "./lease-objects.ts";
 import { listOwn } from "./object-names.ts";
 import type { StoredObject } from "./store/store.ts";
@@ -30,7 +31,7 @@ export const pendingMs = 30 * 24 * 3_600_000;
 
 /** True for the temporary objects of runs, prunes and agents. */
 export const isNote = (name: string): boolean =>
-  [prefix, pendingPrefix, leasePrefix, claimPrefix].some((one) => name.startsWith(one));
+  [prefix, pendingPrefix, leasePrefix, claimPrefix, shardLeasePrefix].some((one) => name.startsWith(one));
 
 export async function readPruneNotes(
   catalogue: Catalogue,

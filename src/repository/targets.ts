@@ -25,6 +25,8 @@ export interface Targets {
   readonly provenWithinMs: number | null;
   /** The same for the last run of retention. */
   readonly retainedWithinMs?: number | null;
+  /** How many shards of agents share the streams. Missing: one agent has them all. */
+  readonly shards?: number | undefined;
   /** The further repositories that get copies. */
   readonly copies?: readonly CopyTarget[];
 }

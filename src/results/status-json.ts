@@ -24,9 +24,21 @@ export interface StatusJson {
     /** When a drill last restored it; null: never. */
     readonly proven_at: string | null;
   })[];
+  /** Only where the agents are shards. */
+  readonly shards?: readonly {
+    /** "2/4" */
+    readonly shard: string;
+    readonly state: PageState;
+    readonly running: boolean;
+    /** Where its agent runs, or ran last; null: none has. */
+    readonly host: string | null;
+    /** When its agent last had its lease; RFC 3339. */
+    readonly seen_at: string | null;
+    readonly streams: number;
+  }[];
 }
 
-export function statusJson({ state, at, repository, headline, alarms, streams }: Status): StatusJson {
+export function statusJson({ state, at, repository, headline, alarms, streams, shards }: Status): StatusJson {
   return {
     ...{ state, at, repository, headline },
     alarms: alarms.map(({ id, kind, state, account, stream, text, cure, since }) => {
@@ -36,5 +48,10 @@ export function statusJson({ state, at, repository, headline, alarms, streams }:
       ...{ account, stream, state, note, messages },
       ...{ backed_up_at: safeUntil, loss_seconds: lossMs / 1_000, proven_at: provenAt },
     })),
+    ...(shards.length > 0 && {
+      shards: shards.map(({ shard, state, isRunning, host, seenAt, streams }) => {
+        return { shard, state, running: isRunning, host, seen_at: seenAt, streams };
+      }),
+    }),
   };
 }

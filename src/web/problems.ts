@@ -31,6 +31,7 @@ const titles: Readonly<Record<AlarmKind, (who: string, has: string) => string>> 
   archived: () => "Backups are archived, and must be thawed first.",
   "no-locks": () => "The locks of the backups are not renewed.",
   "no-backup": () => "Backups are overdue.",
+  "no-shard": () => "A shard is not backing up.",
   "stream-not-backed-up": (who, has) => `${who} ${has} no recent backup.`,
   "failed-drill": (who) => `${who} did not come back in a drill.`,
   differed: (who) => `Older backups of ${who} are not right.`,
@@ -54,6 +55,10 @@ export function titleOf(worst: Named, alarms: readonly Named[]): string {
   const who = count > 1 || name === "" || name.length > longestName ? countText(count, "stream") : name;
   if (same.every(({ id }) => id.startsWith("unfinished "))) return `A merge into ${who} has not ended.`;
   if (same.every(({ id }) => id.startsWith("vanished "))) return `${who} ${count > 1 ? "were" : "was"} deleted.`;
+  if (worst.kind === "no-shard") {
+    const shards = same.length > 1 ? `${same.length} shards are` : `Shard ${worst.id.split(" ")[1]} is`;
+    return `${shards} not backing up.`;
+  }
   return titles[worst.kind](who, count > 1 ? "have" : "has");
 }
 

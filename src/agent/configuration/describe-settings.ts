@@ -1,6 +1,7 @@
 import { Cron } from "croner";
 import { durationWords } from "../../duration.ts";
 import type { ForgetPolicy } from "../../repository/forget.ts";
+import { shardText } from "../../repository/shard.ts";
 import { countText, nameList, shortTextList } from "../../text.ts";
 import type { Schedule } from "../schedule.ts";
 import type { AgentSettings } from "./settings.ts";
@@ -13,11 +14,12 @@ export interface Described {
 
 /** Targets, schedules and retention as they were understood, so that a person sees a slip. Pure. */
 export function describeSettings(settings: AgentSettings, now: Date): readonly Described[] {
-  const { targets, backup, verify, drill, retention, copies } = settings;
+  const { targets, backup, verify, drill, retention, copies, shard } = settings;
   const when = (schedule: Schedule, more = ""): string =>
     isNever(schedule) ? "never" : whenText(schedule, now) + more;
   const exceptions = targets.exceptions.flatMap((one) => (targetText(one) ? `${one.match}: ${targetText(one)}` : []));
   return [
+    ...(shard ? [{ what: "shard", text: `${shardText(shard)}, one of ${shard.count} that share the streams` }] : []),
     { what: "targets", text: targetText(targets) + (exceptions.length ? `; ${shortTextList(exceptions, 10)}` : "") },
     { what: "backup", text: when(backup) },
     { what: "verify", text: when(verify.when, `; reads ${Number((verify.share * 100).toFixed(4))}% of the data`) },

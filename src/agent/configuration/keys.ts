@@ -125,6 +125,11 @@ export const keys = {
   ...placeKeys,
 
   ...choiceKeys,
+  shard: optional(
+    of.shard,
+    "0/4",
+    "This agent is one of several that share the streams; the first is 0. --shard and $RELIGHT_SHARD replace this.",
+  ),
 
   "lose at most": optional(
     time.short,

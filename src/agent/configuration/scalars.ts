@@ -1,6 +1,7 @@
 import { Cron } from "croner";
 import { nearestName } from "../../nearest-name.ts";
 import { hasUserInfo } from "../../redact-url.ts";
+import { parseShard } from "../../repository/shard.ts";
 import { insteadOfCredentials } from "../../repository/store/store-kinds.ts";
 import { sizeIn } from "../../size.ts";
 import { parseListenAddress } from "../listen.ts";
@@ -38,6 +39,12 @@ export const context = scalar("the name of a context", { type: "string" }, (type
 
 export const count = scalar("a whole number above 0", { type: "integer", minimum: 1 }, (typed) =>
   /^[1-9]\d{0,8}$/.test(typed) ? Number(typed) : undefined,
+);
+
+export const shard = scalar(
+  "a shard such as 0/4; four shards are 0/4, 1/4, 2/4 and 3/4",
+  { type: "string", pattern: "^\\d+/\\d+$" },
+  parseShard,
 );
 
 /** In bytes. A bare number is refused, because nobody means bytes. */

@@ -1,5 +1,6 @@
 import { ambiguousUnit, dayMs, durationWords } from "../../duration.ts";
 import type { ForgetPolicy } from "../../repository/forget.ts";
+import type { Shard } from "../../repository/shard.ts";
 import { type StoreSettings, storeSettingsOf } from "../../repository/store/store-kinds.ts";
 import { strictestLossMs, type Targets } from "../../repository/targets.ts";
 import { longestGap, type Schedule } from "../schedule.ts";
@@ -12,6 +13,8 @@ export interface AgentSettings {
   readonly accounts: readonly AccountSettings[];
   /** Of the system account; undefined: the cluster is not watched. */
   readonly systemContext: string | undefined;
+  /** Undefined: this agent has all streams. */
+  readonly shard: Shard | undefined;
   readonly repository: RepositorySettings;
   /** The names of the accounts are known when they were reached. */
   readonly targets: Omit<Targets, "accounts">;
@@ -56,9 +59,14 @@ export interface CopySettings {
   readonly policy: ForgetPolicy | undefined;
 }
 
-/** Throws FILE_SYSTEM, and CONFIGURATION_INVALID with all that is wrong. */
-export const loadSettings = async (path: string): Promise<AgentSettings> =>
-  settingsIn(await ConfigurationText.load(path));
+/** `shard` replaces that of the file. Throws FILE_SYSTEM, and CONFIGURATION_INVALID with all that is wrong. */
+export async function loadSettings(path: string, shard?: Shard): Promise<AgentSettings> {
+  const settings = settingsIn(await ConfigurationText.load(path));
+  return shard ? { ...settings, shard: unlessAlone(shard) } : settings;
+}
+
+/** The only shard is an agent like any other, and shares its lease with agents of earlier releases. */
+const unlessAlone = (shard: Shard | undefined): Shard | undefined => (shard?.count === 1 ? undefined : shard);
 
 /** Throws CONFIGURATION_INVALID. */
 export const readSettings = (content: string, path: string): AgentSettings =>
@@ -138,6 +146,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
   return {
     accounts: accountsOf(given, text),
     systemContext: given["system context"],
+    shard: unlessAlone(given.shard),
     repository: repositoryOf(given),
     targets: {
       ...{ streams: given.streams ?? null, exclude: given.exclude ?? [], expectPurges: given["expect purges"] ?? [] },

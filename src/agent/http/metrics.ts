@@ -2,6 +2,7 @@ import { Counter, collectDefaultMetrics, Gauge, Registry } from "prom-client";
 import { copyReport } from "../../maintenance/overview/facts.ts";
 import { coveredLosses } from "../../maintenance/overview/history-alarms.ts";
 import { streamsWithoutBackup } from "../../maintenance/overview/new-streams.ts";
+import { shardText } from "../../repository/shard.ts";
 import { visibleText } from "../../visible-text.ts";
 import type { JobName } from "../job-context.ts";
 import type { RepositoryView } from "../repository-view.ts";
@@ -49,6 +50,9 @@ export class Metrics {
       one.set(isWorking() ? 1 : 0);
     });
     gauge("backups_paused", "1 while backups wait for a cluster in trouble", [], (one) => one.set(isPaused() ? 1 : 0));
+    gauge("shard_running", "1 for each shard whose agent runs, 0 for the others", ["shard"], (one) => {
+      for (const shard of view.facts.shards ?? []) one.set({ shard: shardText(shard) }, shard.isRunning ? 1 : 0);
+    });
     const ofStream = ["account", "stream"] as const;
     const streamGauge = (name: string, help: string, value: (stream: Row) => number | null): void => {
       gauge(name, help, ofStream, (one) => {

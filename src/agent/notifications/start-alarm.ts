@@ -1,6 +1,7 @@
 import type { RelightError } from "../../errors.ts";
 import { type Alarm, causedBy, failureOf, type RaisedAlarm } from "../../maintenance/overview/alarm.ts";
 import { alarmChanges } from "../../maintenance/overview/alarms.ts";
+import { type Shard, shardText } from "../../repository/shard.ts";
 import type { Report } from "../job-context.ts";
 import { AlarmService } from "./alarm-service.ts";
 import type { Channel } from "./channels.ts";
@@ -13,9 +14,12 @@ export class StartAlarm {
   readonly #service: AlarmService;
   /** When the alarm is due, by `performance.now()`; Infinity: the store has answered. */
   #dueAt: number;
+  /** Shards cannot agree on one alarm without the repository, so each names itself. */
+  readonly #shard: Shard | undefined;
   #lasting: readonly RaisedAlarm[] = [];
 
-  constructor(channels: readonly Channel[], report: Report, afterMs: number) {
+  constructor(channels: readonly Channel[], report: Report, afterMs: number, shard?: Shard) {
+    this.#shard = shard;
     this.#service = new AlarmService(channels, report);
     this.#dueAt = performance.now() + afterMs;
   }
@@ -23,14 +27,14 @@ export class StartAlarm {
   /** Call it after each request for the lease, with its error if it failed. */
   see(error: RelightError | undefined): void {
     if (error === undefined) this.#dueAt = Number.POSITIVE_INFINITY;
-    const open = error && performance.now() >= this.#dueAt ? [alarmOf(error)] : [];
+    const open = error && performance.now() >= this.#dueAt ? [alarmOf(error, this.#shard)] : [];
     const changes = alarmChanges(this.#lasting, open, new Date().toISOString());
     this.#lasting = changes.lasting;
     this.#service.announce(changes);
   }
 }
 
-const alarmOf = (error: RelightError): Alarm => ({
-  ...{ id: "no-start", kind: "no-backup", account: null, stream: null, until: null },
-  ...causedBy("the agent makes no backups, because it cannot use the repository", failureOf(error)),
+const alarmOf = (error: RelightError, shard: Shard | undefined): Alarm => ({
+  ...{ id: shard ? `no-start ${shardText(shard)}` : "no-start", kind: "no-backup", account: null, stream: null, until: null },
+  ...causedBy(`${shard ? `shard ${shardText(shard)}` : "the agent"} makes no backups, because it cannot use the repository`, failureOf(error)),
 });

@@ -7,11 +7,12 @@ import { errorJson } from "../../results/error-json.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { openRepository, storeOf } from "../options/repository-options.ts";
+import { type ShardFlags, shardOption } from "../options/shard-option.ts";
 import { printJson, printSummary, printText } from "../output/print-text.ts";
 import { runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
 
-interface AgentFlags {
+interface AgentFlags extends ShardFlags {
   readonly config: string;
   readonly check?: boolean;
   readonly json?: boolean;
@@ -34,6 +35,7 @@ export function registerAgent(parent: Command): void {
         "tells when something is wrong. All that it needs is a file with an account and a repository: see `relight agent example`.",
     )
     .addOption(configOption())
+    .addOption(shardOption("back up, follow and drill"))
     .option("--check", "look for errors in the configuration and try all that it names; change nothing")
     .option("--json", "JSON lines, one for each event: schemas/agent-events.json")
     .addHelpText(
@@ -42,8 +44,9 @@ export function registerAgent(parent: Command): void {
         "  relight agent example > relight.yaml\n" +
         "  relight agent --config relight.yaml --check\n" +
         "  relight agent --config relight.yaml\n" +
+        "  relight agent --config relight.yaml --shard 0/4\n" +
         "\nIt runs until Ctrl-C or SIGTERM, and reads its configuration again at SIGHUP. Several agents may run on one repository: one\n" +
-        "works, and the others stand by.\n",
+        "works for each shard, and the others stand by.\n",
     );
   command.action(async (flags: AgentFlags) => {
     if (flags.check) return await runCommand(command, {}, ({ signal }) => check(flags, signal));
@@ -90,7 +93,7 @@ const host: AgentHost = {
 const endMs = { all: 9_000, rest: 500 };
 
 async function run(
-  { config, json = false }: AgentFlags,
+  { config, shard, json = false }: AgentFlags,
   signal: AbortSignal,
   reload: { now: () => void },
 ): Promise<ExitCode> {
@@ -100,7 +103,7 @@ async function run(
   const leaveAfter = (ms: number): unknown => setTimeout(() => process.exit(ExitCode.ok), ms).unref();
   signal.addEventListener("abort", () => leaveAfter(endMs.all));
   await keepAgent(config, host, {
-    ...{ signal, reload },
+    ...{ signal, reload, shard },
     onEvent: ({ kind, at, text, hint, failed }) => {
       if (json) return printJson({ type: kind, time: at, text, hint, failed });
       // A log can go on for days, so each line has its date. Further lines are indented, so that no
@@ -122,11 +125,11 @@ const marks: Partial<Record<AgentEvent["kind"], string>> = {
   waiting: "WAIT  ",
 };
 
-async function check({ config, json = false }: AgentFlags, signal: AbortSignal): Promise<ExitCode> {
+async function check({ config, shard, json = false }: AgentFlags, signal: AbortSignal): Promise<ExitCode> {
   const { loadSettings } = await import("../../agent/configuration/settings.ts");
   const { trySettings } = await import("../../agent/try-settings.ts");
   const { describeSettings } = await import("../../agent/configuration/describe-settings.ts");
-  const settings = await loadSettings(config);
+  const settings = await loadSettings(config, shard);
   const [understood, { warnings }] = [describeSettings(settings, new Date()), settings];
   if (!json) for (const { what, text } of understood) printText(`ok      ${what}: ${text}\n`);
   if (!json) for (const warning of warnings) printText(`NOTE    ${warning}\n`);

@@ -3,6 +3,7 @@ import { ExitCode, RelightError } from "../../errors.ts";
 import { momentText } from "../../moment.ts";
 import { readOnlyStore } from "../../repository/store/guarded-store.ts";
 import { type Status, statusJson } from "../../results/status-json.ts";
+import { countText, timeText } from "../../text.ts";
 import type { AlarmRow, PageState } from "../../web/server/api.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { whereaboutsOf } from "../options/whereabouts.ts";
@@ -59,7 +60,7 @@ export function registerStatus(parent: Command): void {
   });
 }
 
-function printStatus({ at, headline, alarms: [worst, ...others] }: Status): void {
+function printStatus({ at, headline, shards, alarms: [worst, ...others] }: Status): void {
   const details = ({ since, cure }: AlarmRow): string =>
     `${since < at ? `  Since ${momentText(new Date(since), new Date(at))}.\n` : ""}  ${suggest(cure)}\n`;
   const [first, ...rest] = headline;
@@ -68,4 +69,9 @@ function printStatus({ at, headline, alarms: [worst, ...others] }: Status): void
   for (const sentence of rest) printText(`${suggest(sentence)}\n`);
   for (const alarm of others)
     printText(`\n${alarm.state === "wrong" ? "Wrong" : "Due"}: ${alarm.text}\n${details(alarm)}`);
+  if (shards.length > 0) printText("\n");
+  for (const { shard, isRunning, host, seenAt, streams } of shards) {
+    const last = seenAt === null ? "has never run" : `not running since ${timeText(seenAt)}`;
+    printText(`Shard ${shard}: ${countText(streams, "stream")}, ${isRunning ? `running on ${host ?? "a new host"}` : last}\n`);
+  }
 }

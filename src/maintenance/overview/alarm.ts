@@ -5,6 +5,8 @@ export type AlarmKind =
   | "no-backup"
   /** The same for one stream, while others of its account are backed up. */
   | "stream-not-backed-up"
+  /** A shard of agents does not run, or has not backed up its streams in time. */
+  | "no-shard"
   | "slow-restore"
   | "damaged"
   /** Backups need objects that the store has moved to an archive tier. */

@@ -10,6 +10,7 @@ import type { RepositoryFacts } from "./facts.ts";
 import { contentAlarms, historyAlarms, mergeAlarms } from "./history-alarms.ts";
 import { streamsWithoutBackup } from "./new-streams.ts";
 import type { RepositoryOverview, StreamOverview } from "./overview.ts";
+import { shardAlarms } from "./shard-alarms.ts";
 import { upkeepAlarms } from "./upkeep-alarms.ts";
 
 /**
@@ -24,22 +25,29 @@ export function alarmsOf(
   const { targets } = facts.newest;
   if (targets === undefined) return [];
   const now = Date.parse(overview.at);
+  const ofShards = shardAlarms(facts, overview);
+  const byAccount = Map.groupBy(overview.streams, ({ account }): string | null => account);
   const ofAccounts = targets.content.accounts.flatMap(({ label, name }) => {
-    const known = overview.streams.filter(({ account }) => account === name);
-    const streams = known.filter(({ vanishedAt }) => vanishedAt === null);
+    const known = byAccount.get(name) ?? [];
+    const streams = known.filter((one) => one.vanishedAt === null && !ofShards.streams.has(keyOf(one)));
     // All that was backed up is gone, so nothing more can be lost.
     if (known.length > 0 && streams.length === 0) return [];
     const reason = facts.unexpected.findLast(({ account, stream }) => {
       return stream === "*" && (account === label || account === name);
     });
+    // The streams of this account may all belong to a shard that has not run.
+    if (known.length === 0 && facts.shards && !reason) return [];
     return accountAlarms({ label, name, streams, reason, facts, now });
   });
   // If a whole account is late, one alarm is enough.
   const late = new Set(ofAccounts.filter(({ kind }) => kind === "no-backup").map(({ account }) => account));
   const told = new Set(facts.newest.alarms?.content.lasting.map(({ id }) => id));
   return [
+    ...ofShards.alarms,
     ...ofAccounts,
-    ...neverBackedUp(facts, targets.content, now).filter(({ id, account }) => told.has(id) || !late.has(account)),
+    ...neverBackedUp(facts, targets.content, now)
+      .filter(({ account, stream }) => !ofShards.streams.has(`${account}/${stream}`))
+      .filter(({ id, account }) => told.has(id) || !late.has(account)),
     ...upkeepAlarms(facts, overview),
     ...mergeAlarms(facts),
     ...historyAlarms(facts, overview),
@@ -103,7 +111,7 @@ function accountAlarms({ label, name, streams, reason, facts, now }: AccountStat
     // Where the whole account is late, one alarm says so.
     if (own > target.loseAtMostMs && (lossMs <= strictest || own - lossMs > target.loseAtMostMs)) {
       const failed = facts.unexpected.findLast(
-        (one) => one.account === account && one.stream === stream && one.at >= safeUntil,
+        (one) => one.account === account && [stream, "*"].includes(one.stream) && one.at >= safeUntil,
       );
       alarms.push({
         ...{ id: `stream-not-backed-up ${account}/${stream}`, kind: "stream-not-backed-up", ...about },

@@ -1,12 +1,24 @@
 import { keyOf } from "../../repository/latest-entries.ts";
+import type { Shard } from "../../repository/shard.ts";
+import { shardWord } from "../../repository/shard-lease.ts";
 import { timeText } from "../../text.ts";
 import type { Failure } from "./alarm.ts";
 import type { DrillAttempt, RepositoryFacts } from "./facts.ts";
 
+type AttemptsKind = `drill-attempts${string}`;
+
+/** Shards drill at the same time, so each has reports of its own. */
+export const attemptsKind = (shard: Shard | undefined): AttemptsKind =>
+  shard ? `drill-attempts-${shardWord(shard)}` : "drill-attempts";
+
+const isAttemptsKind = (kind: string): kind is AttemptsKind => kind.startsWith("drill-attempts");
+
 /** The streams whose last drill began and has no report, by "ACCOUNT/STREAM". Pure. */
 export function unfinishedDrills({ newest, drills, streams }: RepositoryFacts): ReadonlyMap<string, DrillAttempt> {
   const present = new Set(streams.filter(({ vanishedAt }) => vanishedAt === null).map(keyOf));
-  const attempts = newest["drill-attempts"]?.content.attempts ?? [];
+  const attempts = Object.keys(newest)
+    .flatMap((kind) => (isAttemptsKind(kind) ? (newest[kind]?.content.attempts ?? []) : []))
+    .sort((a, b) => (a.at < b.at ? -1 : 1));
   const open = attempts.filter(({ stream, at }) => present.has(stream) && (drills.get(stream)?.lastAt ?? "") < at);
   return new Map(open.map((one) => [one.stream, one]));
 }

@@ -12,6 +12,7 @@ import type { VerifiedRepository } from "../../repository/verify-repository.ts";
 import type { Failure, RaisedAlarm, UnsentAlarms } from "./alarm.ts";
 import { type FoundDrills, findDrills } from "./last-drills.ts";
 import { type RestoreDrillReport, restoreDrill } from "./restore-drill-report.ts";
+import { isShardKind, ShardReader, type ShardReport, type ShardState } from "./shard-facts.ts";
 
 /** The reports that an agent writes, by their kind. */
 export interface AgentReports {
@@ -35,7 +36,10 @@ export interface AgentReports {
   };
   readonly "new-streams": { readonly streams: readonly NewStream[] };
   /** Written before each drill: its streams, and those whose earlier drill did not end. */
-  readonly "drill-attempts": { readonly attempts: readonly DrillAttempt[] };
+  readonly [attempts: `drill-attempts${string}`]: { readonly attempts: readonly DrillAttempt[] };
+  /** Somebody has asked all shards for a backup. */
+  readonly "backup-request": object;
+  readonly [shard: `shard-${string}`]: ShardReport;
   /** Of the further repository of that name. */
   readonly [copy: `copy-${string}`]: CopyReport;
 }
@@ -129,6 +133,8 @@ export interface RepositoryFacts {
   readonly blocked: NonNullable<Snapshot["blocked"]>;
   /** By "ACCOUNT/STREAM". */
   readonly drills: ReadonlyMap<string, StreamDrills>;
+  /** Undefined unless the agents are shards. */
+  readonly shards?: readonly ShardState[] | undefined;
   /** Only the agent that does the work knows these. */
   readonly failures?: WorkFailures | undefined;
   /** The newest report of each kind. */
@@ -149,16 +155,19 @@ export const noFacts: RepositoryFacts = {
 const drillsRead = 500;
 
 const isOfAgent = (kind: string): kind is keyof AgentReports =>
-  ["targets", "verification", "retention", "alarms", "new-streams", "drill-attempts"].includes(kind) ||
-  kind.startsWith("copy-");
+  ["targets", "verification", "retention", "alarms", "new-streams", "backup-request"].includes(kind) ||
+  /^(?:copy-|drill-attempts)/.test(kind) ||
+  isShardKind(kind);
 
 /** Reads the facts again and again. What was read before is not read again, as no object changes. */
 export class FactReader {
   readonly #repository: Repository;
+  readonly #shards: ShardReader;
   #known = new Map<string, unknown>();
 
   constructor(repository: Repository) {
     this.#repository = repository;
+    this.#shards = new ShardReader(repository.store);
   }
 
   /** `now`: by the store's clock. Throws what the repository throws. */
@@ -200,6 +209,7 @@ export class FactReader {
     this.#known = needed;
     return {
       ...{ streams, drills, newest },
+      shards: await this.#shards.read(newest, now),
       ...(await followedFacts(repository, streams)),
       restores: await readRestores(repository, { after: streams, reports }),
       abandoned: await abandonedMerges(repository, reports, now),

@@ -114,7 +114,8 @@ function drillAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview, no
     const names = shortNameList(unproven.map(keyOf));
     const attempts = unfinishedDrills(facts);
     const [attempt] = unproven.flatMap((one) => attempts.get(keyOf(one)) ?? []);
-    const failure = failures?.repository ?? failures?.drill ?? (attempt && unfinishedFailure(attempt));
+    const ofShard = facts.shards?.find(({ report }) => report?.failures.drill)?.report?.failures.drill;
+    const failure = failures?.repository ?? failures?.drill ?? ofShard ?? (attempt && unfinishedFailure(attempt));
     alarms.push({
       ...{ id: "no-drill", kind: "no-drill", ...general },
       since: overdueSince(unproven.map(waitsSince).sort()[0], withinMs),

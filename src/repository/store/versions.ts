@@ -1,7 +1,7 @@
 import type { ObjectVersion, Store, StoredObject } from "./store.ts";
 
 /** Two writers may rightly write these, and their content protects no backup. */
-const shared = /^(?:leases\/|claims\/|clock-|init-|check-|snapshots\/hold-)/;
+const shared = /^(?:leases\/|claims\/|shards\/|clock-|init-|check-|snapshots\/hold-)/;
 /** These names are random or hashes. Others may come back after a deletion, with a new repository or a new copy. */
 const neverReused = /^(?:packs|keys|attachments|reports)\//;
 

@@ -50,6 +50,22 @@ export interface OverviewDocument extends SessionDocument {
   readonly total: OverviewTotal | null;
   readonly verifiedAt: string | null;
   readonly streams: readonly StreamRow[];
+  /** Empty unless the agents are shards. */
+  readonly shards: readonly ShardRow[];
+}
+
+export interface ShardRow {
+  /** "2/4" */
+  readonly shard: string;
+  readonly state: PageState;
+  readonly isRunning: boolean;
+  /** Where its agent runs, or ran last; null: none has. */
+  readonly host: string | null;
+  readonly seenAt: string | null;
+  /** How many streams it has, with or without a backup. */
+  readonly streams: number;
+  /** The oldest last backup of its streams; null: there is none. */
+  readonly safeUntil: string | null;
 }
 
 /** "late": something is due, such as a drill, and nothing is lost. "wrong": more may be lost than was promised. */

@@ -32,7 +32,7 @@ async function restore({ body, services, session }: Ask): Promise<JobDocument> {
   return await services.restore.begin({ plan: text(body, "plan"), confirm: text(body, "confirm") }, user);
 }
 
-function backUp(ask: Ask): Promise<AgentDocument> {
+async function backUp(ask: Ask): Promise<AgentDocument> {
   if (!mayBackUp(ask.session)) throw notAllowed("back up");
   const work = ask.work?.();
   if (!work) {
@@ -40,8 +40,8 @@ function backUp(ask: Ask): Promise<AgentDocument> {
       hint: "Open that page, or run: relight backup",
     });
   }
-  work.backUpNow();
-  return agentDocument(ask);
+  await work.backUpNow();
+  return await agentDocument(ask);
 }
 
 function cluster({ query, services, signal }: Ask): Promise<ClusterDocument> {

@@ -94,7 +94,9 @@ async function backups({ query, view }: Ask): Promise<BackupsDocument> {
 /** Whoever may change anything may make a backup first. */
 export const mayBackUp = ({ allow }: SessionDocument): boolean => allow.length > 0;
 
-export async function agentDocument({ work, session }: Ask): Promise<AgentDocument> {
+export async function agentDocument({ work, session, view }: Ask): Promise<AgentDocument> {
+  // Only the repository tells what other shards do.
+  if (view.facts.shards) await view.refresh();
   return { isAgent: work !== undefined, mayBackUp: mayBackUp(session), backups: work?.()?.backups ?? null };
 }
 

@@ -2,6 +2,7 @@ import { dayWords, spanText } from "../../../duration.ts";
 import type { Alarm } from "../../../maintenance/overview/alarm.ts";
 import type { OverviewTotal } from "../../../maintenance/overview/overview.ts";
 import { groupDigits, shortNameList } from "../../../text.ts";
+import type { ShardRow } from "../api.ts";
 import { titleOf, unreadableTitle } from "../../problems.ts";
 
 export interface HeadlineFacts {
@@ -18,6 +19,8 @@ export interface HeadlineFacts {
   readonly deleted?: number;
   /** A verification or a drill has found a backup that does not restore. */
   readonly mayNotRestore?: boolean;
+  /** Shards that do not run. */
+  readonly stopped?: readonly Pick<ShardRow, "shard" | "state">[];
 }
 
 /**
@@ -25,20 +28,24 @@ export interface HeadlineFacts {
  * each. The alarms have the details and the advice. Pure.
  */
 export function headline(facts: HeadlineFacts): readonly string[] {
-  const { now, alarms, total, safe, withoutBackup = [], deleted = 0, mayNotRestore = false } = facts;
+  const { now, alarms, total, safe, withoutBackup = [], deleted = 0, mayNotRestore = false, stopped = [] } = facts;
   if (facts.isUnreadable) return [unreadableTitle, "What you see here may be out of date."];
   const [worst] = alarms;
-  if (!worst && !total && withoutBackup.length === 0) {
+  if (!worst && !total && withoutBackup.length + stopped.length === 0) {
     return deleted > 0
       ? ["The servers no longer have any of these streams.", "Open a stream to restore it from its last backup."]
       : ["Nothing is backed up here yet.", "Begin with: relight backup"];
   }
   const waiting = `${counted(withoutBackup.length, "stream has", "streams have")} no backup yet`;
   const isCostKnown = withoutBackup.length === 0 && !mayNotRestore;
+  const untold = stopped.filter(({ state }) => state !== "wrong").map(({ shard }) => shard);
+  // "Safe" would be read as a word about the whole site.
+  const good = withoutBackup.length + stopped.length === 0 ? "safe" : "backed up in time";
   return [
     ...(worst ? [titleOf(worst, alarms)] : []),
+    ...(untold.length > 0 ? [`${untold.length > 1 ? "Shards" : "Shard"} ${shortNameList(untold)} ${untold.length > 1 ? "are" : "is"} not running.`] : []),
     ...(withoutBackup.length > 0 ? [`${waiting}.`, `${shortNameList(withoutBackup)} would be lost completely.`] : []),
-    ...(total && safe > 0 ? [`${counted(safe, "stream is", "streams are")} safe.`] : []),
+    ...(total && safe > 0 ? [`${counted(safe, "stream is", "streams are")} ${good}.`] : []),
     ...(total && isCostKnown ? costOf(total, now) : []),
     ...(mayNotRestore ? ["If everything were lost now, some messages might not come back."] : []),
   ];

@@ -4,11 +4,13 @@ import type { AlarmKind, RaisedAlarm } from "../../../maintenance/overview/alarm
 import { alarmChanges, alarmsOf } from "../../../maintenance/overview/alarms.ts";
 import type { RepositoryFacts } from "../../../maintenance/overview/facts.ts";
 import { streamsWithoutBackup } from "../../../maintenance/overview/new-streams.ts";
-import { overviewOf, type StreamOverview } from "../../../maintenance/overview/overview.ts";
+import { overviewOf, type RepositoryOverview } from "../../../maintenance/overview/overview.ts";
 import { newestTime } from "../../../newest-time.ts";
 import { keyOf } from "../../../repository/latest-entries.ts";
 import type { Whereabouts } from "../../../suggested-commands.ts";
 import type { AlarmRow, BackupPoint, OverviewDocument, PageState, SessionDocument, StreamRow } from "../api.ts";
+import { shardAlarms } from "../../../maintenance/overview/shard-alarms.ts";
+import { shardRows } from "./shard-rows.ts";
 import { headline } from "./headline.ts";
 
 /** Worst first: what is lost already, then what could be, then what is only due. */
@@ -19,6 +21,7 @@ const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly no
   unreadable: { state: "wrong", note: "the store refuses its backup" },
   archived: { state: "wrong", note: "has archived backups" },
   "no-backup": { state: "wrong", note: "not backed up in time" },
+  "no-shard": { state: "wrong", note: "its shard is not backing up" },
   "stream-not-backed-up": { state: "wrong", note: "not backed up in time" },
   "failed-drill": { state: "wrong", note: "did not come back in the last drill" },
   "no-locks": { state: "wrong", note: "" },
@@ -61,7 +64,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
   const alarms = [...raised]
     .sort((a, b) => rankOf(a) - rankOf(b))
     .map((alarm): AlarmRow => ({ ...alarm, state: kinds[alarm.kind].state }));
-  const faults = faultsOf(alarms, facts, overview.streams);
+  const faults = faultsOf(alarms, facts, overview);
   const times = histories.since === "" ? [] : trendTimes(histories.since, now);
   const streams = overview.streams.map((stream): StreamRow => {
     const key = keyOf(stream);
@@ -77,8 +80,11 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
   const mayNotRestore = alarms.some(({ kind }) => ["damaged", "unreadable", "failed-drill"].includes(kind));
   const withoutBackup = streamsWithoutBackup(facts).map(keyOf);
   const deleted = streams.length - (total?.streams ?? 0);
+  const shards = shardRows(facts, overview, alarms);
+  const stopped = shards.filter(({ isRunning }) => !isRunning);
+  const isWhole = total !== null && withoutBackup.length === 0 && stopped.length === 0;
   return {
-    ...{ at, repository: address, alarms, total, verifiedAt, streams },
+    ...{ at, repository: address, alarms, total, verifiedAt, streams, shards },
     trouble: trouble ? { code: trouble.code, message: trouble.message, hint: trouble.hint } : null,
     headline: headline({
       now,
@@ -89,24 +95,27 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
       withoutBackup,
       deleted,
       mayNotRestore,
+      stopped,
     }),
-    state: trouble ? "wrong" : (worst?.state ?? (total && withoutBackup.length === 0 ? "safe" : "late")),
+    state: trouble ? "wrong" : (worst?.state ?? (isWhole ? "safe" : "late")),
   };
 }
 
 /** The worst fault of each stream. */
 function faultsOf(
   alarms: readonly RaisedAlarm[],
-  { newest }: RepositoryFacts,
-  streams: readonly StreamOverview[],
+  facts: RepositoryFacts,
+  overview: RepositoryOverview,
 ): ReadonlyMap<string, AlarmKind> {
+  const { newest } = facts;
+  const byAccount = Map.groupBy(overview.streams, ({ account }): string | null => account);
   const faults = new Map<string, AlarmKind>();
   const note = (key: string, kind: AlarmKind): void => void (faults.has(key) || faults.set(key, kind));
   for (const { kind, account, stream } of alarms) {
     if (account !== null && stream !== null) note(keyOf({ account, stream }), kind);
     else if (kind === "no-backup") {
-      for (const one of streams) {
-        if (one.account === account && one.lossMs > one.target.loseAtMostMs) note(keyOf(one), kind);
+      for (const one of byAccount.get(account) ?? []) {
+        if (one.lossMs > one.target.loseAtMostMs) note(keyOf(one), kind);
       }
     } else if (kind === "damaged") {
       const damaged = newest.verification?.content.damages.flatMap((damage) => damage.streams) ?? [];
@@ -117,6 +126,7 @@ function faultsOf(
       }
     }
   }
+  for (const stream of shardAlarms(facts, overview).streams) note(stream, "no-shard");
   return faults;
 }
 

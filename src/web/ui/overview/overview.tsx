@@ -3,10 +3,11 @@ import type { OverviewDocument } from "../../server/api.ts";
 import { NextBackup } from "../backups/next-backup.tsx";
 import { Mark, Time } from "../parts/mark.tsx";
 import { ProblemDetails, Problems } from "../parts/problems.tsx";
+import { ShardTable } from "./shard-table.tsx";
 import { StreamTable } from "./stream-table.tsx";
 
 export function Overview({ overview }: { readonly overview: OverviewDocument }) {
-  const { headline, state, repository, at, verifiedAt, alarms, streams, trouble } = overview;
+  const { headline, state, repository, at, verifiedAt, alarms, streams, shards, trouble } = overview;
   const [first, ...more] = headline;
   const [worst, ...others] = problemsOf(alarms, trouble);
   return (
@@ -36,6 +37,7 @@ export function Overview({ overview }: { readonly overview: OverviewDocument }) 
           <Problems problems={others} />
         </section>
       )}
+      {shards.length > 0 && <ShardTable shards={shards} />}
       {streams.length > 0 && <StreamTable streams={streams} />}
     </>
   );

@@ -1,0 +1,94 @@
+import { isDeepStrictEqual } from "node:util";
+import { reportOf } from "../maintenance/overview/facts.ts";
+import type { Targets } from "../repository/targets.ts";
+import { systemClock } from "../system/clock.ts";
+import { ClusterWatch } from "./cluster-watch.ts";
+import { Copies } from "./copies.ts";
+import type { DueWork } from "./due-work.ts";
+import type { JobContext } from "./job-context.ts";
+import type { Jobs } from "./jobs.ts";
+import { AlarmRound } from "./notifications/alarm-round.ts";
+import { retain, type UpkeepResult, verify } from "./upkeep.ts";
+
+export const tickMs = 2_000;
+
+/** What one agent does for the whole repository, however many shards there are. It needs the repository's lease. */
+export class RepositoryWork {
+  readonly #context: JobContext;
+  readonly #jobs: Jobs;
+  readonly #signal: AbortSignal;
+  readonly #alarms: AlarmRound;
+  readonly #copies: Copies;
+  /** Undefined without a user of the system account. */
+  readonly #watch: ClusterWatch | undefined;
+  #loops: readonly (Promise<void> | undefined)[] = [];
+
+  constructor(context: JobContext, jobs: Jobs, signal: AbortSignal) {
+    this.#context = context;
+    this.#jobs = jobs;
+    this.#signal = signal;
+    this.#watch = context.settings.systemContext === undefined ? undefined : new ClusterWatch(context);
+    this.#alarms = new AlarmRound(context, this.#watch, signal);
+    this.#copies = new Copies(context, signal);
+  }
+
+  /** Begins to watch and to send alarms, which goes on until the signal is aborted. Never throws. */
+  async start(): Promise<void> {
+    const pause = (ms: number): Promise<void> => systemClock.sleep(ms, this.#signal);
+    const watching = this.#watch?.run(this.#signal, pause);
+    // If the store failed, the last agent may have sent alarms that it could not record. Those that still hold before
+    // the first backup are sent again, so that their end is sent too.
+    await this.#context.view.refresh({ atOnce: true }).catch(() => {});
+    await this.#alarms.tell();
+    // Alarms have their own loop, because a store that hangs blocks the scheduler's.
+    this.#loops = [watching, this.#alarms.run(() => pause(tickMs))];
+  }
+
+  /** Resolves some time after the signal is aborted. */
+  async ended(): Promise<void> {
+    await Promise.all(this.#loops);
+  }
+
+  /** Stores the targets where they changed, so that others can judge the repository, too. Throws like `Jobs.record`. */
+  async promise(): Promise<void> {
+    const { settings, repository, view, lines } = this.#context;
+    const provenWithinMs = repository.readsMessages ? settings.targets.provenWithinMs : null;
+    const accounts = lines.map(({ name, settings: { label } }) => ({ label, name }));
+    const targets: Targets = { ...settings.targets, accounts, provenWithinMs, shards: settings.shard?.count };
+    if (isDeepStrictEqual(view.facts.newest.targets?.content, JSON.parse(JSON.stringify(targets)))) return;
+    await this.#jobs.record("targets", async () => {
+      await reportOf(repository, "targets", targets);
+      await view.refresh({ atOnce: true });
+    });
+  }
+
+  /** Begins what is due. `onVerifying` is called when a verification begins. */
+  begin(due: DueWork, onVerifying: () => void): void {
+    const [jobs, signal] = [this.#jobs, this.#signal];
+    const upkeep = { ...this.#context, signal };
+    if (jobs.mayReadMuch && due.retention) {
+      jobs.begin({ job: "retention", signal }, () => this.#say("retention", retain(upkeep)));
+    }
+    if (jobs.mayReadMuch && due.verification) {
+      jobs.begin({ job: "verification", signal }, () => {
+        onVerifying();
+        return this.#say("verification", verify(upkeep));
+      });
+    }
+    // Copies run beside the other jobs, because they mostly wait for the network.
+    for (const copy of this.#context.settings.copies.filter(({ name }) => due.copies.includes(name))) {
+      jobs.begin({ job: "copy", called: `copy to ${copy.name}`, signal }, () => this.#copies.run(copy));
+    }
+  }
+
+  /** Throws like `Jobs.record`. */
+  async recordAlarms(): Promise<void> {
+    await this.#jobs.record("alarms", () => this.#alarms.write());
+  }
+
+  async #say(job: "verification" | "retention", work: Promise<UpkeepResult>): Promise<boolean> {
+    const { text, failed } = await work;
+    this.#context.report(job, text, undefined, { failed });
+    return !failed;
+  }
+}
