@@ -44,7 +44,12 @@ export class Backups {
   restsUntil = 0;
 
   /** `begin`: begins a job beside this one. */
-  constructor(context: JobContext, signal: AbortSignal, begin: BeginJob, { following, isLeading }: BackupsOptions = {}) {
+  constructor(
+    context: JobContext,
+    signal: AbortSignal,
+    begin: BeginJob,
+    { following, isLeading }: BackupsOptions = {},
+  ) {
     this.#following = following;
     this.#isLeading = isLeading ?? (() => true);
     this.#context = context;

@@ -33,7 +33,8 @@ export class Following {
     }
     const [isCovered, targetOf] = [coverage(settings.targets), targetFinder({ ...settings.targets, accounts: [] })];
     this.#follower = new Follower(repository, {
-      isWanted: (stream) => isInShard(stream, settings.shard) && isCovered(stream) && targetOf(stream).loseAtMostMs < followedBelowMs,
+      isWanted: (stream) =>
+        isInShard(stream, settings.shard) && isCovered(stream) && targetOf(stream).loseAtMostMs < followedBelowMs,
       expectPurges: settings.targets.expectPurges,
       onEvent: (event) => report("following", followText(event)),
     });

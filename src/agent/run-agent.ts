@@ -1,8 +1,6 @@
 import type { AlarmOrigin } from "../maintenance/overview/alarm.ts";
 import { noFacts } from "../maintenance/overview/facts.ts";
 import { shardText } from "../repository/shard.ts";
-import { agentLeases, holderText } from "./agent-lease.ts";
-import { workOfShards } from "./shard-post.ts";
 import { guardedStore } from "../repository/store/guarded-store.ts";
 import type { Store } from "../repository/store/store.ts";
 import { strictestLossMs } from "../repository/targets.ts";
@@ -10,6 +8,7 @@ import { withWhereabouts } from "../suggested-commands.ts";
 import { systemClock } from "../system/clock.ts";
 import { AccountLine } from "./account-line.ts";
 import { type AgentHost, openConfigured } from "./agent-host.ts";
+import { agentLeases, holderText } from "./agent-lease.ts";
 import { agentWhereabouts } from "./agent-whereabouts.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 import { Metrics } from "./http/metrics.ts";
@@ -21,6 +20,7 @@ import { StartAlarm } from "./notifications/start-alarm.ts";
 import type { AgentLease } from "./optional-lease.ts";
 import { RepositoryView } from "./repository-view.ts";
 import { Scheduler } from "./scheduler.ts";
+import { workOfShards } from "./shard-post.ts";
 import { rememberPlace } from "./store-faults.ts";
 import { waitAtStart } from "./wait-at-start.ts";
 import { workUnderLease } from "./work-under-lease.ts";
@@ -58,7 +58,12 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
     const channels = channelsOf(settings.alarms, origin, publishOnce(settings, signal));
     return {
       origin,
-      startAlarm: new StartAlarm(channels, report, Math.min(startMs, strictestLossMs(settings.targets)), settings.shard),
+      startAlarm: new StartAlarm(
+        channels,
+        report,
+        Math.min(startMs, strictestLossMs(settings.targets)),
+        settings.shard,
+      ),
     };
   };
   let announced: ReturnType<typeof announce> | undefined;
@@ -117,7 +122,10 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
     await workUnderLease(of, { signal: end, onWait }, async (held) => {
       report("working", `this shard does the ${what} for all shards`);
       const openRepository: JobContext["openRepository"] = (other) => openConfigured(host, other, guard);
-      await shard.lead({ ...context, repository: repository.through(guard(store)), confirm: of.confirm, openRepository }, held);
+      await shard.lead(
+        { ...context, repository: repository.through(guard(store)), confirm: of.confirm, openRepository },
+        held,
+      );
     });
   };
   await workUnderLease(

@@ -1,16 +1,16 @@
 import { isDeepStrictEqual } from "node:util";
-import { newestTime } from "../newest-time.ts";
 import { type RepositoryFacts, reportOf, type WorkFailures } from "../maintenance/overview/facts.ts";
 import { type ShardReport, shardKind } from "../maintenance/overview/shard-facts.ts";
+import { newestTime } from "../newest-time.ts";
 import { reportPrefix } from "../repository/reports.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { Shard } from "../repository/shard.ts";
 import { snapshotId } from "../repository/snapshot.ts";
 import type { AgentWork } from "./agent-host.ts";
-import type { Schedule } from "./schedule.ts";
 import { nextBackup } from "./due-work.ts";
 import type { JobContext } from "./job-context.ts";
 import type { RepositoryView } from "./repository-view.ts";
+import type { Schedule } from "./schedule.ts";
 
 const requestKind = "backup-request";
 const lookEveryMs = 4_000;
@@ -38,7 +38,9 @@ export class ShardPost {
     if (settings.page.allow?.length && performance.now() - this.#lookedAt >= lookEveryMs) {
       this.#lookedAt = performance.now();
       const after = reportPrefix + snapshotId(new Date(Number(view.now) - lookBackMs));
-      const last = (await repository.store.list(reportPrefix, after)).findLast(({ name }) => name.endsWith(requestKind));
+      const last = (await repository.store.list(reportPrefix, after)).findLast(({ name }) =>
+        name.endsWith(requestKind),
+      );
       if (last && last.name !== this.#lastName) await view.refresh({ atOnce: true });
       this.#lastName = last?.name;
     }
@@ -56,7 +58,13 @@ export class ShardPost {
   async write({ backup, drill }: WorkFailures): Promise<void> {
     const { repository, view, origin } = this.#context;
     const startedAt = this.#written?.startedAt ?? view.now.toISOString();
-    const report = { ...this.#shard, host: origin.host, startedAt, failures: { backup, drill }, answered: this.#answered };
+    const report = {
+      ...this.#shard,
+      host: origin.host,
+      startedAt,
+      failures: { backup, drill },
+      answered: this.#answered,
+    };
     if (isDeepStrictEqual(report, this.#written)) return;
     await reportOf(repository, shardKind(this.#shard), report);
     this.#written = report;

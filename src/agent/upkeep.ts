@@ -1,15 +1,15 @@
 import { dayMs } from "../duration.ts";
+import { ignoring } from "../errors.ts";
 import { failureOf } from "../maintenance/overview/alarm.ts";
 import { type AgentReports, reportOf } from "../maintenance/overview/facts.ts";
-import { ignoring } from "../errors.ts";
 import { isShardKind } from "../maintenance/overview/shard-facts.ts";
-import { deleteLeftLeases } from "../repository/lease-objects.ts";
-import { shardLeaseStore } from "../repository/shard-lease.ts";
 import { findingsText } from "../repository/findings.ts";
 import { type ForgetPolicy, forgetSnapshots } from "../repository/forget.ts";
+import { deleteLeftLeases } from "../repository/lease-objects.ts";
 import { defaultGraceMs, pruneRepository } from "../repository/prune.ts";
 import { listReports } from "../repository/reports.ts";
 import type { Repository } from "../repository/repository.ts";
+import { shardLeaseStore } from "../repository/shard-lease.ts";
 import { verifyAndReport } from "../repository/verify-repository.ts";
 import { countText } from "../text.ts";
 import type { JobContext } from "./job-context.ts";
@@ -45,7 +45,9 @@ export async function retain({ repository, settings, signal }: UpkeepContext): P
   await deleteOldReports(repository);
   const { count = 0 } = settings.shard ?? {};
   for (let index = 0; index < count; index++) {
-    await deleteLeftLeases(shardLeaseStore(repository.store, { index, count })).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
+    await deleteLeftLeases(shardLeaseStore(repository.store, { index, count })).catch(
+      ignoring("STORE_DENIED", "FILE_SYSTEM"),
+    );
   }
   await reportOf(repository, "retention", retention);
   const { forgotten, kept, freedBytes, lockFailure, lockWarning } = retention;
@@ -79,7 +81,8 @@ async function deleteOldReports(repository: Repository): Promise<void> {
   const now = (await repository.store.now()).getTime();
   const newest = new Map(reports.map((report) => [report.kind, report]));
   for (const report of reports) {
-    const isSuperseded = /^(?:new-streams|backup-request|drill-attempts|copy-)/.test(report.kind) || isShardKind(report.kind);
+    const isSuperseded =
+      /^(?:new-streams|backup-request|drill-attempts|copy-)/.test(report.kind) || isShardKind(report.kind);
     const keptMs = isSuperseded ? supersededMs : reportsMs;
     if (now - report.time.getTime() < keptMs || newest.get(report.kind) === report) continue;
     await repository.store.delete(report.name);

@@ -3,9 +3,9 @@ import { isRelightError } from "../errors.ts";
 import { inParallel } from "../in-parallel.ts";
 import type { Catalogue } from "./catalogue.ts";
 import { isUnreadable } from "./latest-entries.ts";
-import { shardLeasePrefix } from "./shard-lease.ts";
 import { claimPrefix, leasePrefix } from "./lease-objects.ts";
 import { listOwn } from "./object-names.ts";
+import { shardLeasePrefix } from "./shard-lease.ts";
 import type { StoredObject } from "./store/store.ts";
 
 /** Packs that a later prune deletes, unless a snapshot needs them by then. */

@@ -35,6 +35,15 @@ export class StartAlarm {
 }
 
 const alarmOf = (error: RelightError, shard: Shard | undefined): Alarm => ({
-  ...{ id: shard ? `no-start ${shardText(shard)}` : "no-start", kind: "no-backup", account: null, stream: null, until: null },
-  ...causedBy(`${shard ? `shard ${shardText(shard)}` : "the agent"} makes no backups, because it cannot use the repository`, failureOf(error)),
+  ...{
+    id: shard ? `no-start ${shardText(shard)}` : "no-start",
+    kind: "no-backup",
+    account: null,
+    stream: null,
+    until: null,
+  },
+  ...causedBy(
+    `${shard ? `shard ${shardText(shard)}` : "the agent"} makes no backups, because it cannot use the repository`,
+    failureOf(error),
+  ),
 });

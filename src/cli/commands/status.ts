@@ -72,6 +72,8 @@ function printStatus({ at, headline, shards, alarms: [worst, ...others] }: Statu
   if (shards.length > 0) printText("\n");
   for (const { shard, isRunning, host, seenAt, streams } of shards) {
     const last = seenAt === null ? "has never run" : `not running since ${timeText(seenAt)}`;
-    printText(`Shard ${shard}: ${countText(streams, "stream")}, ${isRunning ? `running on ${host ?? "a new host"}` : last}\n`);
+    printText(
+      `Shard ${shard}: ${countText(streams, "stream")}, ${isRunning ? `running on ${host ?? "a new host"}` : last}\n`,
+    );
   }
 }

@@ -57,7 +57,9 @@ export function shardAlarms(facts: RepositoryFacts, overview: RepositoryOverview
     const isMissed = !shard.isRunning && (told.has(id) || ageOf(shard.missedSince, now) > limitMs);
     if (own.length === 0 && !isMissed) return [];
     for (const one of own) streams.add(keyOf(one));
-    const [since = overdueSince(shard.missedSince, limitMs)] = own.map((one) => overdueSince(one.since, one.limitMs)).sort();
+    const [since = overdueSince(shard.missedSince, limitMs)] = own
+      .map((one) => overdueSince(one.since, one.limitMs))
+      .sort();
     const about = { id, kind: "no-shard", account: null, stream: null, since, until: null } as const;
     return [{ ...about, ...causedBy(whatIsWrong(shard, own), failures?.repository ?? causeOf(shard)) }];
   });
@@ -74,12 +76,15 @@ function whatIsWrong(shard: ShardState, late: readonly LateStream[]): string {
 function causeOf(shard: ShardState): Failure {
   const { isRunning, seenAt, report } = shard;
   const start = `relight agent --shard ${shardText(shard)}`;
-  const agent = report ? `its agent on ${report.host}` : "its agent";
-  if (seenAt === null) return { text: "no agent has ever run this shard", hint: `Start its pod, or run: ${start}` };
+  const agent = `the agent of shard ${shardText(shard)}${report ? ` on ${report.host}` : ""}`;
+  if (seenAt === null)
+    return { text: `no agent has ever run shard ${shardText(shard)}`, hint: `Start its pod, or run: ${start}` };
   if (!isRunning) {
     const hint = `Read its log. Then start its pod again, or run: ${start}`;
     return { text: `${agent} was last seen at ${timeText(seenAt)}`, hint };
   }
-  const hint = `Check that the agent of shard ${shardText(shard)} is running, and read its log.`;
-  return report?.failures.backup ?? { text: `${agent} has just stopped or started, or its backup takes too long`, hint };
+  const hint = "Check that it is running, and read its log.";
+  return (
+    report?.failures.backup ?? { text: `${agent} has just stopped or started, or its backup takes too long`, hint }
+  );
 }

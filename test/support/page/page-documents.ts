@@ -78,6 +78,7 @@ export function overviewDocument(streams: readonly StreamRow[], own: Partial<Ove
       repository: "s3://backups/nats",
       state: "safe",
       alarms: [],
+      shards: [],
     },
     headline: [
       `${streams.length} streams are safe.`,

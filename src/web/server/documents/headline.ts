@@ -2,8 +2,8 @@ import { dayWords, spanText } from "../../../duration.ts";
 import type { Alarm } from "../../../maintenance/overview/alarm.ts";
 import type { OverviewTotal } from "../../../maintenance/overview/overview.ts";
 import { groupDigits, shortNameList } from "../../../text.ts";
-import type { ShardRow } from "../api.ts";
 import { titleOf, unreadableTitle } from "../../problems.ts";
+import type { ShardRow } from "../api.ts";
 
 export interface HeadlineFacts {
   readonly now: Date;
@@ -43,7 +43,11 @@ export function headline(facts: HeadlineFacts): readonly string[] {
   const good = withoutBackup.length + stopped.length === 0 ? "safe" : "backed up in time";
   return [
     ...(worst ? [titleOf(worst, alarms)] : []),
-    ...(untold.length > 0 ? [`${untold.length > 1 ? "Shards" : "Shard"} ${shortNameList(untold)} ${untold.length > 1 ? "are" : "is"} not running.`] : []),
+    ...(untold.length > 0
+      ? [
+          `${untold.length > 1 ? "Shards" : "Shard"} ${shortNameList(untold)} ${untold.length > 1 ? "are" : "is"} not running.`,
+        ]
+      : []),
     ...(withoutBackup.length > 0 ? [`${waiting}.`, `${shortNameList(withoutBackup)} would be lost completely.`] : []),
     ...(total && safe > 0 ? [`${counted(safe, "stream is", "streams are")} ${good}.`] : []),
     ...(total && isCostKnown ? costOf(total, now) : []),

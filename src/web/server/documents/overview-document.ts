@@ -5,13 +5,13 @@ import { alarmChanges, alarmsOf } from "../../../maintenance/overview/alarms.ts"
 import type { RepositoryFacts } from "../../../maintenance/overview/facts.ts";
 import { streamsWithoutBackup } from "../../../maintenance/overview/new-streams.ts";
 import { overviewOf, type RepositoryOverview } from "../../../maintenance/overview/overview.ts";
+import { shardAlarms } from "../../../maintenance/overview/shard-alarms.ts";
 import { newestTime } from "../../../newest-time.ts";
 import { keyOf } from "../../../repository/latest-entries.ts";
 import type { Whereabouts } from "../../../suggested-commands.ts";
 import type { AlarmRow, BackupPoint, OverviewDocument, PageState, SessionDocument, StreamRow } from "../api.ts";
-import { shardAlarms } from "../../../maintenance/overview/shard-alarms.ts";
-import { shardRows } from "./shard-rows.ts";
 import { headline } from "./headline.ts";
+import { shardRows } from "./shard-rows.ts";
 
 /** Worst first: what is lost already, then what could be, then what is only due. */
 const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly note: string }>> = {

@@ -8,7 +8,8 @@ export function ShardTable({ shards }: { readonly shards: readonly ShardRow[] })
   return (
     <details class="shards" open={shards.some(({ state }) => state !== "safe")}>
       <summary>
-        {running === shards.length ? "All" : `${running} of`} {shards.length} shards {running === 1 ? "is" : "are"} running
+        {running === shards.length ? "All" : `${running} of`} {shards.length} shards {running === 1 ? "is" : "are"}{" "}
+        running
       </summary>
       <table>
         <thead>
