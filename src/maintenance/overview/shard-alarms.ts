@@ -3,6 +3,7 @@ import { keyOf } from "../../repository/latest-entries.ts";
 import { shardOf, shardText } from "../../repository/shard.ts";
 import { strictestLossMs, targetFinder } from "../../repository/targets.ts";
 import { ageOf } from "../../repository/times.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { countText, shortNameList, timeText } from "../../text.ts";
 import { type Alarm, causedBy, type Failure, overdueSince } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
@@ -75,7 +76,7 @@ function whatIsWrong(shard: ShardState, late: readonly LateStream[]): string {
 
 function causeOf(shard: ShardState): Failure {
   const { isRunning, seenAt, report } = shard;
-  const start = `relight agent --shard ${shardText(shard)}`;
+  const start = shellCommand`relight agent --shard ${shardText(shard)}`;
   const agent = `the agent of shard ${shardText(shard)}${report ? ` on ${report.host}` : ""}`;
   if (seenAt === null)
     return { text: `no agent has ever run shard ${shardText(shard)}`, hint: `Start its pod, or run: ${start}` };

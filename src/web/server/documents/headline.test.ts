@@ -41,7 +41,7 @@ describe("the headline", () => {
   it("promises no small loss while a stream has no backup, or a backup does not restore", () => {
     assert.equal(
       text({ now, alarms: [], total, safe: 38, withoutBackup: ["APP/HUGE"] }),
-      "1 stream has no backup yet. APP/HUGE would be lost completely. 38 streams are safe.",
+      "1 stream has no backup yet. APP/HUGE would be lost completely. 38 streams are backed up in time.",
     );
     assert.doesNotMatch(text({ now, alarms: [late], total, safe: 37, mayNotRestore: true }), /proven|would be back/);
   });
