@@ -20,7 +20,7 @@ const order: Readonly<Record<string, string>> = {
   "cluster/apply": "steps",
   drill: "restore cluster servers",
   formats: "salvage edit directory archive natsarc filestore tar s2 subjects json kernels",
-  jetstream: "copies capture connection wire",
+  jetstream: "accounts copies capture connection wire",
   maintenance: "check overview release copy verify inspect",
   repository: "log store",
   "repository/store": "azure gcs s3 disk remote",

@@ -82,6 +82,11 @@ export const catalogue = {
     meaning: "A credentials file, key or certificate is missing, unreadable or invalid.",
     hint: "Correct the file in the message, or the flag, variable or context that names it.",
   },
+  NO_CREDENTIALS: {
+    exit: ExitCode.unreachable,
+    meaning: "The system account sees an account, but Relight has no user for it.",
+    hint: "Put a signing key of the account below --signing-keys, or use --credentials-command or --account-creds.",
+  },
   JETSTREAM_UNAVAILABLE: {
     exit: ExitCode.unreachable,
     meaning: "JetStream does not answer, or is disabled for this account.",

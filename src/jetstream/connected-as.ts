@@ -25,7 +25,7 @@ const defaultTimeoutMs = 2_000;
 
 /** Never throws: what cannot be found out is left undefined. */
 export async function connectedAs(
-  { connection, prefix }: JetStreamApi,
+  { connection, prefix, account: known }: JetStreamApi,
   { timeoutMs = defaultTimeoutMs } = {},
 ): Promise<ConnectedAs> {
   const { cluster, server_name: name, server_id: id, domain } = (connection.info ?? {}) as ServerWords;
@@ -35,6 +35,7 @@ export async function connectedAs(
     address: connection.getServer(),
     api: domain && prefix === "$JS.API" ? `$JS.${domain}.API` : prefix,
   };
+  if (known !== undefined) return { server, account: known, restricted: true };
   try {
     const reply = await connection.request("$SYS.REQ.USER.INFO", "", { timeout: timeoutMs });
     const { data } = reply.json<{ data?: { account?: string; user?: string; permissions?: object } }>();

@@ -23,6 +23,8 @@ export interface JetStreamApiOptions {
    * to it.
    */
   readonly inboxPrefix?: string | undefined;
+  /** The account of the connection's user, if that is known without asking the server. */
+  readonly account?: string | undefined;
 }
 
 /** One page of an answer. Its entries have a key of their own. */
@@ -58,9 +60,11 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
   /** Prefix of the subjects that answers arrive on; undefined uses the client's default. */
   readonly inboxPrefix: string | undefined;
   readonly connection: Connection;
+  readonly account: string | undefined;
 
   constructor(connection: Connection, options: JetStreamApiOptions = {}) {
     this.connection = connection;
+    this.account = options.account;
     this.timeoutMs = options.timeoutMs ?? 5_000;
     this.inboxPrefix = options.inboxPrefix;
     this.prefix = options.prefix?.replace(/\.$/, "") ?? (options.domain ? `$JS.${options.domain}.API` : "$JS.API");

@@ -13,6 +13,7 @@ const ownNames = new RegExp(
     `snapshots/(?:hold-)?${snapshot}`,
     "snapshots/(?:prune|pending|pending-copy|release)-[0-9a-f]{16}",
     String.raw`snapshots/clock-\d{8}-[0-9a-f]{8}`,
+    `sites/${snapshot}`,
     `reports/${snapshot}-[a-z][a-z0-9-]*`,
     String.raw`logs/${time}-[0-9a-f]{8}-\d{10}(?:-\d{10}-${snapshot})?`,
     String.raw`leases/\d{12}`,

@@ -53,6 +53,8 @@ export interface Snapshot {
   readonly server: string;
   /** The servers that were backed up: see `siteOf`. Undefined if the run asked none, or is of an older version. */
   readonly site?: readonly string[] | undefined;
+  /** The id of the site record, if the run backed up all accounts. */
+  readonly siteRecord?: string | undefined;
   /** Streams whose subjects a merge had set aside. Undefined if the run listed no account. */
   readonly blocked?: readonly Pick<StreamEntry, "account" | "stream">[] | undefined;
   /** Set if it is the safety backup of a stream that a restore replaces. */

@@ -9,8 +9,9 @@ import { dial } from "./dial.ts";
 import { dialWire } from "./dial-wire.ts";
 import type { Dialling } from "./dialling.ts";
 import type { Environment } from "./file-reference.ts";
-import { loadCredentials } from "./load-credentials.ts";
+import { type LoadedCredentials, loadCredentials } from "./load-credentials.ts";
 import { loadTls } from "./load-tls.ts";
+import { renewingCredentials } from "./renew-credentials.ts";
 import { orAnnouncedServers } from "./with-announced-servers.ts";
 
 export interface ConnectOptions {
@@ -65,9 +66,14 @@ export async function connectPrepared(dialling: Dialling): Promise<NatsConnectio
 export async function prepareDialling(settings: ConnectionSettings, options: ConnectOptions): Promise<Dialling> {
   const { signal, dedicated = false, environment = process.env } = options;
   throwIfCancelled(signal);
+  const { credentials } = settings;
+  const load = async (): Promise<LoadedCredentials> => {
+    const issued = credentials.kind === "issued" ? await credentials.issue(dedicated) : credentials;
+    return await loadCredentials({ ...settings, credentials: issued }, environment);
+  };
   return {
     settings,
-    credentials: await loadCredentials(settings, environment),
+    credentials: await (credentials.kind === "issued" ? renewingCredentials(load) : load()),
     tls: await loadTls(settings, environment),
     dedicated,
     signal,
@@ -127,9 +133,14 @@ export async function openSettingsSession(
   options: Pick<ConnectOptions, "environment" | "signal"> = {},
 ): Promise<Session> {
   const { signal: _, ...later } = options;
+  const connection = await connect(settings, options);
+  // In its own domain a server tells more, such as whether the streams are in a cluster.
+  const isAtHome =
+    settings.account !== undefined &&
+    settings.jsDomain === (connection.info as { domain?: string } | undefined)?.domain;
   const session: Session = await openSession({
-    ...jetStreamApiOptions(settings),
-    connect: (): Promise<NatsConnection> => connect(settings, options),
+    ...jetStreamApiOptions(isAtHome ? { ...settings, jsDomain: undefined } : settings),
+    connect: async () => connection,
     // The given servers may be down, but the session's own connection knows others.
     dedicate: () =>
       orAnnouncedServers(

@@ -11,7 +11,9 @@ export type Credentials =
   | { readonly kind: "user"; readonly user: Sourced<string>; readonly password: Sourced<string> }
   | { readonly kind: "creds"; readonly file: Sourced<string> }
   | { readonly kind: "nkey"; readonly file: Sourced<string> }
-  | { readonly kind: "jwt"; readonly jwt: Sourced<string>; readonly seed?: Sourced<string> | undefined };
+  | { readonly kind: "jwt"; readonly jwt: Sourced<string>; readonly seed?: Sourced<string> | undefined }
+  /** A new user for each connection, and again before it expires. `dedicated`: for one snapshot or restore. */
+  | { readonly kind: "issued"; issue(dedicated: boolean): Promise<Credentials> };
 
 /** Paths of PEM files, and whether TLS starts before the server's greeting. */
 export interface TlsSettings {
@@ -38,6 +40,8 @@ export interface ConnectionSettings {
   readonly name: string;
   readonly jsDomain?: string | undefined;
   readonly jsApiPrefix?: string | undefined;
+  /** The account that the credentials are known to belong to. The server need not be asked then. */
+  readonly account?: string | undefined;
   /** The context that was used, if any. */
   readonly contextName?: string | undefined;
   /** Warnings for stderr: settings that have no effect, and why. */
@@ -50,6 +54,7 @@ export function jetStreamApiOptions(settings: ConnectionSettings): JetStreamApiO
     ...(settings.jsApiPrefix === undefined ? {} : { prefix: settings.jsApiPrefix }),
     ...(settings.jsDomain === undefined ? {} : { domain: settings.jsDomain }),
     ...(settings.inboxPrefix === undefined ? {} : { inboxPrefix: settings.inboxPrefix }),
+    ...(settings.account === undefined ? {} : { account: settings.account }),
     timeoutMs: settings.timeoutMs,
   };
 }

@@ -38,6 +38,7 @@ export async function dial(server: ServerAddress, dialling: Dialling): Promise<N
           const options = connectionOptions(server, dialling, tlsOptions, giveUp.signal);
           const connection = await (kind === "websocket" ? wsconnect(options) : tcpConnect(options));
           if (!dialling.dedicated) await allowReconnect(connection, server, settings);
+          if (!dialling.dedicated) dialling.credentials.renewUntil?.(connection.closed());
           return connection;
         }),
       );
@@ -107,6 +108,8 @@ function connectionOptions(
     maxReconnectAttempts: 60,
     reconnectTimeWait: 500,
     reconnectJitter: 50,
+    // The next attempt has a new user.
+    ignoreAuthErrorAbort: credentials.renewUntil !== undefined,
     ignoreClusterUpdates: dedicated,
     // Pings queue behind data, so a slow link needs time. A dead connection is noticed after two minutes.
     pingInterval: 30_000,

@@ -20,8 +20,12 @@ export interface LoadedCredentials {
    * and nkey.
    */
   authenticate(nonce: string | undefined, userInfo: UserInfo | undefined): Auth;
+  /** The user's JWT, if it has one. */
+  readonly jwt?: string | undefined;
   /** When the user's JWT expires, if it does. */
   readonly expires?: Date | undefined;
+  /** Keeps a new user ready for reconnects, until the connection is closed. Only issued credentials have it. */
+  renewUntil?(closed: Promise<unknown>): void;
 }
 
 /**
@@ -37,9 +41,10 @@ export async function loadCredentials(
   const { credentials } = settings;
   const plain: Authenticator[] = [];
   let jwt: Authenticator | undefined;
-  let expires: Date | undefined;
+  let userJwt: string | undefined;
   switch (credentials.kind) {
     case "none":
+    case "issued":
       break;
     case "user": {
       const password = await readSecret(credentials.password, "the password", environment);
@@ -56,7 +61,7 @@ export async function loadCredentials(
       const token = findJwt(content);
       if (token === undefined) throw invalid("the credentials file", credentials.file, "holds no JWT");
       jwt = jwtAuthenticator(token, userSeed(findSeed(content), "the credentials file", credentials.file));
-      expires = expiry(token);
+      userJwt = token;
       break;
     }
     case "jwt": {
@@ -66,7 +71,7 @@ export async function loadCredentials(
       // A JWT without a seed is a bearer token: the server does not ask for a signature.
       const key = seed && userSeed(findSeed(await readSecret(seed, "the seed", environment)), "the seed", seed);
       jwt = key ? jwtAuthenticator(token, key) : jwtAuthenticator(token);
-      expires = expiry(token);
+      userJwt = token;
       break;
     }
   }
@@ -78,7 +83,8 @@ export async function loadCredentials(
       if (jwt) used.push(jwt);
       return Object.assign({}, ...used.map((authenticator) => authenticator(nonce) ?? {})) as Auth;
     },
-    expires,
+    jwt: userJwt,
+    expires: userJwt === undefined ? undefined : expiry(userJwt),
   };
 }
 
@@ -90,12 +96,12 @@ function ofUserInfo(userInfo: UserInfo): Authenticator {
 /**
  * Finds the JWT in a credentials file (between two lines of dashes) or on its own: three base64url parts on one line.
  */
-function findJwt(content: string): string | undefined {
+export function findJwt(content: string): string | undefined {
   return /^\s*([\w-]+\.[\w-]+\.[\w-]+)\s*$/m.exec(content)?.[1];
 }
 
 /** Returns the first line that is the seed of an nkey. */
-function findSeed(content: string): string | undefined {
+export function findSeed(content: string): string | undefined {
   return /^\s*(S[A-Z2-7]{57,})\s*$/m.exec(content)?.[1];
 }
 

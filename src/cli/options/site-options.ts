@@ -1,0 +1,43 @@
+import { type Command, Option } from "commander";
+import { RelightError } from "../../errors.ts";
+import { hasOption } from "./configured-options.ts";
+import { addAccountOptions, addSystemOptions, systemFlags } from "./connection-options.ts";
+
+export interface SiteFlags {
+  readonly allAccounts?: boolean | undefined;
+  readonly signingKeys?: string | undefined;
+  readonly credentialsCommand?: string | undefined;
+}
+
+const siteOptions = [
+  ["--all-accounts", "Work in every account that the system account sees"],
+  ["--signing-keys <directory>", "Issue a short-lived user for each account, from its key below this directory"],
+  ["--credentials-command <command>", "A command that gets an account as its argument, and prints credentials"],
+] as const;
+
+/** Adds `--all-accounts` and the ways into accounts. Also adds the flags of the system account and of further ones. */
+export function addSiteOptions(command: Command): Command {
+  if (!hasOption(command, "accountContext")) addAccountOptions(command);
+  for (const [flags, help] of siteOptions) command.addOption(new Option(flags, help).helpGroup("All accounts:"));
+  return hasOption(command, "systemCreds") ? command : addSystemOptions(command);
+}
+
+export function siteFlags(command: Command): SiteFlags {
+  const { allAccounts, signingKeys, credentialsCommand } = command.opts<SiteFlags>();
+  return { allAccounts, signingKeys, credentialsCommand };
+}
+
+/** Whether accounts are opened through the system account. One stream needs no `--all-accounts` for that. */
+export const usesSite = (command: Command): boolean => Object.values(siteFlags(command)).some(Boolean);
+
+/** Throws USAGE if the system account is missing. `isWhole`: the command has no use for these flags in one account. */
+export function checkSiteFlags(command: Command, { isWhole = false } = {}): void {
+  if (!usesSite(command)) return;
+  const { allAccounts, signingKeys } = siteFlags(command);
+  const flag = allAccounts ? "--all-accounts" : signingKeys ? "--signing-keys" : "--credentials-command";
+  if (isWhole && !allAccounts) throw new RelightError("USAGE", `${flag} needs --all-accounts`);
+  if (Object.values(systemFlags(command)).some(Boolean)) return;
+  throw new RelightError("USAGE", `${flag} needs a user of the system account`, {
+    hint: "Add --system-creds with its credentials file, or --system-context.",
+  });
+}

@@ -1,0 +1,70 @@
+import { spawn } from "node:child_process";
+import { RelightError } from "../../errors.ts";
+import { jsonIn } from "../../formats/json/server-json.ts";
+import type { Credentials } from "../connection/connection-settings.ts";
+import { findJwt, findSeed } from "../connection/load-credentials.ts";
+import { accountOfUser } from "./account-jwt.ts";
+import type { Purpose } from "./user-permissions.ts";
+
+export interface CredentialsRequest {
+  readonly id: string;
+  readonly name: string;
+  readonly purpose: Purpose;
+}
+
+const origin = "--credentials-command";
+const longestMs = 60_000;
+const mostBytes = 1024 * 1024;
+
+/**
+ * Runs the user's command in a shell, and reads the credentials that it prints. The account reaches it as an argument
+ * and in variables, never as a part of the shell's text. Throws CREDENTIALS_INVALID.
+ */
+export async function runCredentialsCommand(command: string, request: CredentialsRequest): Promise<Credentials> {
+  const output = await outputOf(command, request);
+  const sourced = (value: string) => ({ value, origin });
+  const [jwt, seed] = [findJwt(output), findSeed(output)];
+  if (jwt !== undefined) {
+    const owner = accountOfUser(jwt);
+    if (owner !== request.id) throw failed(`printed a user of another account, ${owner}`);
+    return { kind: "jwt", jwt: sourced(jwt), seed: seed === undefined ? undefined : sourced(seed) };
+  }
+  if (seed !== undefined) return { kind: "nkey", file: sourced(`data:;base64,${btoa(seed)}`) };
+  const { user, password } = jsonIn<{ user?: unknown; password?: unknown } | null>(output) ?? {};
+  if (typeof user !== "string" || typeof password !== "string") throw failed("printed no credentials");
+  return { kind: "user", user: sourced(user), password: sourced(password) };
+}
+
+function outputOf(command: string, { id, name, purpose }: CredentialsRequest): Promise<string> {
+  const line = /\$\{?[1@]|RELIGHT_ACCOUNT/.test(command) ? command : `${command} "$1"`;
+  const env = { ...process.env, RELIGHT_ACCOUNT: id, RELIGHT_ACCOUNT_NAME: name, RELIGHT_PURPOSE: purpose };
+  const { promise, resolve, reject } = Promise.withResolvers<string>();
+  const child = spawn("sh", ["-c", line, "sh", id], { env, stdio: ["ignore", "pipe", "pipe"] });
+  const printed = { stdout: "", stderr: "" };
+  const giveUp = (why: string): void => {
+    reject(failed(why));
+    child.kill("SIGKILL");
+    // A child of the shell may keep the pipes open.
+    for (const pipe of [child.stdout, child.stderr]) pipe.destroy();
+  };
+  const timer = setTimeout(giveUp, longestMs, "did not end within a minute");
+  for (const pipe of ["stdout", "stderr"] as const) {
+    child[pipe].setEncoding("utf8").on("data", (text: string) => {
+      printed[pipe] += text;
+      if (printed[pipe].length > mostBytes) giveUp("printed more than 1 MiB");
+    });
+  }
+  child.on("error", (error) => reject(failed(`cannot be started: ${error.message}`)));
+  child.on("close", (code, signal) => {
+    if (code === 0) return resolve(printed.stdout);
+    // The message is stored in the snapshot, so it has only what a command says about its failure, without keys.
+    const said = (printed.stderr.trim().split("\n").at(-1) ?? "").replace(/[\w.+/=-]{58,}/g, "...").slice(0, 200);
+    reject(failed(`ended with ${code ?? signal}${said && `: ${said}`}`));
+  });
+  return promise.finally(() => clearTimeout(timer));
+}
+
+const failed = (why: string): RelightError =>
+  new RelightError("CREDENTIALS_INVALID", `the credentials command ${why}`, {
+    hint: 'It must print a credentials file, the seed of a user, or {"user": "...", "password": "..."}.',
+  });

@@ -1,0 +1,56 @@
+import { ignoring } from "../../errors.ts";
+import { inParallel } from "../../in-parallel.ts";
+import { claimsOf, isOlderJwt } from "./account-jwt.ts";
+import type { ServerSurvey } from "./survey-server.ts";
+import { answerIn, askOne, gather, type SystemLink } from "./system-requests.ts";
+
+export interface AccountJwts {
+  /** Every account that a resolver or a server knows. Undefined if none of them gave its JWT. */
+  readonly jwts: ReadonlyMap<string, string | undefined>;
+  /** Whether a full resolver answered. */
+  readonly listsAll: boolean;
+}
+
+/** How long the other servers get after one has answered. */
+const othersMs = 250;
+
+/** Reads the JWTs of all accounts, in the ways that each kind of resolver has. Throws PERMISSION_DENIED. */
+export async function readJwts(link: SystemLink, servers: readonly ServerSurvey[]): Promise<AccountJwts> {
+  const [lists, pack] = await Promise.all([
+    gather(link, "$SYS.REQ.CLAIMS.LIST", ({ length }) => (length >= servers.length ? 0 : othersMs)),
+    gather(link, "$SYS.REQ.CLAIMS.PACK", (parts) => (parts.at(-1)?.data.length === 0 ? 0 : link.timeoutMs)),
+  ]);
+  const listed = lists.flatMap((list) => answerIn<{ readonly data?: readonly string[] }>(list).data ?? []);
+  const ids = [...listed, ...servers.flatMap(({ loaded }) => loaded)].filter((id) => id !== "$G");
+  const jwts = new Map<string, string | undefined>(ids.map((id) => [id, undefined]));
+  for (const line of pack.flatMap((part) => part.string().split("\n"))) {
+    const [id, jwt] = line.split("|");
+    if (id && jwt && claimsOf(jwt).sub === id) jwts.set(id, jwt);
+  }
+  // The pack comes from one server, which may lack accounts that others have.
+  const lacking = [...jwts.keys()].filter((id) => jwts.get(id) === undefined);
+  await inParallel(lacking, 8, async (id) => {
+    const holders = servers.filter(({ loaded }) => loaded.includes(id)).map(({ sender }) => sender.id);
+    jwts.set(id, await readJwt(link, id, holders));
+  });
+  return { jwts, listsAll: pack.length > 0 };
+}
+
+/**
+ * The JWT of one account: the newest that a full resolver has, else that of the first of `serverIds` that has loaded
+ * the account. Throws PERMISSION_DENIED.
+ */
+export async function readJwt(link: SystemLink, id: string, serverIds: readonly string[]): Promise<string | undefined> {
+  const answers = await gather(link, `$SYS.REQ.ACCOUNT.${id}.CLAIMS.LOOKUP`, (so) =>
+    so.some(({ data }) => data.length > 0) ? 20 : othersMs,
+  );
+  const found = answers.map((answer) => answer.string()).filter((jwt) => claimsOf(jwt).sub === id);
+  if (found.length > 0) return found.reduce((one, other) => (isOlderJwt(one, other) ? other : one));
+  for (const server of serverIds) {
+    const answer = await askOne<{ readonly account_detail?: { readonly jwt?: string } }>(link, server, "ACCOUNTZ", {
+      account: id,
+    }).catch(ignoring("API_ERROR", "TIMEOUT"));
+    if (answer?.account_detail?.jwt) return answer.account_detail.jwt;
+  }
+  return undefined;
+}

@@ -1,0 +1,60 @@
+import { readdir, readFile, realpath, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { fromSeed, type KeyPair } from "@nats-io/jwt";
+import { RelightError } from "../../errors.ts";
+
+/** The accounts' keys below a directory, by their public keys. */
+export interface SigningKeys {
+  readonly keys: ReadonlyMap<string, KeyPair>;
+  /** Files and directories that may not be read. */
+  readonly unreadable: readonly string[];
+}
+
+/** A file of keys is much smaller. */
+const largestFile = 1024 * 1024;
+
+/**
+ * Finds the seeds of accounts in all files below a directory, whatever their names. It follows links, as Kubernetes
+ * mounts secrets with them. Throws CREDENTIALS_INVALID if the directory itself cannot be read.
+ */
+export async function findSigningKeys(directory: string): Promise<SigningKeys> {
+  const keys = new Map<string, KeyPair>();
+  const unreadable: string[] = [];
+  const visited = new Set<string>();
+  const visit = async (path: string): Promise<void> => {
+    const real = await realpath(path);
+    if (visited.has(real)) return;
+    visited.add(real);
+    const entry = await stat(real);
+    if (entry.isFile() && entry.size <= largestFile) {
+      for (const [seed] of (await readFile(real, "latin1")).matchAll(/\bSA[A-Z2-7]{56}\b/g)) {
+        const key = keyOf(seed);
+        if (key) keys.set(key.getPublicKey(), key);
+        else unreadable.push(path);
+      }
+    }
+    for (const name of entry.isDirectory() ? await readdir(real) : []) {
+      if (name === ".git") continue;
+      await visit(join(path, name)).catch(({ code }: NodeJS.ErrnoException) => {
+        if (code !== "ENOENT" && code !== "ELOOP") unreadable.push(join(path, name));
+      });
+    }
+  };
+  await visit(directory).catch((error: NodeJS.ErrnoException) => {
+    // Somebody may have given the seed in the place of its directory.
+    const shown = directory.replace(/S[A-Z2-7]{57}/g, "(a seed)");
+    const reason = error.code === "ENOENT" ? "does not exist" : `cannot be read (${error.code})`;
+    throw new RelightError("CREDENTIALS_INVALID", `the directory of signing keys ${shown} ${reason}`, {
+      hint: "Name the directory that has the accounts' seeds. That of nsc is ~/.local/share/nats/nsc/keys.",
+    });
+  });
+  return { keys, unreadable };
+}
+
+function keyOf(seed: string): KeyPair | undefined {
+  try {
+    return fromSeed(Buffer.from(seed));
+  } catch {
+    return undefined;
+  }
+}

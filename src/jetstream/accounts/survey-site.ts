@@ -1,0 +1,144 @@
+import { ignoring, isRelightError, RelightError } from "../../errors.ts";
+import { inParallel } from "../../in-parallel.ts";
+import { claimsOf } from "./account-jwt.ts";
+import { readJwts } from "./read-jwts.ts";
+import type { SiteAccount, SiteGap, SiteSurvey } from "./site.ts";
+import { type Sender, type ServerSurvey, surveyServer } from "./survey-server.ts";
+import { answerIn, askOne, gather, type SystemLink } from "./system-requests.ts";
+
+/**
+ * Asks every server for its settings, accounts and streams. What does not answer is in `gaps`.
+ *
+ * Throws PERMISSION_DENIED, also for a user of another account, and CONNECTION_LOST.
+ */
+export async function surveySite(link: SystemLink): Promise<SiteSurvey> {
+  const gaps: SiteGap[] = [];
+  const servers: ServerSurvey[] = [];
+  const senders = new Map<string, Sender>();
+  const askNew = async (isPatient: boolean): Promise<void> => {
+    const fresh = (await ping(link, isPatient)).filter(({ id }) => !senders.has(id));
+    for (const sender of fresh) senders.set(sender.id, sender);
+    await inParallel(fresh, 8, async (sender) => {
+      try {
+        servers.push(await surveyServer(link, sender));
+      } catch (error) {
+        if (!isRelightError(error, "TIMEOUT", "API_ERROR")) throw error;
+        gaps.push({ about: `server ${sender.name}`, text: `it does not list its streams: ${error.message}` });
+      }
+    });
+  };
+  await askNew(false);
+  if (senders.size === 0) throw notSystem();
+  // A slow server gets a second chance.
+  if (silentServers(servers, [...senders.values()]).length > 0) await askNew(true);
+  gaps.push(...silentServers(servers, [...senders.values()]));
+  servers.sort((a, b) => (a.server.name < b.server.name ? -1 : 1));
+
+  const operators = [...new Set(servers.flatMap((one) => one.operators))].sort();
+  const own = servers.find(({ sender }) => sender.id === link.system.info?.server_id) ?? servers[0];
+  const { jwts, listsAll } = operators.length > 0 ? await readJwts(link, servers) : configured(servers);
+  const domains = streamsByDomain(servers);
+  await addUnseenDomains(link, servers, [...senders.values()], domains);
+  const accounts = [...new Set([...jwts.keys(), ...domains.keys()])].sort().map((id): SiteAccount => {
+    const jwt = jwts.get(id) ?? null;
+    if (jwt === null && /^A[A-Z2-7]{55}$/.test(id)) gaps.push({ about: id, text: "no server gives its JWT" });
+    const served = [...(domains.get(id) ?? [])].map(([domain, streams]) => ({ domain, streams: [...streams].sort() }));
+    served.sort((a, b) => ((a.domain ?? "") < (b.domain ?? "") ? -1 : 1));
+    return { id, name: (jwt && claimsOf(jwt).name) || id, jwt, domains: served };
+  });
+  return {
+    ...{ operators, accounts, gaps, listsAll },
+    ...{ systemAccount: own?.systemAccount ?? null, servers: servers.map(({ server }) => server) },
+  };
+}
+
+const notSystem = (): RelightError =>
+  new RelightError("PERMISSION_DENIED", "no server answers this user on the system account", {
+    hint: "Give a user of the system account to --system-creds, --system-context or --system-user.",
+  });
+
+interface Pong {
+  readonly server: Sender;
+  /** It also counts servers that died in the last minutes, and lacks those that have just come. */
+  readonly statsz?: { readonly active_servers?: number };
+}
+
+async function ping(link: SystemLink, isPatient: boolean): Promise<readonly Sender[]> {
+  const patienceMs = Math.min(link.timeoutMs, 2_000);
+  const pongs: Pong[] = [];
+  await gather(link, "$SYS.REQ.SERVER.PING", (answers) => {
+    pongs.push(...answers.slice(pongs.length).map((answer) => answerIn<Pong>(answer)));
+    const expected = Math.max(...pongs.map(({ statsz }) => statsz?.active_servers ?? Number.POSITIVE_INFINITY));
+    return isPatient || pongs.length < expected ? patienceMs : 50;
+  });
+  return pongs.flatMap(({ server }) => server ?? []);
+}
+
+/** The members of meta groups and the leaf nodes of the system account that have not answered. Pure. */
+function silentServers(servers: readonly ServerSurvey[], senders: readonly Sender[]): readonly SiteGap[] {
+  const heard = new Set(senders.map(({ name }) => name));
+  const text = "it does not answer, so its streams are unknown";
+  const named = (names: readonly (string | undefined)[]): readonly SiteGap[] =>
+    [...new Set(names)].flatMap((name) => (name && !heard.has(name) ? [{ about: `server ${name}`, text }] : []));
+  const groups = Map.groupBy(
+    servers.filter(({ meta }) => meta),
+    ({ server }) => server.domain,
+  );
+  const members = [...groups].flatMap(([domain, group]) => {
+    const silent = named(group.flatMap(({ meta }) => meta?.replicas?.map(({ name }) => name) ?? []));
+    const size = Math.max(...group.map(({ meta }) => meta?.cluster_size ?? 0));
+    const answering = senders.filter((one) => (one.domain || null) === domain).length;
+    if (silent.length > 0 || answering >= size) return silent;
+    // Without a leader, nobody names the members.
+    const about = `cluster ${group[0]?.server.cluster}`;
+    return [{ about, text: `only ${answering} of its ${size} servers answer, so some streams are unknown` }];
+  });
+  const leafs = servers.flatMap((one) => one.leafs.filter(({ account }) => account === one.systemAccount));
+  return [...new Map([...members, ...named(leafs.map(({ name }) => name))].map((gap) => [gap.about, gap])).values()];
+}
+
+function configured(servers: readonly ServerSurvey[]): Awaited<ReturnType<typeof readJwts>> {
+  const ids = servers.flatMap(({ loaded }) => loaded).filter((id) => id !== "$G");
+  return { jwts: new Map(ids.map((id) => [id, undefined])), listsAll: true };
+}
+
+/** The names of streams by account and domain. */
+type Domains = Map<string, Map<string | null, Set<string>>>;
+
+function streamsByDomain(servers: readonly ServerSurvey[]): Domains {
+  const domains: Domains = new Map();
+  for (const { server, streams } of servers) {
+    for (const [id, names] of streams) add(domains, id, server.domain, names);
+  }
+  return domains;
+}
+
+function add(domains: Domains, id: string, domain: string | null, names: readonly string[]): void {
+  const own = domains.get(id) ?? new Map<string | null, Set<string>>();
+  domains.set(id, own.set(domain, new Set([...(own.get(domain) ?? []), ...names])));
+}
+
+/** A leaf node that does not share the system account answers nothing, but it subscribes to the API of its domain. */
+async function addUnseenDomains(
+  link: SystemLink,
+  servers: readonly ServerSurvey[],
+  senders: readonly Sender[],
+  domains: Domains,
+): Promise<void> {
+  const heard = new Set(senders.map(({ name }) => name));
+  const seen = new Set(senders.map(({ domain }) => domain));
+  const asks = servers.flatMap(({ sender, leafs, systemAccount }) => {
+    const unheard = leafs.filter(({ name = "", account }) => !heard.has(name) && account !== systemAccount);
+    return [...new Set(unheard.map(({ account }) => account))].map((account) => ({ server: sender.id, account }));
+  });
+  type Leafz = { readonly leafs?: readonly { readonly subscriptions_list?: readonly string[] | null }[] | null };
+  await inParallel(asks, 4, async ({ server, account }) => {
+    const leafz = await askOne<Leafz>(link, server, "LEAFZ", { account, subscriptions: true }).catch(
+      ignoring("API_ERROR"),
+    );
+    for (const subject of leafz?.leafs?.flatMap((leaf) => leaf.subscriptions_list ?? []) ?? []) {
+      const domain = /^\$JS\.([^.*>]+)\.API\.(?:STREAM\.)?>$/.exec(subject)?.[1];
+      if (domain !== undefined && !seen.has(domain)) add(domains, account, domain, []);
+    }
+  });
+}

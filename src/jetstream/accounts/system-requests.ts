@@ -1,0 +1,72 @@
+import { gunzipSync } from "node:zlib";
+import { headers, type Msg, type NatsConnection, NoRespondersError } from "@nats-io/nats-core";
+import { RelightError } from "../../errors.ts";
+import { requestError } from "../api-error.ts";
+
+export interface SystemLink {
+  readonly system: NatsConnection;
+  /** For one request. */
+  readonly timeoutMs: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The JSON of a server's answer. */
+export const answerIn = <Answer>({ data }: Pick<Msg, "data">): Answer =>
+  JSON.parse((data[0] === 0x1f && data[1] === 0x8b ? gunzipSync(data) : Buffer.from(data)).toString());
+
+/** Asks one server for its VARZ, JSZ or the like. Throws TIMEOUT, PERMISSION_DENIED, API_ERROR, CONNECTION_LOST. */
+export async function askOne<Data>(link: SystemLink, serverId: string, what: string, body: object = {}): Promise<Data> {
+  link.signal?.throwIfAborted();
+  const subject = `$SYS.REQ.SERVER.${serverId}.${what}`;
+  // An answer above max_payload would close a leaf connection on its way.
+  const compressed = headers();
+  compressed.set("Accept-Encoding", "gzip");
+  const reply = await link.system
+    .request(subject, JSON.stringify(body), { timeout: link.timeoutMs, headers: compressed })
+    .catch((error: unknown) => {
+      const failure = requestError(subject, error, link.system.isClosed());
+      throw failure.code === "JETSTREAM_UNAVAILABLE" ? new RelightError("TIMEOUT", "it has left") : failure;
+    });
+  const { data, error } = answerIn<{ data?: Data | null; error?: { description?: string } }>(reply);
+  if (data === undefined || data === null) {
+    throw new RelightError("API_ERROR", `${what} failed: ${error?.description ?? "no data"}`);
+  }
+  return data;
+}
+
+/**
+ * Collects the answers to one request. `waitMs` gets them, and says how long to wait for another one. Without anybody
+ * to answer, there are none. Throws PERMISSION_DENIED, CONNECTION_LOST.
+ */
+export async function gather(
+  { system, timeoutMs, signal }: SystemLink,
+  subject: string,
+  waitMs: (answers: readonly Msg[]) => number,
+): Promise<readonly Msg[]> {
+  const answers: Msg[] = [];
+  let timer: NodeJS.Timeout | undefined;
+  try {
+    const replies = await system.requestMany(subject, "", { strategy: "timer", maxWait: 20 * timeoutMs });
+    // Answers that arrived while this process was busy are read first.
+    const stopAfter = (ms: number): void => {
+      const count = answers.length;
+      const stop = (): void => void (answers.length === count && (replies as { stop?(): void }).stop?.());
+      clearTimeout(timer);
+      timer = setTimeout(() => setImmediate(stop), ms);
+    };
+    stopAfter(timeoutMs);
+    for await (const reply of replies) {
+      answers.push(reply);
+      const ms = waitMs(answers);
+      if (ms === 0 || signal?.aborted) break;
+      stopAfter(ms);
+    }
+  } catch (error) {
+    const failure = requestError(subject, error, system.isClosed());
+    if (failure.code !== "TIMEOUT" && !(error instanceof NoRespondersError)) throw failure;
+  } finally {
+    clearTimeout(timer);
+  }
+  signal?.throwIfAborted();
+  return answers;
+}

@@ -1,0 +1,30 @@
+/** What a session is for. It decides what an issued user may do: see docs/permissions.md. */
+export type Purpose = "backup" | "restore" | "recovery";
+
+export interface UserNeeds {
+  readonly purpose: Purpose;
+  readonly domain: string | null;
+  readonly inboxPrefix?: string | undefined;
+  /** False if no stream is restored into memory, which before 2.15 means to publish its messages. Default true. */
+  readonly publishes?: boolean | undefined;
+}
+
+const reading = [
+  ...["INFO", "STREAM.LIST", "STREAM.NAMES", "STREAM.INFO.*", "STREAM.MSG.GET.*", "STREAM.SNAPSHOT.*"],
+  ...["CONSUMER.LIST.*", "CONSUMER.NAMES.*", "CONSUMER.INFO.>", "CONSUMER.CREATE.>", "DIRECT.GET.>"],
+];
+
+/** The subjects that a user must be allowed to publish and to subscribe to. Pure. */
+export function userPermissions({ purpose, domain, inboxPrefix = "_INBOX", publishes = true }: UserNeeds): {
+  readonly publish: readonly string[];
+  readonly subscribe: readonly string[];
+} {
+  const subscribe = [`${inboxPrefix}.>`];
+  if (purpose !== "backup" && publishes) return { publish: [">"], subscribe };
+  // A server checks the subject of its own domain after it has mapped it to $JS.API.
+  const prefixes = domain === null ? ["$JS.API"] : ["$JS.API", `$JS.${domain}.API`];
+  const api = prefixes.flatMap((prefix) => (purpose === "backup" ? reading : [">"]).map((one) => `${prefix}.${one}`));
+  const merging = [`${inboxPrefix}.relight-merge`, `${inboxPrefix}.relight-merge.*`, "$KV.>", "$O.>"];
+  const more = purpose === "backup" ? ["$JS.SNAPSHOT.ACK.>"] : ["$JS.SNAPSHOT.>", "$JS.ACK.>", ...merging];
+  return { publish: [...api, ...more, "$JS.FC.>", "$SYS.REQ.USER.INFO"], subscribe };
+}
