@@ -1,4 +1,5 @@
 import type { PackWriter } from "./pack-writer.ts";
+import type { Shard } from "./shard.ts";
 import type { Snapshot } from "./snapshot.ts";
 import type { Store, StoredObject } from "./store/store.ts";
 import type { TimeCorrections } from "./time-corrections.ts";
@@ -16,11 +17,15 @@ export interface SnapshotName {
   readonly name: string;
   /** The time in its id, unless a wrong clock gave that and it was corrected. */
   readonly time: Date;
+  /** Set if it lists only the streams of this shard. */
+  readonly shard?: Shard | undefined;
 }
 
 export interface WantedSnapshots {
   /** The list may begin later, to save requests. It has at least the `newestRuns` last snapshots. */
   readonly newest?: boolean | undefined;
+  /** With `newest`: about how many are wanted, if that is more. */
+  readonly atLeast?: number | undefined;
 }
 
 /** A new time for a snapshot. */

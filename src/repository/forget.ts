@@ -5,6 +5,8 @@ import { heldSnapshots } from "./holds.ts";
 import { keyOf, readableSnapshots, readUndamaged } from "./latest-entries.ts";
 import { defaultMomentsMs, type LogExpiry, planExpiry } from "./log/expire-log.ts";
 import { isReleased, readReleases } from "./releases.ts";
+import type { Shard } from "./shard.ts";
+import { newestCover, overlaps, ShardCover, shardKey } from "./shard-cover.ts";
 import type { StreamEntry } from "./snapshot.ts";
 import { isInFuture } from "./times.ts";
 import { removeTruncatedObjects } from "./truncated-objects.ts";
@@ -53,14 +55,11 @@ export function planForget(
   const reasons = new Map<string, string[]>(snapshots.map(({ id }) => [id, []]));
   const keep = ({ id }: SnapshotName, why: string): void => void reasons.get(id)?.push(why);
   for (const one of future) keep(one, "dated in the future");
-  for (const one of newest.slice(0, policy.last ?? 0)) keep(one, "last");
-  for (const [rule, periodOf] of Object.entries(periods)) {
-    const seen = new Set<string>();
-    for (const one of newest) {
-      const period = periodOf(one.time);
-      if (seen.has(period) || seen.size >= (policy[rule as keyof typeof periods] ?? 0)) continue;
-      seen.add(period);
-      keep(one, rule);
+  for (const { shard } of new Map(newest.map((one) => [shardKey(one), one])).values()) {
+    const related = newest.filter((one) => overlaps(one.shard, shard));
+    for (const one of newestPerPeriod(related, shard, policy.last)) keep(one, "last");
+    for (const [rule, periodOf] of Object.entries(periods)) {
+      for (const one of newestPerPeriod(related, shard, policy[rule as keyof typeof periods], periodOf)) keep(one, rule);
     }
   }
   for (const one of newest) {
@@ -72,8 +71,33 @@ export function planForget(
 }
 
 /**
+ * A shard's newest snapshot in each of the last `most` periods; without `periodOf`, in each round. Other snapshots count
+ * only where they have all of its streams, so those of an earlier number of shards age like any others.
+ */
+function newestPerPeriod(
+  newest: readonly SnapshotName[],
+  shard: Shard | undefined,
+  most = 0,
+  periodOf?: (time: Date) => string,
+): readonly SnapshotName[] {
+  const covers = new Map<string, ShardCover>();
+  const kept: SnapshotName[] = [];
+  let complete = 0;
+  for (const one of newest) {
+    if (complete >= most) break;
+    const period = periodOf?.(one.time) ?? String(complete);
+    const cover = covers.get(period) ?? new ShardCover(shard);
+    covers.set(period, cover);
+    if (!cover.add(one.shard)) continue;
+    if (shardKey(one) === shardKey({ shard })) kept.push(one);
+    if (cover.isComplete) complete++;
+  }
+  return kept;
+}
+
+/**
  * Deletes snapshots by a policy, but keeps the last backup of each stream until it is released. The newest snapshot
- * lists every stream, including vanished ones. Overlapping runs may each hold some of the last backups.
+ * of a shard lists its streams, including vanished ones. Overlapping runs may each hold some of the last backups.
  *
  * If reading the snapshots fails, it throws before it deletes anything.
  */
@@ -121,6 +145,8 @@ async function decide(catalogue: Catalogue, policy: ForgetPolicy): Promise<Decid
   const before = now.getTime() - (policy.momentsMs ?? defaultMomentsMs);
   const log = policy.only ? undefined : await planExpiry(catalogue, { before, snapshots: names, last });
   const needed = new Map([...(log?.needed ?? [])].map((id) => [id, "followed moments"]));
+  // Without it, a shard that has no streams would count as one that never ran.
+  for (const { id, shard } of policy.only ? [] : newestCover(judged).items) if (shard) needed.set(id, "last of a shard");
   for (const { id } of kept) needed.set(id, "last backup of a stream");
   for (const [id, stream] of await lastBeforeLosses(catalogue, names, kept))
     needed.set(id, `before a loss of ${stream}`);

@@ -2,15 +2,16 @@ import type { Catalogue } from "./catalogue.ts";
 import { keyOf, latestEntries } from "./latest-entries.ts";
 import { isReleased, readReleases } from "./releases.ts";
 import type { Run } from "./run.ts";
+import { isInShard } from "./shard.ts";
 import type { Snapshot, StreamEntry } from "./snapshot.ts";
 
 /**
  * Adds a copied or imported snapshot, and includes the entries that other streams had at its time. `latest` and the
- * next backup expect the newest snapshots to list every stream.
+ * next backup expect the newest snapshots to list every stream of their shards.
  */
 export async function publishEarlier(run: Run, snapshot: Omit<Snapshot, "addedBytes">): Promise<Snapshot> {
   const own = new Set(snapshot.streams.map(keyOf));
-  const others = [...run.known.values()].filter((one) => !own.has(keyOf(one)) && one.takenAt <= snapshot.finished);
+  const others = [...run.known.values()].filter((one) => !own.has(keyOf(one)) && isInShard(one, snapshot.shard) && one.takenAt <= snapshot.finished);
   return await run.publish({ ...snapshot, streams: [...snapshot.streams, ...others] });
 }
 

@@ -2,30 +2,37 @@ import { ignoring, isRelightError, type RelightError } from "../errors.ts";
 import { readAhead } from "../in-parallel.ts";
 import type { Catalogue, SnapshotName } from "./catalogue.ts";
 import { retryIfForgotten } from "./find-snapshot.ts";
+import { isInShard, type Shard } from "./shard.ts";
+import { overlaps } from "./shard-cover.ts";
+import { lastShardRuns, newestRuns, type RunSearch } from "./shard-runs.ts";
 import type { Snapshot, StreamEntry } from "./snapshot.ts";
 import { isWithheld } from "./store/store.ts";
 
-/** How many of the newest snapshots are merged. Overlapping runs do not see each other's results. */
-export const newestRuns = 4;
+export { newestRuns };
 
 /** The last readable backup of each stream, by "ACCOUNT/STREAM". `until`: as of that moment. */
-export async function latestEntries(repository: Catalogue, until?: Date): Promise<Map<string, StreamEntry>> {
-  return mergeEntries(await lastRuns(repository, { until }));
+export async function latestEntries(
+  repository: Catalogue,
+  until?: Date,
+  shard?: Shard,
+): Promise<Map<string, StreamEntry>> {
+  return mergeEntries(await lastRuns(repository, { until, shard }), shard);
 }
 
-/** The readable ones among the last snapshots up to a time, oldest first. `isExact`: the last one must be readable. */
-export async function lastRuns(
-  repository: Catalogue,
-  { until = endOfTime, isExact = false }: { readonly until?: Date | undefined; readonly isExact?: boolean } = {},
-): Promise<readonly Snapshot[]> {
+/** The readable ones among the last snapshots up to a time, oldest first. With shards, those of each shard. */
+export async function lastRuns(repository: Catalogue, search: RunSearch = {}): Promise<readonly Snapshot[]> {
+  const { until = endOfTime, isExact, read = (name: SnapshotName) => readUndamaged(repository, name) } = search;
   return await retryIfForgotten(async () => {
-    const read = (name: SnapshotName): Promise<Snapshot | undefined> => readUndamaged(repository, name);
-    const last = await lastUpTo(repository, until);
+    const listed = await listUpTo(repository, until);
+    const ofShards = (): Promise<readonly Snapshot[]> => lastShardRuns(repository, listed, { ...search, read });
+    const last = listed.slice(-newestRuns);
+    if (last.some(({ shard }) => shard)) return await ofShards();
     const newest = last.at(-1);
     if (isExact && newest) await repository.readSnapshot(newest);
     let snapshots = await readRuns(last, read);
     if (snapshots.length > 0 || last.length < newestRuns) return snapshots;
     const names = (await repository.snapshots()).filter(({ time }) => time <= until);
+    if (names.some(({ shard }) => shard)) return await ofShards();
     while (names.length > 0 && snapshots.length === 0) snapshots = await readRuns(names.splice(-newestRuns), read);
     return snapshots;
   });
@@ -35,7 +42,7 @@ export async function lastRuns(
  * Reads neighbouring snapshots. One that this user may not read is passed over like a damaged one, but only beside a
  * readable one: a backup without any would forget the losses and the deleted streams.
  */
-export async function readRuns(
+async function readRuns(
   names: readonly SnapshotName[],
   read: (name: SnapshotName) => Promise<Snapshot | undefined>,
 ): Promise<readonly Snapshot[]> {
@@ -52,13 +59,12 @@ export async function readRuns(
 
 const endOfTime = new Date(8.64e15);
 
-/** The last `newestRuns` snapshots up to a time. */
-async function lastUpTo(catalogue: Catalogue, until: Date): Promise<readonly SnapshotName[]> {
-  const last = (names: readonly SnapshotName[]): readonly SnapshotName[] =>
-    names.filter(({ time }) => time <= until).slice(-newestRuns);
+/** At least the last `newestRuns` snapshots up to a time. */
+async function listUpTo(catalogue: Catalogue, until: Date): Promise<readonly SnapshotName[]> {
+  const upTo = (names: readonly SnapshotName[]): readonly SnapshotName[] => names.filter(({ time }) => time <= until);
   const newest = await catalogue.snapshots({ newest: true });
-  const isEnough = newest.length < newestRuns || last(newest).length === newestRuns;
-  return last(isEnough ? newest : await catalogue.snapshots());
+  const isEnough = newest.length < newestRuns || upTo(newest).length >= newestRuns;
+  return upTo(isEnough ? newest : await catalogue.snapshots());
 }
 
 /** Like {@link latestEntries}, but throws REPOSITORY_DAMAGED: a restore must not silently use an older state. */
@@ -66,14 +72,16 @@ export async function exactEntries(repository: Catalogue, until?: Date): Promise
   return mergeEntries(await lastRuns(repository, { until, isExact: true }));
 }
 
-/** Merges snapshots into the latest entry of each stream. `snapshots` is sorted oldest first. Pure. */
-export function mergeEntries(snapshots: readonly Snapshot[]): Map<string, StreamEntry> {
-  const newest = snapshots.at(-1);
+/** Merges snapshots into the latest entry of each stream, or of a shard's. `snapshots` is sorted oldest first. Pure. */
+export function mergeEntries(snapshots: readonly Snapshot[], shard?: Shard): Map<string, StreamEntry> {
   const entries = new Map<string, StreamEntry>();
-  for (const snapshot of snapshots) {
-    // The newest run already includes every run that ended before it began.
-    if (newest && snapshot !== newest && snapshot.finished < newest.started) continue;
+  for (const [index, snapshot] of snapshots.entries()) {
+    const later = snapshots.slice(index + 1).filter((one) => overlaps(one.shard, snapshot.shard));
     for (const entry of snapshot.streams) {
+      if (!isInShard(entry, shard)) continue;
+      const newest = later.findLast((one) => isInShard(entry, one.shard));
+      // The newest run of a stream already includes every run that ended before it began.
+      if (newest && snapshot.finished < newest.started) continue;
       const key = keyOf(entry);
       const known = entries.get(key);
       if (known === undefined || known.takenAt <= entry.takenAt) entries.set(key, entry);

@@ -1,5 +1,7 @@
 import type { Move, SnapshotName, SnapshotOrder } from "./catalogue.ts";
 import { keyOf } from "./latest-entries.ts";
+import { isInShard } from "./shard.ts";
+import { overlaps, shardKey } from "./shard-cover.ts";
 import type { Snapshot, StreamEntry } from "./snapshot.ts";
 
 /**
@@ -7,10 +9,21 @@ import type { Snapshot, StreamEntry } from "./snapshot.ts";
  * Without such evidence a snapshot stays where it is, because the clock that doubts it may be the wrong one. All lists
  * are sorted oldest first.
  */
-export async function placeByContent(
-  evidence: SnapshotOrder,
-  { past, trusted, future }: Readonly<Record<"past" | "trusted" | "future", readonly SnapshotName[]>>,
-): Promise<readonly Move[]> {
+export async function placeByContent(evidence: SnapshotOrder, names: ByTrust): Promise<readonly Move[]> {
+  const moves: Move[] = [];
+  // Snapshots without common streams say nothing about each other.
+  for (const [key, [first]] of Map.groupBy([...names.past, ...names.future], shardKey)) {
+    const isOwn = (one: SnapshotName): boolean => shardKey(one) === key;
+    const trusted = names.trusted.filter(({ shard }) => overlaps(shard, first?.shard));
+    const own = { past: names.past.filter(isOwn), trusted, future: names.future.filter(isOwn) };
+    moves.push(...(await placeOfOneShard(evidence, own)));
+  }
+  return moves;
+}
+
+type ByTrust = Readonly<Record<"past" | "trusted" | "future", readonly SnapshotName[]>>;
+
+async function placeOfOneShard(evidence: SnapshotOrder, { past, trusted, future }: ByTrust): Promise<readonly Move[]> {
   const isAfter = async (one: SnapshotName | undefined, other: SnapshotName | undefined): Promise<boolean> => {
     if (one === undefined || other === undefined) return false;
     const [later, earlier] = [await evidence.stored(one), await evidence.stored(other)];
@@ -65,12 +78,12 @@ function continues(later: Snapshot, earlier: Snapshot): boolean {
   const steps = later.streams.map((entry) => {
     const was = before.get(keyOf(entry));
     before.delete(keyOf(entry));
-    if (was === undefined) return entry.vanishedAt === null ? 1 : 0;
+    if (was === undefined) return entry.vanishedAt === null && isInShard(entry, earlier.shard) ? 1 : 0;
     // Sequences may begin again after a loss.
     if (entry.beforeLosses?.[0] !== was.beforeLosses?.[0]) return 0;
     return entry.lastSequence - was.lastSequence || was.messages - entry.messages;
   });
-  const lacksStreams = [...before.values()].some(({ vanishedAt }) => vanishedAt === null);
+  const lacksStreams = [...before.values()].some((one) => one.vanishedAt === null && isInShard(one, later.shard));
   return !lacksStreams && steps.some((step) => step > 0) && steps.every((step) => step >= 0);
 }
 

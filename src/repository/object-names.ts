@@ -15,7 +15,7 @@ const ownNames = new RegExp(
     String.raw`snapshots/clock-\d{8}-[0-9a-f]{8}`,
     `sites/${snapshot}`,
     `reports/${snapshot}-[a-z][a-z0-9-]*`,
-    String.raw`logs/${time}-[0-9a-f]{8}-\d{10}(?:-\d{10}-${snapshot})?`,
+    String.raw`logs/${time}-[0-9a-f]{8}(?:\d\d)?-\d{10}(?:-\d{10}-${snapshot})?`,
     String.raw`leases/\d{12}`,
     String.raw`claims/\d{12}-${claimSuffix}`,
     String.raw`shards/\d+-of-\d+-(?:lease-\d{12}|claim-\d{12}-${claimSuffix})`,
@@ -46,10 +46,11 @@ export interface ListedEnds {
 }
 
 /** Like `listOwn`, but of the names with a time it may give only the oldest and the newest few. */
-export async function listOwnEnds(store: Pick<Store, "list" | "listEnds">, prefix: string): Promise<ListedEnds> {
+export async function listOwnEnds(store: Pick<Store, "list" | "listEnds">, prefix: string, atLeast = 0): Promise<ListedEnds> {
+  const count = Math.max(endNames, atLeast);
   if (store.listEnds === undefined) return { objects: await listOwn(store, prefix) };
-  const listed = await store.listEnds(prefix, endNames);
+  const listed = await store.listEnds(prefix, count);
   const dated = listed.filter(({ name }) => isDated(name, prefix));
   // An object that is deleted during the listing makes it a little shorter.
-  return { objects: listed.filter(isOwn), wholeFrom: dated.length > endNames ? dated.at(-endNames)?.name : undefined };
+  return { objects: listed.filter(isOwn), wholeFrom: dated.length > count ? dated.at(-count)?.name : undefined };
 }

@@ -1,6 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { isRelightError } from "../errors.ts";
 import { inParallel } from "../in-parallel.ts";
+import { randomPart, type Shard, shardOfId } from "./shard.ts";
+import { overlaps } from "./shard-cover.ts";
 import type { Catalogue } from "./catalogue.ts";
 import { isUnreadable } from "./latest-entries.ts";
 import { claimPrefix, leasePrefix } from "./lease-objects.ts";
@@ -91,3 +93,10 @@ export async function readNotes<Content, Note>(
 export async function writePruneNote(catalogue: Catalogue, packs: readonly string[], graceMs: number): Promise<void> {
   await catalogue.writeNote(`${prefix}${randomBytes(8).toString("hex")}`, { packs, graceMs });
 }
+
+/** A new name for the note of a run. That of a shard says so, and still has the length that every release knows. */
+export const pendingName = (shard: Shard | undefined): string =>
+  pendingPrefix + (shard ? `ffffff${randomPart(shard)}` : randomBytes(8).toString("hex"));
+
+/** False for the note of a run that has none of the shard's streams. */
+export const isNoteFor = (name: string, shard: Shard | undefined): boolean => overlaps(shardOfId(name), shard);

@@ -113,8 +113,8 @@ export class Repository implements Catalogue {
   }
 
   /** Oldest first. */
-  snapshots({ newest }: WantedSnapshots = {}): Promise<readonly SnapshotName[]> {
-    return newest ? this.timeline.newest() : this.timeline.list();
+  snapshots({ newest, atLeast }: WantedSnapshots = {}): Promise<readonly SnapshotName[]> {
+    return newest ? this.timeline.newest(atLeast) : this.timeline.list();
   }
 
   async readSnapshot({ id, name }: SnapshotName): Promise<Snapshot> {

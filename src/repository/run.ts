@@ -4,8 +4,9 @@ import { newestTime } from "../newest-time.ts";
 import type { Catalogue, PieceWriter } from "./catalogue.ts";
 import { isUnreadable, keyOf, latestEntries } from "./latest-entries.ts";
 import { listOwn } from "./object-names.ts";
-import { pendingMs, pendingPrefix } from "./prune-notes.ts";
+import { isNoteFor, pendingMs, pendingName, pendingPrefix } from "./prune-notes.ts";
 import { chooseRunTime, type RunTime, type ServerClock } from "./run-time.ts";
+import { isInShard, randomPart, realShard, type Shard } from "./shard.ts";
 import { packsOf, type Snapshot, type StreamEntry, snapshotId } from "./snapshot.ts";
 import { decodeRecord, encodeRecord, packsOfRecord, type Segment, type StreamRecord } from "./stream-record.ts";
 import { isInFuture } from "./times.ts";
@@ -14,6 +15,7 @@ import { isArchived, type UsablePacks, usablePacks } from "./usable-packs.ts";
 
 /** The state of the repository at the start of a run. */
 interface RunStart {
+  readonly shard: Shard | undefined;
   readonly time: RunTime;
   readonly working: string;
   readonly known: ReadonlyMap<string, StreamEntry>;
@@ -28,6 +30,8 @@ interface RunStart {
  */
 export class Run implements AsyncDisposable {
   readonly #repository: Catalogue;
+  /** The run knows only the streams of this shard, and its snapshot lists no others. */
+  readonly shard: Shard | undefined;
   /** The note that stops prunes from deleting packs stored during this run. It also holds the run's progress. */
   #working: string;
   readonly #known: ReadonlyMap<string, StreamEntry>;
@@ -57,7 +61,8 @@ export class Run implements AsyncDisposable {
   readonly archived: ReadonlySet<string>;
   #publishedBytes = 0;
 
-  private constructor(repository: Catalogue, { time, working, known, interrupted, packs, checkedFrom }: RunStart) {
+  private constructor(repository: Catalogue, { shard, time, working, known, interrupted, packs, checkedFrom }: RunStart) {
+    this.shard = shard;
     this.#checkedFrom = checkedFrom;
     this.archived = new Set(
       [...packsOf({ streams: [...known.values()] })].filter((pack) => isArchived(packs.get(pack))),
@@ -76,14 +81,15 @@ export class Run implements AsyncDisposable {
     this.pages = [repository.recordWriter(), repository.recordWriter()];
   }
 
-  static async begin(repository: Catalogue, serverClock?: ServerClock): Promise<Run> {
-    await removeTruncatedObjects(repository);
+  static async begin(repository: Catalogue, serverClock?: ServerClock, only?: Shard): Promise<Run> {
+    const shard = realShard(only);
+    await removeTruncatedObjects(repository, shard);
     const time = await chooseRunTime(repository, serverClock);
     const { started, storeTime } = time;
-    const working = newNoteName();
+    const working = pendingName(shard);
     await repository.writeNote(working, { packs: [], since: storeTime.toISOString() });
-    const interrupted = await readProgress(repository, storeTime);
-    const known = await latestEntries(repository);
+    const interrupted = await readProgress(repository, storeTime, shard);
+    const known = await latestEntries(repository, undefined, shard);
     const latest = packsOf({ streams: [...known.values()] });
     for (const entry of interrupted.entries) {
       // A killed run with a wrong clock must not hide the backups that came after it.
@@ -101,6 +107,7 @@ export class Run implements AsyncDisposable {
       .map((part) => [keyOf(part), part] as const);
     const { abandoned } = interrupted;
     return new Run(repository, {
+      shard,
       time,
       working,
       packs,
@@ -127,7 +134,7 @@ export class Run implements AsyncDisposable {
   /** Makes the added pieces durable, and records a checkpoint. `progress` may list only pieces with a location. */
   async note(progress: RunProgress): Promise<void> {
     await this.#finishPacks();
-    const next = newNoteName();
+    const next = pendingName(this.shard);
     const content = { packs: [], since: this.#since, ...encodeProgress(progress) };
     await this.#repository.writeNote(next, content);
     const last = this.#working;
@@ -147,7 +154,8 @@ export class Run implements AsyncDisposable {
     const finished = new Date(newestTime([now.toISOString(), ...looked]));
     return await this.publish({
       ...content,
-      ...{ id: snapshotId(finished), started: this.started.toISOString(), finished: finished.toISOString() },
+      ...(this.shard && { shard: this.shard }),
+      ...{ id: snapshotId(finished, randomPart(this.shard)), started: this.started.toISOString(), finished: finished.toISOString() },
     });
   }
 
@@ -162,7 +170,7 @@ export class Run implements AsyncDisposable {
     const snapshot: Snapshot = { ...content, addedBytes: stored - this.#publishedBytes };
     // This note protects our packs from prunes that start later. An earlier prune deletes only packs that were already
     // due, and the check below detects those.
-    const pending = `${pendingPrefix}${randomBytes(8).toString("hex")}`;
+    const pending = pendingName(this.shard);
     await this.#repository.writeNote(pending, { packs: [...packsOf(snapshot)], snapshot: snapshot.id });
     try {
       await this.#checkPacks(snapshot);
@@ -193,7 +201,7 @@ export class Run implements AsyncDisposable {
   /** Finds the usable ones among any packs. Throws the store's errors. */
   async findUsable(packs: ReadonlySet<string>): Promise<UsablePacks> {
     const now = await this.#repository.store.now();
-    return await usablePacks(this.#repository, packs, { now, from: this.#checkedFrom });
+    return await usablePacks(this.#repository, packs, { now, from: this.#checkedFrom, shard: this.shard });
   }
 
   async #checkPacks(snapshot: Snapshot): Promise<void> {
@@ -205,8 +213,6 @@ export class Run implements AsyncDisposable {
     });
   }
 }
-
-const newNoteName = (): string => `${pendingPrefix}${randomBytes(8).toString("hex")}`;
 
 /** What a run has stored so far. If it is killed, the next run continues from there. */
 interface RunProgress {
@@ -234,21 +240,23 @@ const abandonedMs = 24 * 3_600_000;
 async function readProgress(
   catalogue: Catalogue,
   now: Date,
+  shard: Shard | undefined,
 ): Promise<RunProgress & { /** Notes of killed runs. */ readonly abandoned: readonly string[] }> {
   const entries: StreamEntry[] = [];
   const parts: StreamRecord[] = [];
   const abandoned: string[] = [];
   for (const { name, modified } of await listOwn(catalogue.store, pendingPrefix)) {
+    if (!isNoteFor(name, shard)) continue;
     try {
       const stored = (await catalogue.readNote(name)) as StoredProgress;
       // A note without `since` belongs to a run that is about to write its snapshot, so it is kept longer.
       const lastsMs = stored.since ? abandonedMs : pendingMs;
       if (Math.abs(now.getTime() - modified.getTime()) > lastsMs) abandoned.push(name);
-      for (const entry of stored.entries ?? []) entries.push(entry);
+      for (const entry of stored.entries ?? []) if (isInShard(entry, shard)) entries.push(entry);
       for (const part of stored.parts ?? []) {
         // A checkpoint has no index pages.
         const { listed, ...record } = decodeRecord(Buffer.from(part, "base64"));
-        parts.push({ ...record, segments: listed as readonly Segment[] });
+        if (isInShard(record, shard)) parts.push({ ...record, segments: listed as readonly Segment[] });
       }
     } catch (error) {
       // That run has ended since, or its work is done again.

@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import type { StreamEntry } from "./snapshot.ts";
 
 /** One of `count` processes that share the streams among them. `index` counts from 0. See docs/design/shards.md. */
@@ -8,11 +9,11 @@ export interface Shard {
 
 type Named = Pick<StreamEntry, "account" | "stream">;
 
-export const mostShards = 1_000;
+export const mostShards = 999;
 
 /** Parses "2/4". Returns undefined for anything else, also for "4/4". */
 export function parseShard(text: string): Shard | undefined {
-  const [, index, count] = (/^\s*(\d{1,4})\/(\d{1,4})\s*$/.exec(text) ?? []).map(Number);
+  const [, index, count] = (/^\s*(\d{1,3})\/(\d{1,3})\s*$/.exec(text) ?? []).map(Number);
   return index !== undefined && count !== undefined && index < count && count <= mostShards
     ? { index, count }
     : undefined;
@@ -36,3 +37,26 @@ export function shardOf({ account, stream }: Named, count: number): number {
 /** Without a shard, a process has every stream. */
 export const isInShard = (stream: Named, shard: Shard | undefined): boolean =>
   shard === undefined || shardOf(stream, shard.count) === shard.index;
+
+/** One shard of one is no shard, and writes what every release reads. */
+export const realShard = (shard: Shard | undefined): Shard | undefined => (shard?.count === 1 ? undefined : shard);
+
+/**
+ * The random part of a name: eight hexadecimal digits. For a shard it has four, and then the index and the count in
+ * three digits each. So a listing tells whose an object is.
+ */
+export function randomPart(shard?: Shard): string {
+  const own = realShard(shard);
+  if (own === undefined) return randomBytes(4).toString("hex");
+  return randomBytes(2).toString("hex") + [own.index, own.count].map((one) => String(one).padStart(3, "0")).join("");
+}
+
+/** The shard in a name that ends with a {@link randomPart}, such as the id of a snapshot. */
+export function shardOfId(id: string): Shard | undefined {
+  const [, index, count] = /(?:^|-|-ffffff)[0-9a-f]{4}(\d{3})(\d{3})$/.exec(id) ?? [];
+  return index === undefined ? undefined : parseShard(`${index}/${count}`);
+}
+
+/** For `JetStreamApi.streams`: which names of an account a shard asks for. Undefined: all. */
+export const inShard = (account: string, shard: Shard | undefined): ((stream: string) => boolean) | undefined =>
+  realShard(shard) && ((stream) => isInShard({ account, stream }, shard));

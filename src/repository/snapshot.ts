@@ -1,5 +1,5 @@
-import { randomBytes } from "node:crypto";
 import type { PiecePlace } from "./pack-writer.ts";
+import { randomPart, type Shard, shardOfId } from "./shard.ts";
 
 /** One stream in a snapshot. */
 export interface StreamEntry {
@@ -47,6 +47,8 @@ export const isLoss = ({ code }: Pick<Unexpected, "code">): boolean => losses.so
 export interface Snapshot {
   /** "20261218T170500.123Z-5f1c9a02": when it was made, and a random part. */
   readonly id: string;
+  /** Set if it lists only the streams of this shard. The id says so. */
+  readonly shard?: Shard | undefined;
   readonly started: string;
   readonly finished: string;
   readonly tool: string;
@@ -66,7 +68,7 @@ export interface Snapshot {
   readonly addedBytes: number;
 }
 
-interface StoredSnapshot extends Omit<Snapshot, "id" | "streams"> {
+interface StoredSnapshot extends Omit<Snapshot, "id" | "shard" | "streams"> {
   readonly format: "relight-snapshot";
   readonly formatVersion: 1;
   /** Names of packs, which the streams refer to by their index. */
@@ -89,7 +91,7 @@ type StoredEntry = readonly [
 ];
 
 /** The encoding is compact, because even a run without changes lists every stream. */
-export function encodeSnapshot({ id: _id, streams, ...rest }: Snapshot): object {
+export function encodeSnapshot({ id, shard: _shard, streams, ...rest }: Snapshot): object {
   const packs = [...new Set(streams.flatMap((one) => [one.record.pack, ...one.packs]))];
   const index = new Map(packs.map((name, at) => [name, at]));
   const at = (pack: string): number => index.get(pack) as number;
@@ -111,11 +113,19 @@ export function encodeSnapshot({ id: _id, streams, ...rest }: Snapshot): object 
       ...(one.beforeLosses ?? []),
     ]),
   };
-  return stored;
+  return shardOfId(id) ? { format: stored.format, formatVersion: 2, streams: stumblingBlock, ofShard: stored } : stored;
 }
 
+/**
+ * The first release checks no version, and would take a shard's streams for all: its `forget` would thin out the other
+ * shards. It fails on this entry before it changes anything, and its error quotes the text.
+ */
+const stumblingBlock = [["", "", ["a snapshot of a shard. Upgrade Relight", 0, 0], []]];
+
 export function decodeSnapshot(id: string, stored: unknown): Snapshot {
-  const { format: _format, formatVersion: _version, packs, streams, compared, ...rest } = stored as StoredSnapshot;
+  const { ofShard = stored as StoredSnapshot } = stored as { readonly ofShard?: StoredSnapshot };
+  const { format: _format, formatVersion: _version, packs, streams, compared, ...rest } = ofShard;
+  const shard = shardOfId(id);
   const name = (at: number): string => packs[at] as string;
   const comparedOf = (index: number): Pick<StreamEntry, "compared"> => {
     const one = compared?.[index];
@@ -123,6 +133,7 @@ export function decodeSnapshot(id: string, stored: unknown): Snapshot {
   };
   return {
     id,
+    ...(shard && { shard }),
     ...rest,
     streams: streams.map(
       (
@@ -137,8 +148,8 @@ export function decodeSnapshot(id: string, stored: unknown): Snapshot {
   };
 }
 
-/** A name that sorts by time. `suffix`: eight hexadecimal digits. */
-export function snapshotId(time: Date, suffix = randomBytes(4).toString("hex")): string {
+/** A name that sorts by time. `suffix`: see `randomPart`. */
+export function snapshotId(time: Date, suffix = randomPart()): string {
   return `${time.toISOString().replace(/[-:]/g, "")}-${suffix}`;
 }
 

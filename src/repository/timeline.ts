@@ -5,6 +5,7 @@ import { isUnreadable, newestRuns } from "./latest-entries.ts";
 import { placeByContent } from "./misdated-snapshots.ts";
 import { listOwn, listOwnEnds } from "./object-names.ts";
 import { byPlace, type PiecePlace } from "./pack-writer.ts";
+import { shardOfId } from "./shard.ts";
 import { decodeSnapshot, type Snapshot, timeOf } from "./snapshot.ts";
 import type { Store, StoredObject } from "./store/store.ts";
 import { decodeRecord } from "./stream-record.ts";
@@ -49,8 +50,8 @@ export class Timeline implements SnapshotOrder {
   }
 
   /** The end of `list`. It lists all snapshots only if a wrong clock may have put a recent one elsewhere. */
-  async newest(): Promise<readonly SnapshotName[]> {
-    const { objects, wholeFrom } = await listOwnEnds(this.#objects.store, prefix);
+  async newest(atLeast?: number): Promise<readonly SnapshotName[]> {
+    const { objects, wholeFrom } = await listOwnEnds(this.#objects.store, prefix, atLeast);
     if (wholeFrom === undefined) return await this.#order(objects);
     const noted = await this.#readNotes(objects);
     const corrections = new TimeCorrections(noted);
@@ -162,7 +163,8 @@ const namesOf = (objects: readonly StoredObject[]): readonly SnapshotName[] =>
   objects.flatMap(({ name }) => {
     const id = name.slice(prefix.length);
     const time = timeOf(id);
-    return time === undefined ? [] : [{ id, name, time }];
+    const shard = shardOfId(id);
+    return time === undefined ? [] : [{ id, name, time, ...(shard && { shard }) }];
   });
 
 /** Snapshots of the same time keep the order of their ids. */

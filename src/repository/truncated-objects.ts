@@ -1,6 +1,8 @@
 import { ignoring, isRelightError } from "../errors.ts";
 import type { Catalogue } from "./catalogue.ts";
 import { listOwn, listOwnEnds } from "./object-names.ts";
+import { isNoteFor } from "./prune-notes.ts";
+import type { Shard } from "./shard.ts";
 import { isWithheld } from "./store/store.ts";
 
 const prefix = "snapshots/";
@@ -10,9 +12,9 @@ const isNote = /^snapshots\/(?:pending|prune|release)-/;
  * Removes notes that a host crash truncated, and a truncated snapshot that a note still refers to. This is safe: no run
  * has reported that snapshot, and the data of all other snapshots is complete.
  */
-export async function removeTruncatedObjects(catalogue: Catalogue): Promise<void> {
+export async function removeTruncatedObjects(catalogue: Catalogue, shard?: Shard): Promise<void> {
   const { objects } = await listOwnEnds(catalogue.store, prefix);
-  for (const { name } of objects.filter((one) => isNote.test(one.name))) {
+  for (const { name } of objects.filter((one) => isNote.test(one.name) && isNoteFor(one.name, shard))) {
     const note = (await readUnlessTruncated(catalogue, name)) as { readonly snapshot?: string } | undefined;
     const written = `${prefix}${note?.snapshot}`;
     const isWritten = note?.snapshot !== undefined && (await listOwn(catalogue.store, written)).length > 0;

@@ -3,6 +3,7 @@ import type { Catalogue } from "./catalogue.ts";
 import { latestEntries } from "./latest-entries.ts";
 import { packPrefix } from "./pack-writer.ts";
 import { readPruneNotes } from "./prune-notes.ts";
+import type { Shard } from "./shard.ts";
 import { packsOf } from "./snapshot.ts";
 import type { StoredObject } from "./store/store.ts";
 
@@ -18,6 +19,8 @@ export interface PackSearch {
   readonly from: string;
   /** The packs of the latest backups, if the caller has just read them. */
   readonly latest?: ReadonlySet<string> | undefined;
+  /** Only the latest backups of this shard are read. */
+  readonly shard?: Shard | undefined;
 }
 
 /** For more packs than this, one listing is better than a request for each. */
@@ -47,14 +50,14 @@ export async function usablePacks(
   return new Map(safe.map((pack) => [pack.id, pack]));
 }
 
-const latestPacks = async (catalogue: Catalogue): Promise<ReadonlySet<string>> =>
-  packsOf({ streams: [...(await latestEntries(catalogue)).values()] });
+const latestPacks = async (catalogue: Catalogue, shard?: Shard): Promise<ReadonlySet<string>> =>
+  packsOf({ streams: [...(await latestEntries(catalogue, undefined, shard)).values()] });
 
 /** Returns undefined if a listing is needed. */
 async function lookUp(
   catalogue: Catalogue,
   packs: readonly string[],
-  { from, latest }: PackSearch,
+  { from, latest, shard }: PackSearch,
 ): Promise<UsablePacks | undefined> {
   const { store } = catalogue;
   if (store.lookUp === undefined) return undefined;
@@ -73,7 +76,7 @@ async function lookUp(
   if (open.size === 0) return found;
   // Where one pack is missing or archived, others are likely to be.
   if (found.size + open.size < packs.length || [...found.values()].some(isArchived)) return undefined;
-  for (const id of latest ?? (await latestPacks(catalogue))) if (open.delete(id)) found.set(id, undefined);
+  for (const id of latest ?? (await latestPacks(catalogue, shard))) if (open.delete(id)) found.set(id, undefined);
   if (open.size > mostSingly) return undefined;
   await inParallel([...open], atOnce, (id) => ask([id]));
   return found;

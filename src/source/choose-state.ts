@@ -3,6 +3,8 @@ import { findSnapshot } from "../repository/find-snapshot.ts";
 import { exactEntries, keyOf } from "../repository/latest-entries.ts";
 import { latestStates } from "../repository/log/latest-followed.ts";
 import type { Repository } from "../repository/repository.ts";
+import { isInShard } from "../repository/shard.ts";
+import { ShardCover } from "../repository/shard-cover.ts";
 import type { StreamEntry } from "../repository/snapshot.ts";
 import { timeIn } from "../repository/times.ts";
 import { followedAt } from "./followed-moments.ts";
@@ -67,15 +69,20 @@ async function backupsAt(repository: Repository, at: Date): Promise<ReadonlyMap<
     if (entry.takenAt > moment) later.set(key, later.get(key) ?? entry);
     else if ((earlier.get(key)?.takenAt ?? "") < entry.takenAt) earlier.set(key, entry);
   };
+  const cover = new ShardCover();
+  let open: readonly StreamEntry[] = [];
   for (const name of await repository.snapshots()) {
     if (name.time <= at) continue;
+    // The first snapshot of a shard after the moment may have streams that no earlier one has.
+    if (!cover.add(name.shard) && !open.some((entry) => isInShard(entry, name.shard))) continue;
     for (const entry of (await repository.readSnapshot(name)).streams) {
       if (later.has(keyOf(entry))) continue;
       const kept = entry.takenAt > moment ? await earlierStreams(repository, entry) : [];
       if (kept.length > 0) withEarlier.add(keyOf(entry));
       for (const one of [...kept, entry]) place(one);
     }
-    if ([...earlier].every(([key, { vanishedAt }]) => vanishedAt !== null || later.has(key))) break;
+    open = [...earlier].flatMap(([key, entry]) => (entry.vanishedAt !== null || later.has(key) ? [] : entry));
+    if (open.length === 0 && cover.isComplete) break;
   }
   // The snapshot that says that a stream vanished may be from a time after the moment.
   const asOfThen = (entry: StreamEntry): StreamEntry =>

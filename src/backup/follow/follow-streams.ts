@@ -50,8 +50,8 @@ const longestPauseMs = 16_000;
 export async function followStreams(repository: Repository, options: FollowOptions): Promise<Followed> {
   const failed = new AbortController();
   const signal = AbortSignal.any([options.signal, failed.signal]);
-  const { connect, snapshotEveryMs, onEvent, onSnapshot, expectPurges } = options;
-  const follower = new Follower(repository, { isWanted: (one) => isSelected(one, options), expectPurges, onEvent });
+  const { connect, snapshotEveryMs, onEvent, onSnapshot, expectPurges, shard } = options;
+  const follower = new Follower(repository, { isWanted: (one) => isSelected(one, options), shard, expectPurges, onEvent });
   let sessions: readonly Session[] = [];
   let last: RepositoryBackup;
   const snapshot = async (also: Partial<RepositoryBackupOptions>): Promise<RepositoryBackup> => {

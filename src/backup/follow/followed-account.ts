@@ -30,6 +30,8 @@ export interface StreamPromise {
 
 export interface AccountOptions {
   readonly writer: LogWriter;
+  /** The streams that are listed. Default: all. */
+  readonly only?: ((stream: string) => boolean) | undefined;
   readonly isWanted: (stream: string) => boolean;
   /** Gets each failure, and undefined when that stream, or the account's list, works again. */
   readonly onTrouble: (stream: string | undefined, error: RelightError | undefined) => void;
@@ -101,7 +103,7 @@ export class FollowedAccount {
     [this.#isListing, this.#ticksToList] = [true, this.#listTicks];
     try {
       const askedMs = Date.now();
-      const { streams, missing } = await session.api.streams();
+      const { streams, missing } = await session.api.streams(this.#options.only);
       const infos = new Map(streams.map((info) => [info.config.name, info]));
       for (const [name, stream] of this.streams) stream.notice(session, infos.get(name), askedMs);
       this.unknown = [...infos.keys()].filter((name) => !this.streams.has(name) && this.#options.isWanted(name));

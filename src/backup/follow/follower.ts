@@ -3,6 +3,7 @@ import { RelightError } from "../../errors.ts";
 import { inParallel } from "../../in-parallel.ts";
 import { isDamage, keyOf } from "../../repository/latest-entries.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { inShard, isInShard, type Shard } from "../../repository/shard.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import { systemClock } from "../../system/clock.ts";
 import type { RepositoryBackup } from "../repository/backup-to-repository.ts";
@@ -24,6 +25,8 @@ export type FollowEvent =
 
 export interface FollowerOptions {
   readonly isWanted: (stream: Named) => boolean;
+  /** Only streams of this shard are wanted. */
+  readonly shard?: Shard | undefined;
   readonly expectPurges?: readonly string[] | undefined;
   readonly onEvent: (event: FollowEvent) => void;
 }
@@ -55,10 +58,11 @@ export class Follower {
       });
     }
     this.#repository = repository;
-    this.#options = options;
+    const { shard } = options;
+    this.#options = { ...options, isWanted: (one) => isInShard(one, shard) && options.isWanted(one) };
     const { signal } = this.#stop;
     const now = (): number => Math.floor(this.#offsetMs + performance.now());
-    const writer = new LogWriter(repository, { now, signal, onTrouble: (error) => this.#trouble("the store", error) });
+    const writer = new LogWriter(repository, { now, signal, shard, onTrouble: (error) => this.#trouble("the store", error) });
     const { hash } = repository;
     this.#context = {
       hash,
@@ -177,6 +181,7 @@ export class Follower {
       this.#accounts.get(account) ??
       new FollowedAccount(session, {
         writer: this.#context.writer,
+        only: inShard(account, this.#options.shard),
         isWanted: (stream) => this.#options.isWanted({ account, stream }),
         onTrouble: (stream, error) => this.#trouble(stream ? keyOf({ account, stream }) : `account ${account}`, error),
       });

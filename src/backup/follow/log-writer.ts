@@ -1,5 +1,5 @@
-import { randomBytes } from "node:crypto";
 import { asRelightError, type RelightError } from "../../errors.ts";
+import { randomPart, type Shard } from "../../repository/shard.ts";
 import type { Change } from "../../repository/log/change.ts";
 import { logName } from "../../repository/log/log-names.ts";
 import { type LogSegment, putLog, sealLog } from "../../repository/log/log-object.ts";
@@ -15,6 +15,8 @@ const entryBytes = 1024;
 const longestPauseMs = 5_000;
 
 export interface LogWriterOptions {
+  /** All changes are of streams of this shard. */
+  readonly shard?: Shard | undefined;
   /** The time by the store's clock, in ms. */
   readonly now: () => number;
   /** Gets each failure of the store, and undefined when it works again. */
@@ -27,7 +29,7 @@ export interface LogWriterOptions {
 export class LogWriter {
   readonly #repository: Repository;
   readonly #options: LogWriterOptions;
-  readonly #id = randomBytes(4).toString("hex");
+  readonly #id: string;
   readonly #garbage = new GarbageNudge();
   #number = 0;
   #waiting: Change<LogSegment>[] = [];
@@ -40,6 +42,7 @@ export class LogWriter {
   constructor(repository: Repository, options: LogWriterOptions) {
     this.#repository = repository;
     this.#options = options;
+    this.#id = randomPart(options.shard);
   }
 
   get isFull(): boolean {

@@ -82,7 +82,7 @@ export async function backupToRepository(
 ): Promise<RepositoryBackup> {
   const { signal, onResult, tool } = options;
   const accounts = await nameAccounts([sessions].flat());
-  await using run = await Run.begin(repository, async () => accounts[0] && (await serverTime(accounts[0].session.api)));
+  await using run = await Run.begin(repository, async () => accounts[0] && (await serverTime(accounts[0].session.api)), options.shard);
   const began = Date.now();
   const now = (): string => new Date(run.started.getTime() + Date.now() - began).toISOString();
   const site = accounts[0] && siteOf(accounts[0].session.api);
@@ -99,7 +99,7 @@ export async function backupToRepository(
     readSuspects(repository, reports),
   ]);
   const outOfReach = new Set([...damaged, ...run.archived]);
-  const followed = await FollowedLosses.read(repository, run.known);
+  const followed = await FollowedLosses.read(repository, run.known, run.shard);
   const progress = new ProgressNotes(run, options);
   const packUsage = new PackUsage(repository, run);
   // A restore waits for its safety backup.

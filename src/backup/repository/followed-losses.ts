@@ -4,6 +4,7 @@ import { isUnreadable, keyOf } from "../../repository/latest-entries.ts";
 import { withFollowed } from "../../repository/log/latest-followed.ts";
 import { storeRecord } from "../../repository/record-index.ts";
 import type { Repository } from "../../repository/repository.ts";
+import type { Shard } from "../../repository/shard.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { Segment, StreamRecord } from "../../repository/stream-record.ts";
 import { StreamReader } from "../../source/stream-reader.ts";
@@ -27,8 +28,8 @@ export class FollowedLosses {
   }
 
   /** `known`: the last backups. Throws the store's errors. */
-  static async read(repository: Repository, known: ReadonlyMap<string, StreamEntry>): Promise<FollowedLosses> {
-    return new FollowedLosses(repository.readsMessages ? await withFollowed(repository, known) : new Map());
+  static async read(repository: Repository, known: ReadonlyMap<string, StreamEntry>, shard?: Shard): Promise<FollowedLosses> {
+    return new FollowedLosses(repository.readsMessages ? await withFollowed(repository, known, shard) : new Map());
   }
 
   /** The backup to compare a stream with. Throws what reading the stream and writing to the repository throw. */
@@ -76,7 +77,7 @@ async function hasLost(context: StoreContext, { config }: StreamInfo, known: Str
 /** Stores the last followed state after a backup, with its messages in packs. */
 async function storeNewest({ repository, run, now, signal }: Storing, last: StreamEntry): Promise<StreamEntry> {
   // The follower may have gone on since the run began.
-  const entry = (await withFollowed(repository, new Map([[keyOf(last), last]]))).get(keyOf(last)) ?? last;
+  const entry = (await withFollowed(repository, new Map([[keyOf(last), last]]), run.shard)).get(keyOf(last)) ?? last;
   if (!entry.record.followed) return last;
   const reader = await StreamReader.open(repository, { entry });
   const { followed: _followed, ...state } = reader.record;

@@ -71,7 +71,7 @@ export async function planBackup(
   options: PlanOptions,
 ): Promise<BackupPlan> {
   const accounts = await nameAccounts(sessions);
-  const known = await latestEntries(repository);
+  const known = await latestEntries(repository, undefined, options.shard);
   const now = (): string => new Date().toISOString();
   const restores = new RestoreWatch(repository, { known, now, site: accounts[0] && siteOf(accounts[0].session.api) });
   const [damaged] = await Promise.all([damagedPacks(repository), restores.refresh()]);

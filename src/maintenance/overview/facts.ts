@@ -1,8 +1,9 @@
-import { keyOf, mergeEntries, newestRuns, readRuns, readUndamaged } from "../../repository/latest-entries.ts";
+import { keyOf, mergeEntries, lastRuns, readUndamaged } from "../../repository/latest-entries.ts";
 import { withFollowed } from "../../repository/log/latest-followed.ts";
 import { listLog } from "../../repository/log/log-names.ts";
 import { type MergeNote, readMergeReports, unfinishedMerges } from "../../repository/merge-notes.ts";
 import { listReports, type ReportName, readIntactReport, writeReport } from "../../repository/reports.ts";
+import { newestCover } from "../../repository/shard-cover.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { type RestoreRecord, readRestores } from "../../repository/restore-records.ts";
 import { readUnderWay } from "../../repository/restores-under-way.ts";
@@ -180,10 +181,10 @@ export class FactReader {
       if (content !== undefined) needed.set(name, content);
       return content as Content;
     };
-    const names = (await repository.snapshots({ newest: true })).slice(-newestRuns);
-    const snapshots = await readRuns(names, (name) =>
-      once<Snapshot | undefined>(`${name.name} ${Number(name.time)}`, () => readUndamaged(repository, name)),
-    );
+    const snapshots = await lastRuns(repository, {
+      withEarlier: true,
+      read: (name) => once(`${name.name} ${Number(name.time)}`, () => readUndamaged(repository, name)),
+    });
 
     const streams = [...mergeEntries(snapshots).values()];
     const reports = await listReports(repository);
@@ -213,7 +214,7 @@ export class FactReader {
       ...(await followedFacts(repository, streams)),
       restores: await readRestores(repository, { after: streams, reports }),
       abandoned: await abandonedMerges(repository, reports, now),
-      blocked: snapshots.findLast(({ blocked }) => blocked)?.blocked ?? [],
+      blocked: newestCover(snapshots.filter(({ blocked }) => blocked)).items.flatMap(({ blocked = [] }) => blocked),
       unexpected: snapshots.flatMap(({ finished, unexpected }) => unexpected.map((one) => ({ ...one, at: finished }))),
     };
   }

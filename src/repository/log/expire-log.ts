@@ -1,6 +1,7 @@
 import { dayMs } from "../../duration.ts";
 import type { Catalogue, SnapshotName } from "../catalogue.ts";
 import { isDamage } from "../latest-entries.ts";
+import { overlaps, ShardCover, shardKey } from "../shard-cover.ts";
 import type { StreamEntry } from "../snapshot.ts";
 import { type Change, isOutrun, marginMs } from "./change.ts";
 import { type LogName, listLog } from "./log-names.ts";
@@ -52,7 +53,20 @@ export async function planExpiry(
   // Covered objects go first, or they would count again.
   const replaced = covered.filter(({ by }) => expired.has(by)).map(({ object }) => object);
   const kept = objects.filter((one) => !expired.has(one));
-  return { expired: [...replaced, ...expired].map(({ name }) => name), needed: around(kept, snapshots) };
+  return { expired: [...replaced, ...expired].map(({ name }) => name), needed: aroundInEachShard(kept, snapshots) };
+}
+
+/** A shard's streams build on its own snapshots, until those of another number of shards have taken them over. Pure. */
+function aroundInEachShard(objects: readonly LogName[], snapshots: readonly SnapshotName[]): ReadonlySet<string> {
+  const needed = [...Map.groupBy(snapshots, shardKey).values()].flatMap((own) => {
+    const last = own.at(-1) as SnapshotName;
+    const cover = new ShardCover(last.shard);
+    const end = snapshots.slice(snapshots.indexOf(last) + 1).find(({ shard }) => cover.add(shard) && cover.isComplete);
+    const isOwn = ({ shard, from }: LogName): boolean =>
+      overlaps(shard, last.shard) && !(end && end.time.getTime() <= from - 2 * marginMs);
+    return [...around(objects.filter(isOwn), own)];
+  });
+  return new Set(needed);
 }
 
 /** The snapshots from the last one before each object to the first one after it. Both lists are oldest first. Pure. */

@@ -2,6 +2,8 @@ import { inParallel } from "../../in-parallel.ts";
 import { shortNameList } from "../../text.ts";
 import { isUnreadable, keyOf, latestEntries } from "../latest-entries.ts";
 import type { Repository } from "../repository.ts";
+import type { Shard } from "../shard.ts";
+import { overlaps } from "../shard-cover.ts";
 import type { StreamEntry } from "../snapshot.ts";
 import { type Continuation, continuation } from "./chains.ts";
 import { marginMs } from "./change.ts";
@@ -48,11 +50,11 @@ export const damageWarnings = ({ damaged }: LogPart): readonly string[] =>
 export async function latestStates(
   repository: Repository,
   entries: ReadonlyMap<string, StreamEntry>,
-  { areLast = true } = {},
+  { areLast = true, shard }: { readonly areLast?: boolean; readonly shard?: Shard | undefined } = {},
 ): Promise<ReadonlyMap<string, LatestState>> {
   const start = logStart(entries.values());
   // An object is merged only when snapshots are newer than all its changes.
-  const log = await repository.log.read(({ isMerged, until }) => !(isMerged && areLast) && until >= start);
+  const log = await repository.log.read((one) => !(one.isMerged && areLast) && one.until >= start && overlaps(one.shard, shard));
   const damage = damageWarnings(log);
   const states = new Map<string, LatestState>([...entries].map(([key, entry]) => [key, { entry, warnings: damage }]));
   await inParallel([...log.chains.keys()], atOnce, async (key) => {
@@ -73,8 +75,9 @@ export async function latestStates(
 export async function withFollowed(
   repository: Repository,
   entries: ReadonlyMap<string, StreamEntry>,
+  shard?: Shard,
 ): Promise<Map<string, StreamEntry>> {
-  return new Map([...(await latestStates(repository, entries))].map(([key, { entry }]) => [key, entry]));
+  return new Map([...(await latestStates(repository, entries, { shard }))].map(([key, { entry }]) => [key, entry]));
 }
 
 /** The last followed state or backup of each stream. Throws the store's errors. */

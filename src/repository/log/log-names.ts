@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { listOwn } from "../object-names.ts";
+import { type Shard, shardOfId } from "../shard.ts";
 import { timeOf } from "../snapshot.ts";
 import { isWithheld, type Store, type StoredObject } from "../store/store.ts";
 
@@ -8,6 +9,8 @@ export const logPrefix = "logs/";
 /** What the name of a log object says. Times are in ms, by the store's clock. */
 export interface LogName extends StoredObject {
   readonly writer: string;
+  /** Set if the writer follows only the streams of this shard. */
+  readonly shard?: Shard | undefined;
   /** The numbers of the writer's objects that it holds. */
   readonly first: number;
   readonly last: number;
@@ -39,7 +42,7 @@ export const mergedName = (first: LogName, last: LogName, until: number): string
 function parse(object: StoredObject): LogName {
   const [time = "", writer = "", first, last = first, until] = object.name.slice(logPrefix.length).split("-");
   return {
-    ...{ ...object, writer, first: Number(first), last: Number(last), isMerged: until !== undefined },
+    ...{ ...object, writer, shard: shardOfId(writer), first: Number(first), last: Number(last), isMerged: until !== undefined },
     ...{ from: Number(timeOf(time)), until: Number(timeOf(until ?? time)) },
   };
 }

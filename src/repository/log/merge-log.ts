@@ -3,6 +3,7 @@ import { markOf } from "../keyed-hash.ts";
 import { isUnreadable, keyOf } from "../latest-entries.ts";
 import type { Repository } from "../repository.ts";
 import { SegmentReader } from "../segment-reader.ts";
+import { isWithin, overlaps } from "../shard-cover.ts";
 import { type Snapshot, type StreamEntry, timeOf } from "../snapshot.ts";
 import { type Change, isOutrun } from "./change.ts";
 import { type LogName, listLog, mergedName } from "./log-names.ts";
@@ -30,7 +31,10 @@ export async function mergeLog(
   { signal, keepMs = graceMs }: { readonly signal?: AbortSignal | undefined; readonly keepMs?: number } = {},
 ): Promise<void> {
   const { store } = repository;
-  const { objects, covered } = await listLog(store);
+  const listed = await listLog(store);
+  // The snapshot of a shard says nothing about other streams.
+  const objects = listed.objects.filter(({ shard }) => isWithin(shard, snapshot.shard));
+  const covered = listed.covered.filter(({ by }) => overlaps(by.shard, snapshot.shard));
   const now = covered.length > 0 ? (await store.now()).getTime() : 0;
   const replaced = covered.filter(({ by }) => now - by.modified.getTime() >= keepMs);
   for await (const _deleted of readAhead(replaced, atOnce, ({ object }) => store.delete(object.name)))

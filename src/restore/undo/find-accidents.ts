@@ -9,6 +9,7 @@ import { exactEntries, keyOf, readUndamaged } from "../../repository/latest-entr
 import { withFollowed } from "../../repository/log/latest-followed.ts";
 import type { MergeNote, MergeReport } from "../../repository/merge-notes.ts";
 import { readMergeReports, unfinishedMerges } from "../../repository/merge-notes.ts";
+import { isInShard } from "../../repository/shard.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { RestoreRecord } from "../../repository/restore-records.ts";
 import { isUndone, readRestores, restoresSince } from "../../repository/restore-records.ts";
@@ -175,7 +176,8 @@ export class Accidents {
   async #search(last: StreamEntry, snapshots = searched): Promise<FoundAccident | undefined> {
     const restored = this.#restores.findLast((one) => keyOf(one) === keyOf(last))?.at ?? "";
     let later = { entry: last, record: await this.#repository.readRecord(last.record) };
-    for (const name of (await this.#repository.snapshots()).slice(-snapshots).reverse()) {
+    const names = (await this.#repository.snapshots()).filter(({ shard }) => isInShard(last, shard));
+    for (const name of names.slice(-snapshots).reverse()) {
       const entry = (await readUndamaged(this.#repository, name))?.streams.find((one) => keyOf(one) === keyOf(last));
       if (!entry || entry.takenAt >= later.entry.takenAt || isDeepStrictEqual(entry.record, later.entry.record))
         continue;

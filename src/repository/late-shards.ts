@@ -1,0 +1,81 @@
+import { dayMs } from "../duration.ts";
+import { timeText } from "../text.ts";
+import type { Catalogue, SnapshotName } from "./catalogue.ts";
+import { isUnreadable } from "./latest-entries.ts";
+import { type Shard, shardText } from "./shard.ts";
+import { newestCover } from "./shard-cover.ts";
+import { listBack } from "./shard-runs.ts";
+import type { Snapshot } from "./snapshot.ts";
+
+/** A shard that has made no backup in the newest round of its fellows. See SH-7 in docs/design/shards.md. */
+export interface LateShard {
+  readonly shard: Shard;
+  /** Its last snapshot. Undefined: it has none since the number of shards was chosen. */
+  readonly lastAt: Date | undefined;
+  /** No snapshot of another number of shards has its streams either, so some may have no backup at all. */
+  readonly lacksBackup: boolean;
+  /** It is too late to be merely slower than the others. */
+  readonly isOverdue: boolean;
+}
+
+type Snapshots = Pick<Catalogue, "snapshots" | "readSnapshot">;
+
+/**
+ * Finds the shards that did not run, as of `now`. The newest snapshot says how many there are. It reads no snapshot
+ * while the shards run close together. Throws the store's errors.
+ */
+export async function lateShards(catalogue: Snapshots, now = new Date(), until?: Date): Promise<readonly LateShard[]> {
+  const upTo = (names: readonly SnapshotName[]) => names.filter(({ time }) => !(until && time > until));
+  const short = await catalogue.snapshots({ newest: until === undefined });
+  if (!short.some(({ shard }) => shard)) return [];
+  const names = upTo(await listBack(catalogue, short, (some) => newestCover(ofLayout(upTo(some)), undefined, 2).isComplete));
+  const read = (name: SnapshotName): Promise<Snapshot | undefined> =>
+    catalogue.readSnapshot(name).catch((error: unknown) => {
+      if (!isUnreadable(error)) throw error;
+      return undefined;
+    });
+  const own = ofLayout(names);
+  const newest = own.at(-1);
+  if (newest?.shard === undefined) return [];
+  for (const name of names.slice(names.indexOf(newest) + 1).reverse()) {
+    // A backup without shards ends them. A safety snapshot, a release or an import lists no account, and does not.
+    if ((await read(name))?.blocked !== undefined) return [];
+  }
+  const { count, index: newestIndex } = newest.shard;
+  const runs = Map.groupBy(own, ({ shard }) => shard?.index);
+  const gaps = [...runs.values()].flatMap((some) => (some.length > 1 ? between(some.at(-2), some.at(-1)) : []));
+  const periodMs = gaps.sort((a, b) => a - b)[gaps.length >> 1] ?? 2 * dayMs;
+  const previous = runs.get(newestIndex)?.at(-2);
+  let newestRun: Promise<Snapshot | undefined> | undefined;
+  const isInRound = async (last: SnapshotName, index: number): Promise<boolean> => {
+    if (between(last, newest) <= 0.4 * periodMs) return true;
+    newestRun ??= read(newest);
+    if (last.time.getTime() >= Date.parse((await newestRun)?.started ?? "")) return true;
+    // Shards that run one after another begin with the lowest.
+    if (!previous || index > newestIndex || between(previous, last) < periodMs / (4 * count)) return false;
+    return Date.parse((await read(last))?.started ?? "") > previous.time.getTime();
+  };
+  const late: LateShard[] = [];
+  for (let index = 0; index < count; index++) {
+    const [shard, last] = [{ index, count }, runs.get(index)?.at(-1)];
+    if (last && (await isInRound(last, index))) continue;
+    const isOverdue = !last || Number(until ?? now) - Number(last.time) > 1.5 * periodMs;
+    late.push({ shard, lastAt: last?.time, isOverdue, lacksBackup: !newestCover(names, shard).isComplete });
+  }
+  return late;
+}
+
+/** The snapshots of as many shards as the newest one counts. */
+function ofLayout(names: readonly SnapshotName[]): readonly SnapshotName[] {
+  const count = names.findLast(({ shard }) => shard)?.shard?.count;
+  return names.filter(({ shard }) => shard !== undefined && shard.count === count);
+}
+
+const between = (earlier?: SnapshotName, later?: SnapshotName): number => Number(later?.time) - Number(earlier?.time);
+
+/** A sentence without its full stop. */
+export function lateShardText({ shard, lastAt, lacksBackup }: LateShard): string {
+  const name = `shard ${shardText(shard)}`;
+  if (lastAt) return `${name} has made no backup since ${timeText(lastAt.toISOString())}, but others have`;
+  return `${name} has made no backup yet, so its streams ${lacksBackup ? "may have none" : "have only older ones"}`;
+}
