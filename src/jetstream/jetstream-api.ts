@@ -7,6 +7,7 @@ import type { AccountInfo, ApiErrorBody, ConsumerInfo, StreamConfig, StreamInfo 
 import { linkLimit, listLimit } from "./link-limit.ts";
 import { readLimitedList } from "./read-limited-list.ts";
 import type { List, ListPage, ListSource } from "./read-list.ts";
+import { readPart } from "./read-part.ts";
 import { parseServerVersion, type ServerVersion } from "./server-version.ts";
 import { tryFor } from "./try-for.ts";
 import type { Wire } from "./wire/wire.ts";
@@ -42,6 +43,8 @@ interface Silent {
 
 export interface StreamList extends Silent {
   readonly streams: StreamInfo[];
+  /** Names of streams that were not asked for. */
+  readonly others?: readonly string[];
 }
 
 export interface ConsumerList extends Silent {
@@ -168,9 +171,10 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
   /**
    * Returns all streams of the account: the information of those that answer, and the names of those without an answer
    * or a leader.
+   * With `only`, it may give just the names of the others.
    */
-  async streams(): Promise<StreamList> {
-    const { answering, ...silent } = await this.#list<StreamInfo>({
+  async streams(only?: (name: string) => boolean): Promise<StreamList> {
+    const source: ListSource<StreamInfo> = {
       page: async (offset) => {
         const page = await this.#page<StreamInfo>("STREAM.LIST", "streams", offset);
         const unled = page.entries.filter((info) => !isLed(info)).map(({ config }) => config.name);
@@ -183,8 +187,9 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
         throw new RelightError("STREAM_OFFLINE", "it has no leader, as too few of its replicas are up");
       },
       nameOf: (info) => info.config.name,
-    });
-    return { streams: answering, ...silent };
+    };
+    const { answering, ...rest } = (only && (await readPart(source, only))) ?? (await this.#list(source));
+    return { streams: answering, ...rest };
   }
 
   /** Returns all consumers of a stream that answer, and the names of the others. */

@@ -1,5 +1,6 @@
 import { isRelightError, RelightError } from "../errors.ts";
 import type { Catalogue, SnapshotName } from "./catalogue.ts";
+import { newestCover } from "./shard-cover.ts";
 import { emptiedHint } from "./store/store-as-of.ts";
 import { timeIn } from "./times.ts";
 
@@ -24,6 +25,13 @@ export async function findSnapshot(
     matching.length > 1 ? `${matching.length} snapshots match "${wanted}"` : `there is no snapshot "${wanted}"`;
   const hint = all.length === 0 && catalogue.store ? await emptiedHint(catalogue.store, "snapshots/") : undefined;
   throw new RelightError("SNAPSHOT_NOT_FOUND", message, { context: { snapshot: wanted }, hint });
+}
+
+/** Like {@link findSnapshot}, but "latest" and a time mean the last snapshot of each shard. Oldest first. */
+export async function findSnapshots(catalogue: Catalogue, wanted: string): Promise<readonly SnapshotName[]> {
+  const last = await findSnapshot(catalogue, wanted);
+  if (last.shard === undefined || !(wanted === "latest" || timeIn(wanted))) return [last];
+  return newestCover((await catalogue.snapshots()).filter(({ time }) => time <= last.time)).items;
 }
 
 function snapshotAt(all: readonly SnapshotName[], at: Date, isExact: boolean): SnapshotName {

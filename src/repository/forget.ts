@@ -59,7 +59,8 @@ export function planForget(
     const related = newest.filter((one) => overlaps(one.shard, shard));
     for (const one of newestPerPeriod(related, shard, policy.last)) keep(one, "last");
     for (const [rule, periodOf] of Object.entries(periods)) {
-      for (const one of newestPerPeriod(related, shard, policy[rule as keyof typeof periods], periodOf)) keep(one, rule);
+      for (const one of newestPerPeriod(related, shard, policy[rule as keyof typeof periods], periodOf))
+        keep(one, rule);
     }
   }
   for (const one of newest) {
@@ -146,7 +147,8 @@ async function decide(catalogue: Catalogue, policy: ForgetPolicy): Promise<Decid
   const log = policy.only ? undefined : await planExpiry(catalogue, { before, snapshots: names, last });
   const needed = new Map([...(log?.needed ?? [])].map((id) => [id, "followed moments"]));
   // Without it, a shard that has no streams would count as one that never ran.
-  for (const { id, shard } of policy.only ? [] : newestCover(judged).items) if (shard) needed.set(id, "last of a shard");
+  for (const { id, shard } of policy.only ? [] : newestCover(judged).items)
+    if (shard) needed.set(id, "last of a shard");
   for (const { id } of kept) needed.set(id, "last backup of a stream");
   for (const [id, stream] of await lastBeforeLosses(catalogue, names, kept))
     needed.set(id, `before a loss of ${stream}`);

@@ -1,6 +1,6 @@
 import { isRelightError, RelightError } from "../errors.ts";
 import type { Catalogue } from "./catalogue.ts";
-import { findSnapshot } from "./find-snapshot.ts";
+import { findSnapshot, findSnapshots } from "./find-snapshot.ts";
 import { listOwn } from "./object-names.ts";
 import { timeIn } from "./times.ts";
 
@@ -29,6 +29,12 @@ export async function holdSnapshot(
   });
   // A forget may have deleted it at the same time.
   return (await findSnapshot(catalogue, id)).id;
+}
+
+/** The ids that `wanted` stands for: with shards, "latest" and a time mean several. Throws SNAPSHOT_NOT_FOUND. */
+export async function idsToHold(catalogue: Catalogue, wanted: string): Promise<readonly string[]> {
+  if (wanted !== "latest" && !timeIn(wanted)) return [wanted];
+  return (await findSnapshots(catalogue, wanted)).map(({ id }) => id);
 }
 
 /** Ends a hold. Returns the snapshot's id. Throws SNAPSHOT_NOT_FOUND for one that is not held. */

@@ -11,7 +11,9 @@ import type { Snapshot, StreamEntry } from "./snapshot.ts";
  */
 export async function publishEarlier(run: Run, snapshot: Omit<Snapshot, "addedBytes">): Promise<Snapshot> {
   const own = new Set(snapshot.streams.map(keyOf));
-  const others = [...run.known.values()].filter((one) => !own.has(keyOf(one)) && isInShard(one, snapshot.shard) && one.takenAt <= snapshot.finished);
+  const others = [...run.known.values()].filter(
+    (one) => !own.has(keyOf(one)) && isInShard(one, snapshot.shard) && one.takenAt <= snapshot.finished,
+  );
   return await run.publish({ ...snapshot, streams: [...snapshot.streams, ...others] });
 }
 

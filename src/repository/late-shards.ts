@@ -28,7 +28,9 @@ export async function lateShards(catalogue: Snapshots, now = new Date(), until?:
   const upTo = (names: readonly SnapshotName[]) => names.filter(({ time }) => !(until && time > until));
   const short = await catalogue.snapshots({ newest: until === undefined });
   if (!short.some(({ shard }) => shard)) return [];
-  const names = upTo(await listBack(catalogue, short, (some) => newestCover(ofLayout(upTo(some)), undefined, 2).isComplete));
+  const names = upTo(
+    await listBack(catalogue, short, (some) => newestCover(ofLayout(upTo(some)), undefined, 2).isComplete),
+  );
   const read = (name: SnapshotName): Promise<Snapshot | undefined> =>
     catalogue.readSnapshot(name).catch((error: unknown) => {
       if (!isUnreadable(error)) throw error;

@@ -46,7 +46,11 @@ export interface ListedEnds {
 }
 
 /** Like `listOwn`, but of the names with a time it may give only the oldest and the newest few. */
-export async function listOwnEnds(store: Pick<Store, "list" | "listEnds">, prefix: string, atLeast = 0): Promise<ListedEnds> {
+export async function listOwnEnds(
+  store: Pick<Store, "list" | "listEnds">,
+  prefix: string,
+  atLeast = 0,
+): Promise<ListedEnds> {
   const count = Math.max(endNames, atLeast);
   if (store.listEnds === undefined) return { objects: await listOwn(store, prefix) };
   const listed = await store.listEnds(prefix, count);

@@ -61,7 +61,10 @@ export class Run implements AsyncDisposable {
   readonly archived: ReadonlySet<string>;
   #publishedBytes = 0;
 
-  private constructor(repository: Catalogue, { shard, time, working, known, interrupted, packs, checkedFrom }: RunStart) {
+  private constructor(
+    repository: Catalogue,
+    { shard, time, working, known, interrupted, packs, checkedFrom }: RunStart,
+  ) {
     this.shard = shard;
     this.#checkedFrom = checkedFrom;
     this.archived = new Set(
@@ -155,7 +158,11 @@ export class Run implements AsyncDisposable {
     return await this.publish({
       ...content,
       ...(this.shard && { shard: this.shard }),
-      ...{ id: snapshotId(finished, randomPart(this.shard)), started: this.started.toISOString(), finished: finished.toISOString() },
+      ...{
+        id: snapshotId(finished, randomPart(this.shard)),
+        started: this.started.toISOString(),
+        finished: finished.toISOString(),
+      },
     });
   }
 

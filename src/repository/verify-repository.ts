@@ -4,29 +4,29 @@ import { inParallel } from "../in-parallel.ts";
 import { groupDigits, timeText } from "../text.ts";
 import { archiveStates, listOriginals } from "./archived-objects.ts";
 import type { SnapshotName } from "./catalogue.ts";
-import { type Damage, type Finding, sortFindings, toFinding, type Unavailable } from "./findings.ts";
+import { type Finding, sortFindings, toFinding } from "./findings.ts";
 import { isUnreadable, readableSnapshots } from "./latest-entries.ts";
 import { logChecks } from "./log/verify-log.ts";
 import { listOwn } from "./object-names.ts";
 import { type PiecePlace, packPrefix, placeOf } from "./pack-writer.ts";
 import { withSegments } from "./record-index.ts";
-import {
-  ifWritable,
-  listReports,
-  type ReportName,
-  readIntactReport,
-  readReport,
-  reportPrefix,
-  writeReport,
-} from "./reports.ts";
+import { ifWritable, listReports, readReport, reportPrefix, writeReport } from "./reports.ts";
 import type { Repository } from "./repository.ts";
 import { SegmentReader } from "./segment-reader.ts";
+import { isInShard, realShard, type Shard } from "./shard.ts";
+import { overlaps } from "./shard-cover.ts";
 import { objectArchived } from "./store/store.ts";
 import type { OriginalObject } from "./store/versions.ts";
 import { decodeRecord, isSlice, type Segment } from "./stream-record.ts";
 import { correctionPrefix } from "./timeline.ts";
+import { lastVerification, type VerifiedRepository, verificationKind } from "./verification-reports.ts";
+
+export { damagedPacks } from "./verification-reports.ts";
+export type { VerifiedRepository };
 
 export interface VerifyOptions {
+  /** Only the streams of this shard. The first shard also checks what belongs to no stream. */
+  readonly shard?: Shard | undefined;
   /** The share of packs whose messages are verified too. They are chosen at random, at least one. Default: 0. */
   readonly share?: number | undefined;
   /** Previously damaged objects, such as "packs/5f1c...". Their messages are always read. */
@@ -36,28 +36,18 @@ export interface VerifyOptions {
   readonly onRead?: ((what: "snapshots" | "packs", done: number, total: number) => void) | undefined;
 }
 
-export interface VerifiedRepository {
-  readonly snapshots: number;
-  readonly packs: number;
-  /** Packs whose messages were read. */
-  readonly read: number;
-  readonly messages: number;
-  readonly damages: readonly Damage[];
-  /** Objects that are archived, or that the store refuses to give out. Older reports lack this. */
-  readonly unavailable?: readonly Unavailable[];
-}
-
 /**
  * Checks all snapshots, records and reports, and that every pack exists and is not archived. It also checks the messages in the requested
  * share of packs. Throws CANCELLED.
  */
 export async function verifyRepository(
   repository: Repository,
-  { share = 0, suspects, signal, onRead }: VerifyOptions = {},
+  { share = 0, suspects, shard, signal, onRead }: VerifyOptions = {},
 ): Promise<VerifiedRepository> {
   const found = new Map<string, Finding>();
   const report = (damage: Finding): void => void (found.has(damage.object) || found.set(damage.object, damage));
-  const { snapshots, segments } = await readCatalogue(repository, report, { signal, onRead });
+  const { snapshots, segments } = await readCatalogue(repository, report, { shard, signal, onRead });
+  const isFirst = !shard?.index;
   const others = [
     [reportPrefix, () => repository.store.list(reportPrefix)] as const,
     ...(await listReports(repository)).map((one) => [one.name, () => readReport(repository, one)] as const),
@@ -66,7 +56,7 @@ export async function verifyRepository(
     ),
     ...(await repository.keyRing.others()).map((id) => [`keys/${id}`, () => repository.keyRing.verify(id)] as const),
   ];
-  for (const [object, check] of others) {
+  for (const [object, check] of isFirst ? others : []) {
     signal?.throwIfAborted();
     // An object that was listed and is missing now was deleted on purpose.
     await check().catch(
@@ -122,7 +112,7 @@ export async function verifyRepository(
       }
     }
   }
-  await inParallel(await logChecks(repository, share), 8, async ({ object, check }) => {
+  await inParallel(await logChecks(repository, share, shard), 8, async ({ object, check }) => {
     signal?.throwIfAborted();
     try {
       const count = await check();
@@ -131,9 +121,15 @@ export async function verifyRepository(
       if (!isRelightError(error, "OBJECT_MISSING")) report(toFinding(error, object));
     }
   });
-  const besides = objects.filter(({ name }) => !name.startsWith(packPrefix));
+  const besides = objects.filter(({ name }) => isFirst && !name.startsWith(packPrefix));
   for (const finding of [...needed, ...besides].flatMap(overwriting)) report(finding);
-  return { snapshots, packs: there.size, read, messages, ...(await sortFindings(repository, [...found.values()])) };
+  return {
+    snapshots,
+    packs: realShard(shard) ? needed.length : there.size,
+    read,
+    messages,
+    ...(await sortFindings(repository, [...found.values()])),
+  };
 }
 
 function overwriting({ name, overwritten }: OriginalObject): readonly Finding[] {
@@ -146,7 +142,7 @@ function overwriting({ name, overwritten }: OriginalObject): readonly Finding[] 
 async function readCatalogue(
   repository: Repository,
   report: (damage: Finding) => void,
-  { signal, onRead }: Pick<VerifyOptions, "signal" | "onRead">,
+  { shard, signal, onRead }: Pick<VerifyOptions, "shard" | "signal" | "onRead">,
 ): Promise<{ readonly snapshots: number; readonly segments: ReadonlyMap<string, ReadonlyMap<number, Segment>> }> {
   const visited = new Set<string>();
   const segments = new Map<string, Map<number, Segment>>();
@@ -171,13 +167,13 @@ async function readCatalogue(
     for (const segment of record?.segments ?? []) inPack(segment.pack).set(segment.offset, segment);
     for (const earlier of stored.before) await visit(earlier.record);
   };
-  const names = await repository.snapshots();
+  const names = (await repository.snapshots()).filter((name) => overlaps(name.shard, shard));
   let done = 0;
   const onUnreadable = ({ name }: SnapshotName, error: unknown): void => report(toFinding(error, name));
   for await (const { streams } of readableSnapshots(repository, names, onUnreadable, isUnreadable)) {
     signal?.throwIfAborted();
     onRead?.("snapshots", done++, names.length);
-    for (const { record, packs } of streams) {
+    for (const { record, packs } of streams.filter((entry) => isInShard(entry, shard))) {
       for (const pack of [record.pack, ...packs]) inPack(pack);
       await visit(record);
     }
@@ -194,7 +190,6 @@ function checkSegment(repository: Repository, segment: Segment, content: Uint8Ar
   throw new TypeError(`messages ${segment.first} to ${segment.last} are not what was stored`);
 }
 
-const kind = "verification";
 /** A report lists at most this many damaged objects. */
 const reportedDamages = 100;
 
@@ -206,35 +201,11 @@ export async function verifyAndReport(
   repository: Repository,
   { mustReport, ...options }: Omit<VerifyOptions, "suspects"> & { readonly mustReport?: boolean } = {},
 ): Promise<VerifiedRepository> {
-  const last = repository.readsMessages ? await lastVerification(repository) : undefined;
+  const last = repository.readsMessages ? await lastVerification(repository, undefined, options.shard) : undefined;
   const suspects = new Set(last?.damages.map(({ object }) => object));
   const verified = await verifyRepository(repository, { ...options, suspects });
   const report = { ...verified, damages: verified.damages.slice(0, reportedDamages) };
-  const writing = writeReport(repository, kind, report);
+  const writing = writeReport(repository, verificationKind(options.shard), report);
   await (mustReport ? writing : ifWritable(writing));
   return verified;
-}
-
-/**
- * Packs that the last verification found damaged or could not get. A refusal of this user does not count, because new
- * packs would be refused too.
- */
-export async function damagedPacks(
-  repository: Repository,
-  listed?: readonly ReportName[],
-): Promise<ReadonlySet<string>> {
-  const { damages = [], unavailable = [] } = (await lastVerification(repository, listed)) ?? {};
-  const objects = [
-    ...damages.map(({ object }) => object),
-    ...unavailable.flatMap(({ code, objects }) => (code === "STORE_DENIED" ? [] : objects)),
-  ];
-  return new Set(objects.map((object) => object.replace(/^packs\//, "")));
-}
-
-async function lastVerification(
-  repository: Repository,
-  listed?: readonly ReportName[],
-): Promise<VerifiedRepository | undefined> {
-  const last = (listed ?? (await listReports(repository))).findLast((one) => one.kind === kind);
-  return last && (await readIntactReport(repository, last));
 }

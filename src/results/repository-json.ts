@@ -5,7 +5,9 @@ import type { CopiedSnapshot } from "../maintenance/copy/copy-snapshots.ts";
 import type { RepositoryStats } from "../maintenance/inspect/repository-stats.ts";
 import type { ReleasePlan } from "../maintenance/release/release-stream.ts";
 import type { LiveStream } from "../maintenance/verify/compare-live.ts";
+import type { LateShard } from "../repository/late-shards.ts";
 import type { RestoreRecord } from "../repository/restore-records.ts";
+import { shardText } from "../repository/shard.ts";
 import type { StreamEntry } from "../repository/snapshot.ts";
 import type { UnreleasedLoss } from "../repository/unreleased-losses.ts";
 import { type ErrorJson, errorJson, type FailedJson } from "./error-json.ts";
@@ -136,4 +138,23 @@ export function statsJson({ snapshots, streams, added, ...stats }: RepositorySta
     ...{ added_bytes: added, spare_bytes: stats.spareBytes },
     streams: streams.map(({ storedBytes, ...stream }) => ({ ...stream, stored_bytes: storedBytes })),
   };
+}
+
+export interface LateShardsJson {
+  /** Shards that have made no backup in the newest round. Left out if there is none. */
+  readonly late_shards?: readonly {
+    /** Such as "2/4". */
+    readonly shard: string;
+    /** When it made its last snapshot. Null: not since the number of shards was chosen. */
+    readonly last_backup: string | null;
+    /** It is too late to be merely slower than the others. */
+    readonly overdue: boolean;
+  }[];
+}
+
+export function lateShardsJson(late: readonly LateShard[]): LateShardsJson {
+  const shards = late.map(({ shard, lastAt, isOverdue }) => {
+    return { shard: shardText(shard), last_backup: lastAt?.toISOString() ?? null, overdue: isOverdue };
+  });
+  return shards.length > 0 ? { late_shards: shards } : {};
 }

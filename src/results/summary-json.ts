@@ -20,6 +20,7 @@ import { type ErrorJson, errorJson } from "./error-json.ts";
 import type {
   CopiedSnapshotJson,
   ImportedSetJson,
+  LateShardsJson,
   LiveStreamJson,
   ReleaseJson,
   RestoreRecordJson,
@@ -41,7 +42,7 @@ interface Summaries {
     readonly manifest: Manifest;
   };
   "stream restore": { readonly streams: readonly RestoreResultJson[] };
-  restore: { readonly streams: readonly RestoreResultJson[]; readonly lost?: LostJson };
+  restore: LateShardsJson & { readonly streams: readonly RestoreResultJson[]; readonly lost?: LostJson };
   undo: {
     /** Of all streams, or of the named one. Each stream's last one is first, and that is the one that is undone. */
     readonly accidents: readonly Accident[];
@@ -76,9 +77,12 @@ interface Summaries {
     | { readonly dry_run: true }
   );
   snapshots: Losses &
+    LateShardsJson &
     Restores & {
       /** Oldest first. `differing` names the streams whose backup differs from what the server had. */
       readonly snapshots: readonly (Pick<Snapshot, "id" | "finished" | "unexpected"> & {
+        /** Such as "2/4", if it has only the streams of that shard. */
+        readonly shard?: string | undefined;
         readonly streams: number;
         readonly added_bytes: number;
         readonly differing: readonly string[];
@@ -88,11 +92,12 @@ interface Summaries {
     };
   show: Losses & Restores & { readonly streams: readonly StreamEntryJson[] };
   ls: Losses & Restores & { readonly streams: readonly StreamEntryJson[] };
-  verify: Omit<VerifiedRepository, "read"> & {
-    readonly packs_read: number;
-    /** With --against-live. */
-    readonly live?: readonly LiveStreamJson[] | undefined;
-  };
+  verify: Omit<VerifiedRepository, "read"> &
+    LateShardsJson & {
+      readonly packs_read: number;
+      /** With --against-live. */
+      readonly live?: readonly LiveStreamJson[] | undefined;
+    };
   forget: DryRun & {
     readonly snapshots: readonly { readonly id: string; readonly kept: boolean; readonly reasons: readonly string[] }[];
   };
@@ -122,7 +127,11 @@ interface Summaries {
     /** How many snapshots the other repository had already. */
     readonly there: number;
   };
-  hold: DryRun & { readonly snapshot: string };
+  hold: DryRun & {
+    readonly snapshot: string;
+    /** All that are held, if "latest" or a time means the snapshots of several shards. */
+    readonly snapshots?: readonly string[] | undefined;
+  };
   release: DryRun & ({ readonly snapshot: string } | ReleaseJson);
   diff: {
     /** Those that differ. `added` and `removed` count the messages that only the second, or the first moment has. */

@@ -51,7 +51,12 @@ export async function followStreams(repository: Repository, options: FollowOptio
   const failed = new AbortController();
   const signal = AbortSignal.any([options.signal, failed.signal]);
   const { connect, snapshotEveryMs, onEvent, onSnapshot, expectPurges, shard } = options;
-  const follower = new Follower(repository, { isWanted: (one) => isSelected(one, options), shard, expectPurges, onEvent });
+  const follower = new Follower(repository, {
+    isWanted: (one) => isSelected(one, options),
+    shard,
+    expectPurges,
+    onEvent,
+  });
   let sessions: readonly Session[] = [];
   let last: RepositoryBackup;
   const snapshot = async (also: Partial<RepositoryBackupOptions>): Promise<RepositoryBackup> => {

@@ -62,7 +62,12 @@ export class Follower {
     this.#options = { ...options, isWanted: (one) => isInShard(one, shard) && options.isWanted(one) };
     const { signal } = this.#stop;
     const now = (): number => Math.floor(this.#offsetMs + performance.now());
-    const writer = new LogWriter(repository, { now, signal, shard, onTrouble: (error) => this.#trouble("the store", error) });
+    const writer = new LogWriter(repository, {
+      now,
+      signal,
+      shard,
+      onTrouble: (error) => this.#trouble("the store", error),
+    });
     const { hash } = repository;
     this.#context = {
       hash,

@@ -1,9 +1,9 @@
 import { asRelightError, type RelightError } from "../../errors.ts";
-import { randomPart, type Shard } from "../../repository/shard.ts";
 import type { Change } from "../../repository/log/change.ts";
 import { logName } from "../../repository/log/log-names.ts";
 import { type LogSegment, putLog, sealLog } from "../../repository/log/log-object.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { randomPart, type Shard } from "../../repository/shard.ts";
 import { systemClock } from "../../system/clock.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { freeMemory } from "../../system/free-memory.ts";

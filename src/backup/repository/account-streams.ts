@@ -2,9 +2,10 @@ import type { RelightError } from "../../errors.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { asideStage } from "../../jetstream/aside.ts";
+import type { StreamList } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { RestoreRecord } from "../../repository/restore-records.ts";
-import { isInShard, type Shard } from "../../repository/shard.ts";
+import { inShard, isInShard, type Shard } from "../../repository/shard.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import { type UnreleasedLoss, unreleasedLosses } from "../../repository/unreleased-losses.ts";
 import { isNamed } from "../../source/select-streams.ts";
@@ -71,13 +72,18 @@ export async function accountStreams(
   { streams: wanted, exclude = [], allowEmpty = false, listed, shard }: BackupSelection,
 ): Promise<AccountStreams> {
   if (listed) return { streams: listed.toSorted(largestFirst), silent: [], present: [], vanished: [], blocked: [] };
-  const { streams, missing, offline } = await session.api.streams();
   const before = [...known.values()].filter((entry) => entry.account === account);
+  let list = await session.api.streams(inShard(account, shard));
+  // Names come in pages, and a deletion between two of them hides another stream.
+  if (list.others && lacksOneOf(before, list)) list = await session.api.streams();
+  const { streams, missing, offline, others = [] } = list;
   // If the last backup had streams, the run reports them as lost.
   const areLost = before.some(({ vanishedAt }) => vanishedAt === null);
-  if (streams.length + missing.length === 0 && !areLost && !allowEmpty) throw await noStreams(session.api);
+  // Of several shards, the first one speaks for an empty account.
+  const mayBeEmpty = areLost || allowEmpty || Boolean(shard?.index);
+  if (streams.length + missing.length + others.length === 0 && !mayBeEmpty) throw await noStreams(session.api);
   const isMeant = (stream: string): boolean => isSelected({ account, stream }, { streams: wanted, exclude, shard });
-  const present = new Set([...streams.map(({ config }) => config.name), ...missing]);
+  const present = new Set([...streams.map(({ config }) => config.name), ...missing, ...others]);
   return {
     streams: streams.filter(({ config }) => isMeant(config.name)).sort(largestFirst),
     silent: missing.filter(isMeant).map((stream) => {
@@ -85,6 +91,13 @@ export async function accountStreams(
     }),
     present: [...present].map((stream) => ({ account, stream })),
     vanished: before.filter((one) => !present.has(one.stream) && isInShard(one, shard)),
-    blocked: streams.flatMap(({ config }) => (asideStage(config) ? [{ account, stream: config.name }] : [])),
+    blocked: streams
+      .flatMap(({ config }) => (asideStage(config) ? [{ account, stream: config.name }] : []))
+      .filter((one) => isInShard(one, shard)),
   };
+}
+
+function lacksOneOf(entries: readonly StreamEntry[], { streams, missing }: StreamList): boolean {
+  const names = new Set([...streams.map(({ config }) => config.name), ...missing]);
+  return entries.some(({ stream, vanishedAt }) => vanishedAt === null && !names.has(stream));
 }

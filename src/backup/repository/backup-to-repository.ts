@@ -82,7 +82,11 @@ export async function backupToRepository(
 ): Promise<RepositoryBackup> {
   const { signal, onResult, tool } = options;
   const accounts = await nameAccounts([sessions].flat());
-  await using run = await Run.begin(repository, async () => accounts[0] && (await serverTime(accounts[0].session.api)), options.shard);
+  await using run = await Run.begin(
+    repository,
+    async () => accounts[0] && (await serverTime(accounts[0].session.api)),
+    options.shard,
+  );
   const began = Date.now();
   const now = (): string => new Date(run.started.getTime() + Date.now() - began).toISOString();
   const site = accounts[0] && siteOf(accounts[0].session.api);
@@ -95,7 +99,7 @@ export async function backupToRepository(
   await restores.refresh();
   const { reports } = restores;
   const [damaged, isSuspect] = await Promise.all([
-    damagedPacks(repository, reports),
+    damagedPacks(repository, reports, run.shard),
     readSuspects(repository, reports),
   ]);
   const outOfReach = new Set([...damaged, ...run.archived]);
@@ -123,6 +127,7 @@ export async function backupToRepository(
     (options.streams ?? []).filter((name) => !postponed.some((one) => isNamed(one, name))),
     accounts,
     present,
+    run.shard,
   );
   // A stream that the repository knows is no slip: the snapshot has to say that it is gone.
   const isSlip = ({ stream }: FailedStream): boolean => ![...run.known.values()].some((one) => isNamed(one, stream));

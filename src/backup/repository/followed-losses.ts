@@ -28,7 +28,11 @@ export class FollowedLosses {
   }
 
   /** `known`: the last backups. Throws the store's errors. */
-  static async read(repository: Repository, known: ReadonlyMap<string, StreamEntry>, shard?: Shard): Promise<FollowedLosses> {
+  static async read(
+    repository: Repository,
+    known: ReadonlyMap<string, StreamEntry>,
+    shard?: Shard,
+  ): Promise<FollowedLosses> {
     return new FollowedLosses(repository.readsMessages ? await withFollowed(repository, known, shard) : new Map());
   }
 

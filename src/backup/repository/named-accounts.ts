@@ -1,6 +1,7 @@
 import { asRelightError, RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { didYouMean } from "../../nearest-name.ts";
+import { isInShard, type Shard } from "../../repository/shard.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshot.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { accountName } from "./account-name.ts";
@@ -69,10 +70,17 @@ export function missingStreams(
   wanted: readonly string[],
   accounts: readonly NamedSession[],
   present: AccountStreams["present"],
+  shard?: Shard,
 ): readonly FailedStream[] {
   const where = accounts.length > 1 ? "none of the accounts has a" : "the account has no";
+  // A name is reported by the shard that would have the stream.
+  const isOwn = (name: string): boolean => {
+    const cut = name.lastIndexOf("/");
+    const owners = cut < 0 ? accounts.map(({ account }) => account) : [name.slice(0, cut)];
+    return !shard || owners.some((account) => isInShard({ account, stream: name.slice(cut + 1) }, shard));
+  };
   return wanted
-    .filter((name) => !present.some((one) => isNamed(one, name)))
+    .filter((name) => isOwn(name) && !present.some((one) => isNamed(one, name)))
     .map((stream) => {
       const message = `${where} stream "${stream}"${didYouMean(stream, present)}`;
       const error = new RelightError("STREAM_NOT_FOUND", message, { context: { stream } });

@@ -1,5 +1,8 @@
+import { latestEntries } from "../../repository/latest-entries.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Run } from "../../repository/run.ts";
+import { isInShard } from "../../repository/shard.ts";
+import { packsOf } from "../../repository/snapshot.ts";
 import type { Segment } from "../../repository/stream-record.ts";
 
 /** A segment or a pack is sparse if less than this share of it is needed. */
@@ -15,6 +18,7 @@ export class PackUsage {
   readonly #repository: Repository;
   readonly #run: Run;
   #used: Promise<ReadonlyMap<string, number>> | undefined;
+  #ofOthers: Promise<ReadonlySet<string>> | undefined;
 
   constructor(repository: Repository, run: Run) {
     this.#repository = repository;
@@ -27,7 +31,16 @@ export class PackUsage {
     if (candidates.length === 0) return new Set();
     this.#used ??= this.#readUsed();
     const used = await this.#used;
-    return new Set(candidates.map(([pack]) => pack).filter((pack) => this.#isSparse(pack, used.get(pack))));
+    const sparse = new Set(candidates.map(([pack]) => pack).filter((pack) => this.#isSparse(pack, used.get(pack))));
+    if (sparse.size === 0 || this.#run.shard === undefined) return sparse;
+    this.#ofOthers ??= this.#readOfOthers();
+    return sparse.difference(await this.#ofOthers);
+  }
+
+  /** Packs from before the number of shards was changed have streams of other shards, too. */
+  async #readOfOthers(): Promise<ReadonlySet<string>> {
+    const all = [...(await latestEntries(this.#repository)).values()];
+    return packsOf({ streams: all.filter((entry) => !isInShard(entry, this.#run.shard)) });
   }
 
   #isSparse(pack: string, used = Number.POSITIVE_INFINITY): boolean {

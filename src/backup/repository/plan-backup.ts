@@ -95,7 +95,7 @@ export async function planBackup(
     return { planned, present };
   });
   const present = done.flatMap((one) => one.present);
-  const nowhere = missingStreams(options.streams ?? [], accounts, present);
+  const nowhere = missingStreams(options.streams ?? [], accounts, present, options.shard);
   const losses = selectedLosses([...known.values()], accounts, { ...options, restores: restores.records });
   return {
     results: [...done.flatMap(({ planned }) => planned), ...nowhere],

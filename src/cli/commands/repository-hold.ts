@@ -25,10 +25,14 @@ export function registerHold(parent: Command): void {
     .addHelpText("after", examples("hold latest -r /backups/nats", "hold 20261218T1736", "hold 2026-12-18T18:00:00Z"));
   command.action(async (wanted: string, { dryRun = false, json, ...flags }: Flags) => {
     await runCommand(command, {}, async () => {
-      const { holdSnapshot } = await import("../../repository/holds.ts");
-      const id = await holdSnapshot(await openRepository(flags), wanted, { dryRun });
-      if (json) printSummary("hold", ExitCode.ok, { dry_run: dryRun, snapshot: id });
-      else
+      const { holdSnapshot, idsToHold } = await import("../../repository/holds.ts");
+      const repository = await openRepository(flags);
+      const ids = await Array.fromAsync(await idsToHold(repository, wanted), (id) =>
+        holdSnapshot(repository, id, { dryRun }),
+      );
+      const held = { snapshot: ids.at(-1) ?? "", snapshots: ids.length > 1 ? ids : undefined };
+      if (json) return printSummary("hold", ExitCode.ok, { dry_run: dryRun, ...held });
+      for (const id of ids)
         printText(
           dryRun
             ? `Would hold ${id}.\n`
@@ -59,10 +63,15 @@ export function registerRelease(parent: Command): void {
       if (await isSnapshot(repository, wanted)) {
         const snapshot = snapshotName(wanted);
         printMoments();
-        const { releaseSnapshot } = await import("../../repository/holds.ts");
-        const id = await releaseSnapshot(repository, snapshot, { dryRun });
-        if (json) printSummary("release", ExitCode.ok, { dry_run: dryRun, snapshot: id });
-        else printText(`${dryRun ? "Would release" : "Released"} ${id}: \`relight forget\` may delete it.\n`);
+        const { heldSnapshots, idsToHold, releaseSnapshot } = await import("../../repository/holds.ts");
+        const held = await heldSnapshots(repository);
+        const named = (await idsToHold(repository, snapshot)).filter((id) => held.has(id));
+        const ids = await Array.fromAsync(named.length > 0 ? named : [snapshot], (id) =>
+          releaseSnapshot(repository, id, { dryRun }),
+        );
+        if (json) return printSummary("release", ExitCode.ok, { dry_run: dryRun, snapshot: ids.at(-1) ?? "" });
+        for (const id of ids)
+          printText(`${dryRun ? "Would release" : "Released"} ${id}: \`relight forget\` may delete it.\n`);
         return ExitCode.ok;
       }
       const { planRelease, releaseStream } = await import("../../maintenance/release/release-stream.ts");

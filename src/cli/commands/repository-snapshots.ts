@@ -4,19 +4,21 @@ import { ExitCode, RelightError } from "../../errors.ts";
 import { localTimeText } from "../../moment.ts";
 import { readDifferences } from "../../repository/differences.ts";
 import { findSnapshot } from "../../repository/find-snapshot.ts";
-import { keyOf, readableSnapshots } from "../../repository/latest-entries.ts";
+import { lateShards } from "../../repository/late-shards.ts";
+import { keyOf, latestEntries, readableSnapshots } from "../../repository/latest-entries.ts";
 import { readRestores, restoresSince } from "../../repository/restore-records.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
+import { shardText } from "../../repository/shard.ts";
 import { emptiedHint } from "../../repository/store/store-as-of.ts";
 import { timeIn } from "../../repository/times.ts";
 import { unreleasedLosses } from "../../repository/unreleased-losses.ts";
 import { errorJson } from "../../results/error-json.ts";
-import { restoreRecordJson, unreleasedLossJson } from "../../results/repository-json.ts";
+import { lateShardsJson, restoreRecordJson, unreleasedLossJson } from "../../results/repository-json.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { countText, formatBytes, groupDigits } from "../../text.ts";
 import { parseMoment, snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { durationOption, parsePositive } from "../options/values.ts";
+import { printLateShards, printShardOnly } from "../output/late-shards.ts";
 import { printRestores, printUnreleasedLosses } from "../output/losses.ts";
 import { printMessage, printSummary, printText, reportError } from "../output/print-text.ts";
 import { printEntries } from "../output/stream-entries.ts";
@@ -39,35 +41,53 @@ export function registerSnapshots(parent: Command): void {
       const differencesOf = await readDifferences(repository);
       const snapshots = [];
       const damaged: string[] = [];
-      let newest: readonly StreamEntry[] = [];
       const reading = readableSnapshots(repository, await repository.snapshots(), ({ id }) => damaged.push(id));
-      for await (const { id, finished, streams, addedBytes, unexpected } of reading) {
+      for await (const { id, shard, finished, streams, addedBytes, unexpected } of reading) {
         const differing = streams.filter((entry) => differencesOf(entry).length > 0).map(keyOf);
-        snapshots.push({ id, finished, streams: streams.length, added_bytes: addedBytes, unexpected, differing });
-        newest = streams;
+        snapshots.push({
+          id,
+          ...(shard && { shard: shardText(shard) }),
+          finished,
+          streams: streams.length,
+          added_bytes: addedBytes,
+          unexpected,
+          differing,
+        });
       }
       const restores = await readRestores(repository);
-      const losses = unreleasedLosses(newest, restores);
+      const losses = unreleasedLosses([...(await latestEntries(repository)).values()], restores);
+      const late = await lateShards(repository);
       const exitCode = damaged.length > 0 ? ExitCode.damaged : ExitCode.ok;
       if (flags.json)
         printSummary("snapshots", exitCode, {
           snapshots,
           damaged,
+          ...lateShardsJson(late),
           unreleased_losses: losses.map(unreleasedLossJson),
           restores: restores.map(restoreRecordJson),
         });
       else {
-        const rows = snapshots.map(({ id, finished, streams, added_bytes, unexpected, differing }) => {
+        const hasShards = snapshots.some(({ shard }) => shard);
+        const rows = snapshots.map(({ id, shard = "", finished, streams, added_bytes, unexpected, differing }) => {
           const notes = [
             ...new Set(unexpected.map(({ stream }) => stream)),
             ...differing.map((key) => `${key} differs`),
           ];
           const time = new Date(finished);
           const age = `${spanText(Date.now() - time.getTime())} ago`;
-          return [id, localTimeText(time), age, groupDigits(streams), formatBytes(added_bytes), notes.join(", ")];
+          return [
+            id,
+            ...(hasShards ? [shard] : []),
+            localTimeText(time),
+            age,
+            groupDigits(streams),
+            formatBytes(added_bytes),
+            notes.join(", "),
+          ];
         });
         const columns = [
           "Snapshot",
+          ...(hasShards ? ["Shard"] : []),
           "Local time",
           { title: "Age", dropOrder: 1 },
           "Streams",
@@ -81,6 +101,7 @@ export function registerSnapshots(parent: Command): void {
         for (const id of damaged)
           printText(suggest(`${id} is damaged. Delete it with: ${shellCommand`relight forget ${id}`}\n`));
       }
+      printLateShards(late);
       return exitCode;
     });
   });
@@ -111,6 +132,8 @@ export function registerShow(parent: Command): void {
         printRestores(restores);
         printUnreleasedLosses(unreleasedLosses(entries, restores));
       }
+      if (isLatest) printLateShards(await lateShards(repository));
+      else if (!flags.at) await printShardOnly(repository, snapshot);
       return exitCode;
     });
   });

@@ -2,18 +2,22 @@ import type { Command } from "commander";
 import { catalogue, ExitCode, RelightError } from "../../errors.ts";
 import type { LiveStream } from "../../maintenance/verify/compare-live.ts";
 import { type Damage, findingsText } from "../../repository/findings.ts";
+import { lateShards } from "../../repository/late-shards.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { overlaps } from "../../repository/shard-cover.ts";
 import type { VerifiedRepository } from "../../repository/verify-repository.ts";
-import { liveStreamJson } from "../../results/repository-json.ts";
+import { lateShardsJson, liveStreamJson } from "../../results/repository-json.ts";
 import { countText, groupDigits, shortNameList } from "../../text.ts";
 import { addAccountOptions, addConnectionOptions } from "../options/connection-options.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { type ShardFlags, shardOption } from "../options/shard-option.ts";
 import { streamNames } from "../options/values.ts";
+import { printLateShards } from "../output/late-shards.ts";
 import { printSummary, printText } from "../output/print-text.ts";
 import { suggest } from "../output/suggest.ts";
 import { type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
 
-interface Flags extends RepositoryFlags, ProgressFlags {
+interface Flags extends RepositoryFlags, ProgressFlags, ShardFlags {
   readonly readData?: boolean;
   readonly subset?: number;
   readonly againstLive?: boolean;
@@ -37,6 +41,7 @@ export function registerRepositoryVerify(parent: Command): void {
       "compare the last backups with the running streams; add --read-data to compare all messages",
     )
     .option("--exclude <stream>", "with --against-live: leave out this stream; may be repeated", streamNames)
+    .addOption(shardOption("verify"))
     .option("--no-progress", "log lines instead of a progress bar")
     .option("--json", "one JSON document on stdout")
     .addHelpText(
@@ -45,7 +50,7 @@ export function registerRepositoryVerify(parent: Command): void {
         "verify -r /backups/nats --read-data",
         "verify -r /backups/nats --subset 5%",
         "verify -r /backups/nats --against-live --context prod",
-      )}\nExit codes: 0 nothing is wrong, 13 something is damaged or missing, 16 a stream has another history than its backup,\n3 a stream could not be compared or has no backup, 12 wrong password, 10 no repository,\n14 the server is unreachable, or the store has archived objects or refuses to give them out.\n`,
+      )}\nExit codes: 0 nothing is wrong, 13 something is damaged or missing, 16 a stream has another history than its backup,\n3 a stream could not be compared or has no backup, or a shard did not run, 12 wrong password, 10 no repository,\n14 the server is unreachable, or the store has archived objects or refuses to give them out.\n`,
     );
   addAccountOptions(addConnectionOptions(command)).action(async (flags: Flags) => {
     await runCommand(command, { validate: () => validate(flags) }, async ({ signal }) => {
@@ -54,18 +59,21 @@ export function registerRepositoryVerify(parent: Command): void {
       const repository = await openRepository(flags);
       using progress = showProgress(flags);
       const verified = await verifyAndReport(repository, {
-        ...{ share, signal },
+        ...{ share, signal, shard: flags.shard },
         onRead: (what, done, total) =>
           progress.update({ label: what, phase: "reading", done, total, counted: what === "snapshots" }),
       });
       progress.clear();
-      if (!flags.json) printVerified(verified);
+      const late = (await lateShards(repository)).filter(({ shard }) => overlaps(shard, flags.shard));
+      const isOverdue = late.some((one) => one.isOverdue);
+      if (!flags.json) printVerified(verified, isOverdue);
+      printLateShards(late);
       const live = flags.againstLive ? await compare(command, repository, { flags, share, signal }) : undefined;
-      const exitCode = exitCodeOf(verified, live ?? []);
+      const exitCode = exitCodeOf(verified, live ?? []) || (isOverdue ? ExitCode.incomplete : ExitCode.ok);
       if (flags.json) {
         const { snapshots, packs, read, messages, damages, unavailable = [] } = verified;
         const content = { snapshots, packs, packs_read: read, messages, damages, unavailable };
-        printSummary("verify", exitCode, { ...content, live: live?.map(liveStreamJson) });
+        printSummary("verify", exitCode, { ...content, live: live?.map(liveStreamJson), ...lateShardsJson(late) });
       }
       return exitCode;
     });
@@ -76,7 +84,10 @@ function validate({ exclude, againstLive }: Flags): void {
   if (exclude && !againstLive) throw new RelightError("USAGE", "--exclude needs --against-live");
 }
 
-function printVerified({ damages, unavailable = [], snapshots, packs, messages }: VerifiedRepository): void {
+function printVerified(
+  { damages, unavailable = [], snapshots, packs, messages }: VerifiedRepository,
+  lacksShard: boolean,
+): void {
   for (const damage of damages) printText(`DAMAGED  ${damage.object}: ${damage.text}\n${userLines(damage)}`);
   for (const one of unavailable) {
     const label = one.code === "OBJECT_ARCHIVED" ? "ARCHIVED" : "NOT READ";
@@ -85,7 +96,9 @@ function printVerified({ damages, unavailable = [], snapshots, packs, messages }
     printText(`${label} ${one.text}\n${more}${userLines(one)}         ${suggest(one.hint)}\n`);
   }
   const counts = `${countText(snapshots, "snapshot")}, ${countText(packs, "pack")}, ${countText(messages, "message")} read`;
-  printText(`${findingsText({ damages, unavailable }) || "Nothing is wrong"} (${counts})\n`);
+  printText(
+    `${findingsText({ damages, unavailable }) || (lacksShard ? "Nothing is damaged, but a shard did not run" : "Nothing is wrong")} (${counts})\n`,
+  );
   if (damages.some(({ code }) => code === "OBJECT_OVERWRITTEN")) printText(`${catalogue.OBJECT_OVERWRITTEN.hint}\n`);
   if (damages.some(({ object }) => object.startsWith("packs/"))) {
     printText("The next backup stores the damaged messages again, if the streams still have them.\n");
@@ -122,7 +135,7 @@ async function compare(
         "The next backup does not learn of this, because the repository is read-only here.\nRepair it with: relight backup --compare-within 0",
       );
     },
-    ...{ exclude: flags.exclude, share, signal },
+    ...{ exclude: flags.exclude, shard: flags.shard, share, signal },
     onMessages: (label, done, total) => progress.update({ label, phase: "comparing", done, total, counted: true }),
     onResult: (stream) => {
       progress.finish(stream.stream);

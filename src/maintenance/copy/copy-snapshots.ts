@@ -1,12 +1,14 @@
 import { RelightError } from "../../errors.ts";
 import type { SnapshotName } from "../../repository/catalogue.ts";
-import { findSnapshot } from "../../repository/find-snapshot.ts";
+import { findSnapshots } from "../../repository/find-snapshot.ts";
 import { earlierClock, type ForgetPolicy, planForget } from "../../repository/forget.ts";
 import { keepLatest, publishEarlier } from "../../repository/keep-latest.ts";
-import { isDamage, newestRuns, readableSnapshots, readUndamaged } from "../../repository/latest-entries.ts";
+import { isDamage, lastRuns, mergeEntries, readableSnapshots } from "../../repository/latest-entries.ts";
 import { defaultMomentsMs, planExpiry } from "../../repository/log/expire-log.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { Run } from "../../repository/run.ts";
+import { newestCover, overlaps } from "../../repository/shard-cover.ts";
+import type { Snapshot } from "../../repository/snapshot.ts";
 import { isArchived } from "../../repository/usable-packs.ts";
 import { CopiedPieces } from "./copied-pieces.ts";
 import { copyLog } from "./copy-log.ts";
@@ -87,10 +89,9 @@ export async function copySnapshots(source: Repository, target: Repository, opti
       return { id, status: "copied", streams: streams.length, bytes };
     });
   await copyCorrections(source, target);
-  const newest = (await target.snapshots())
-    .filter(({ id }) => [...missing, ...there].some((one) => one.id === id))
-    .at(-1);
-  const { streams = [] } = (newest && (await readUndamaged(target, newest))) ?? {};
+  const chosen = new Set([...missing, ...there].map(({ id }) => id));
+  const newest = newestCover((await target.snapshots()).filter(({ id }) => chosen.has(id))).items;
+  const streams = [...mergeEntries(await Array.fromAsync(readableSnapshots(target, newest))).values()];
   await keepLatest(run, target, { streams, tool: options.tool });
   await copied.finish();
   if (options.snapshots?.includes("latest") ?? true) {
@@ -142,16 +143,23 @@ async function chooseSnapshots(
 ): Promise<ChosenSnapshots> {
   const all = await source.snapshots();
   const copies = new Set((await target.snapshots()).map(({ id }) => id));
-  const named = wanted && new Set(await Promise.all(wanted.map(async (one) => (await findSnapshot(source, one)).id)));
+  const named =
+    wanted && new Set((await Promise.all(wanted.map((one) => findSnapshots(source, one)))).flat().map(({ id }) => id));
   const kept = policy && (await keptBy(policy, source));
   const chosen = all.filter(({ id }) => (named?.has(id) ?? true) && (kept?.has(id) ?? true));
   const missing = chosen.filter(({ id }) => !copies.has(id));
   const there = chosen.filter(({ id }) => copies.has(id));
   const both = all.filter(({ id }) => copies.has(id));
   const near = new Set(
-    missing.flatMap(({ time }) => [both.findLast((one) => one.time <= time), both.find((one) => one.time > time)]),
+    missing.flatMap(({ time, shard }) => [
+      ...newestCover(
+        both.filter((one) => one.time <= time),
+        shard,
+      ).items,
+      ...newestCover(both.filter((one) => one.time > time).reverse(), shard).items,
+    ]),
   );
-  return { missing, there, near: [...near].filter((one) => one !== undefined) };
+  return { missing, there, near: [...near] };
 }
 
 /**
@@ -162,11 +170,13 @@ async function keptBy(policy: ForgetPolicy, source: Repository): Promise<Readonl
   const all = await source.snapshots();
   const decisions = planForget(all, policy, { now: await earlierClock(source), held: new Set() });
   const kept = decisions.filter(({ reasons }) => reasons.length > 0).map(({ snapshot }) => snapshot.id);
-  const last = await Array.fromAsync(readableSnapshots(source, all.slice(-newestRuns)));
-  const began = last.at(-1)?.started ?? "";
+  const last = await lastRuns(source);
+  const newest = newestCover(last).items;
+  const counts = ({ shard, finished }: Snapshot): boolean =>
+    newest.some((one) => overlaps(one.shard, shard) && finished >= one.started);
   const before = Date.now() - (policy.momentsMs ?? defaultMomentsMs);
   const { needed } = await planExpiry(source, { before, snapshots: all, last: new Map() });
-  return new Set([...kept, ...needed, ...last.filter(({ finished }) => finished >= began).map(({ id }) => id)]);
+  return new Set([...kept, ...needed, ...last.filter(counts).map(({ id }) => id)]);
 }
 
 /** Marks a plan's pieces as copied, so that a dry run does not count them again for the next snapshot. */

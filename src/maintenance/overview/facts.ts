@@ -1,12 +1,12 @@
-import { keyOf, mergeEntries, lastRuns, readUndamaged } from "../../repository/latest-entries.ts";
+import { keyOf, lastRuns, mergeEntries, readUndamaged } from "../../repository/latest-entries.ts";
 import { withFollowed } from "../../repository/log/latest-followed.ts";
 import { listLog } from "../../repository/log/log-names.ts";
 import { type MergeNote, readMergeReports, unfinishedMerges } from "../../repository/merge-notes.ts";
 import { listReports, type ReportName, readIntactReport, writeReport } from "../../repository/reports.ts";
-import { newestCover } from "../../repository/shard-cover.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { type RestoreRecord, readRestores } from "../../repository/restore-records.ts";
 import { readUnderWay } from "../../repository/restores-under-way.ts";
+import { newestCover } from "../../repository/shard-cover.ts";
 import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshot.ts";
 import { type CopyTarget, coverage, type Targets } from "../../repository/targets.ts";
 import type { VerifiedRepository } from "../../repository/verify-repository.ts";

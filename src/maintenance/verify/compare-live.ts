@@ -4,9 +4,11 @@ import { inParallel } from "../../in-parallel.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { reportSuspects } from "../../repository/differences.ts";
-import { keyOf, latestEntries, readableSnapshots } from "../../repository/latest-entries.ts";
+import { keyOf, lastRuns, mergeEntries } from "../../repository/latest-entries.ts";
 import { ifWritable } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { inShard, isInShard, type Shard } from "../../repository/shard.ts";
+import type { StreamEntry } from "../../repository/snapshot.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { compareLiveStream, type LiveStreamOptions, noFindings, type StreamFindings } from "./live-stream.ts";
 
@@ -21,6 +23,7 @@ export interface LiveStream extends Omit<StreamFindings, "verdict"> {
 export interface CompareLiveOptions extends Omit<LiveStreamOptions, "onMessages"> {
   /** Names such as "ORDERS" or "APP/ORDERS". */
   readonly exclude?: readonly string[] | undefined;
+  readonly shard?: Shard | undefined;
   readonly onMessages?: ((stream: string, done: number, total: number) => void) | undefined;
   readonly onResult?: ((result: LiveStream) => void) | undefined;
   /** Called if the repository is read-only, so that the next backup does not learn of the differences. */
@@ -37,13 +40,12 @@ const atOnce = 4;
 export async function compareLive(
   repository: Repository,
   sessions: readonly Session[],
-  { exclude = [], onMessages, onResult, onUnreported, ...options }: CompareLiveOptions,
+  { exclude = [], shard, onMessages, onResult, onUnreported, ...options }: CompareLiveOptions,
 ): Promise<readonly LiveStream[]> {
-  const entries = await latestEntries(repository);
-  const runs = await Array.fromAsync(
-    readableSnapshots(repository, (await repository.snapshots({ newest: true })).slice(-2)),
-  );
-  const lastRun = Math.max(0, ...runs.map(({ started }) => Date.parse(started)));
+  const runs = await lastRuns(repository, { shard });
+  const entries = mergeEntries(runs, shard);
+  const lastRunOf = (stream: Pick<StreamEntry, "account" | "stream">): number =>
+    Math.max(0, ...runs.filter((run) => isInShard(stream, run.shard)).map(({ started }) => Date.parse(started)));
   const results: LiveStream[] = [];
   const settle = (result: Pick<LiveStream, "stream" | "verdict"> & Partial<LiveStream>): void => {
     const whole = { ...noFindings(), ...result };
@@ -52,8 +54,9 @@ export async function compareLive(
   };
   for (const session of sessions) {
     const account = await accountName(session.api);
-    const { streams, missing, offline } = await session.api.streams();
-    const isMeant = (stream: string): boolean => !exclude.some((name) => isNamed({ account, stream }, name));
+    const { streams, missing, offline } = await session.api.streams(inShard(account, shard));
+    const isMeant = (stream: string): boolean =>
+      isInShard({ account, stream }, shard) && !exclude.some((name) => isNamed({ account, stream }, name));
     for (const stream of missing.filter(isMeant)) {
       const problems = [silentStream(stream, offline[stream]).message];
       settle({ stream: keyOf({ account, stream }), verdict: "unproven", problems });
@@ -71,7 +74,7 @@ export async function compareLive(
       const stream = keyOf({ account, stream: listed.config.name });
       const entry = entries.get(stream);
       if (!entry) {
-        const isNew = Date.parse(listed.created) >= lastRun;
+        const isNew = Date.parse(listed.created) >= lastRunOf({ account, stream: listed.config.name });
         const problems = isNew ? [] : ["it has no backup, although it is older than the last run"];
         settle({ stream, verdict: isNew ? "new" : "unproven", problems, newer: listed.state.messages });
         return;

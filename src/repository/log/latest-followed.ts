@@ -54,7 +54,9 @@ export async function latestStates(
 ): Promise<ReadonlyMap<string, LatestState>> {
   const start = logStart(entries.values());
   // An object is merged only when snapshots are newer than all its changes.
-  const log = await repository.log.read((one) => !(one.isMerged && areLast) && one.until >= start && overlaps(one.shard, shard));
+  const log = await repository.log.read(
+    (one) => !(one.isMerged && areLast) && one.until >= start && overlaps(one.shard, shard),
+  );
   const damage = damageWarnings(log);
   const states = new Map<string, LatestState>([...entries].map(([key, entry]) => [key, { entry, warnings: damage }]));
   await inParallel([...log.chains.keys()], atOnce, async (key) => {

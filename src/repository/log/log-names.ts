@@ -42,7 +42,14 @@ export const mergedName = (first: LogName, last: LogName, until: number): string
 function parse(object: StoredObject): LogName {
   const [time = "", writer = "", first, last = first, until] = object.name.slice(logPrefix.length).split("-");
   return {
-    ...{ ...object, writer, shard: shardOfId(writer), first: Number(first), last: Number(last), isMerged: until !== undefined },
+    ...{
+      ...object,
+      writer,
+      shard: shardOfId(writer),
+      first: Number(first),
+      last: Number(last),
+      isMerged: until !== undefined,
+    },
     ...{ from: Number(timeOf(time)), until: Number(timeOf(until ?? time)) },
   };
 }

@@ -1,5 +1,7 @@
 import { RelightError } from "../../errors.ts";
 import type { Repository } from "../repository.ts";
+import type { Shard } from "../shard.ts";
+import { overlaps } from "../shard-cover.ts";
 import { type LogName, listLog } from "./log-names.ts";
 import { loadChanges, readLog } from "./log-object.ts";
 
@@ -13,8 +15,8 @@ export interface LogCheck {
 }
 
 /** The checks of the log's objects. `share`: of how many the messages are read too. Throws the store's errors. */
-export async function logChecks(repository: Repository, share: number): Promise<readonly LogCheck[]> {
-  const { objects } = await listLog(repository.store);
+export async function logChecks(repository: Repository, share: number, shard?: Shard): Promise<readonly LogCheck[]> {
+  const objects = (await listLog(repository.store)).objects.filter((one) => overlaps(one.shard, shard));
   const check = async (object: LogName): Promise<number> => {
     const changes = await readLog(repository, object);
     if (Math.random() >= share) return 0;

@@ -9,10 +9,10 @@ import { exactEntries, keyOf, readUndamaged } from "../../repository/latest-entr
 import { withFollowed } from "../../repository/log/latest-followed.ts";
 import type { MergeNote, MergeReport } from "../../repository/merge-notes.ts";
 import { readMergeReports, unfinishedMerges } from "../../repository/merge-notes.ts";
-import { isInShard } from "../../repository/shard.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { RestoreRecord } from "../../repository/restore-records.ts";
 import { isUndone, readRestores, restoresSince } from "../../repository/restore-records.ts";
+import { isInShard } from "../../repository/shard.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import { backupsBeforeLosses } from "../../repository/stream-record.ts";
 import type { StreamState } from "../../source/choose-state.ts";

@@ -4,6 +4,8 @@ import { isUnreadable, keyOf, readableSnapshots } from "../../repository/latest-
 import { byPlace, type PiecePlace } from "../../repository/pack-writer.ts";
 import { storedBytesOf } from "../../repository/record-index.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { isInShard } from "../../repository/shard.ts";
+import { shardKey } from "../../repository/shard-cover.ts";
 import { isLoss, type Snapshot, type Unexpected } from "../../repository/snapshot.ts";
 import { decodeRecord } from "../../repository/stream-record.ts";
 import type { BackupPoint } from "./api.ts";
@@ -120,10 +122,14 @@ export class StreamHistories {
     this.#read = new Map(names.map(({ id, time }) => [id, time.getTime()]));
     const timeOf = (id: string | undefined): number => times.get(id ?? "") ?? Number.POSITIVE_INFINITY;
     for (const [key, stream] of this.#streams) {
+      const cut = key.lastIndexOf("/");
+      const named = { account: key.slice(0, cut), stream: key.slice(cut + 1) };
       let next = 0;
       stream.points = stream.points.flatMap((point, index, all) => {
         // A later snapshot holds the same state if the stream did not change until then.
-        while (next < names.length && Number(names[next]?.time) < timeOf(point.snapshot)) next++;
+        const isPassed = ({ time, shard }: SnapshotName): boolean =>
+          Number(time) < timeOf(point.snapshot) || !isInShard(named, shard);
+        while (next < names.length && isPassed(names[next] as SnapshotName)) next++;
         const kept = names[next];
         if (
           !kept ||
@@ -149,12 +155,12 @@ export class StreamHistories {
   }
 }
 
-/** The last snapshot of each span. What is left out once is not needed later either. Pure. */
+/** The last snapshot of each span and shard. What is left out once is not needed later either. Pure. */
 function spreadOut(names: readonly SnapshotName[], now: number): readonly SnapshotName[] {
-  const spanOf = ({ id, time }: SnapshotName): string => {
+  const spanOf = ({ id, time, shard }: SnapshotName): string => {
     const end = (everyMs: number): number => (Math.floor(time.getTime() / everyMs) + 1) * everyMs;
     const span = spans.find(({ olderThanMs, everyMs }) => now - end(everyMs) > olderThanMs);
-    return span ? `${span.everyMs} ${end(span.everyMs)}` : id;
+    return span ? `${span.everyMs} ${end(span.everyMs)} ${shardKey({ shard })}` : id;
   };
   const last = new Map(names.map((name) => [spanOf(name), name]));
   return [...last.values()].sort((a, b) => Number(a.time) - Number(b.time));

@@ -1,0 +1,32 @@
+import type { Catalogue } from "../../repository/catalogue.ts";
+import { findSnapshot } from "../../repository/find-snapshot.ts";
+import { type LateShard, lateShardText } from "../../repository/late-shards.ts";
+import { shardText } from "../../repository/shard.ts";
+import { timeIn } from "../../repository/times.ts";
+import { shellCommand } from "../../shell-command.ts";
+import { countText } from "../../text.ts";
+import { printMessage } from "./print-text.ts";
+import { suggest } from "./suggest.ts";
+
+const mostShown = 5;
+
+/** `withCure`: not before a restore, where a backup of the empty servers would report every stream as lost. */
+export function printLateShards(late: readonly LateShard[], { withCure = true } = {}): void {
+  const [first] = late;
+  if (first === undefined) return;
+  for (const one of late.slice(0, mostShown)) printMessage(`warning: ${lateShardText(one)}\n`);
+  if (late.length > mostShown)
+    printMessage(`warning: the same for ${countText(late.length - mostShown, "more shard")}\n`);
+  const command = shellCommand`relight backup --shard ${shardText(first.shard)}`;
+  if (withCure) printMessage(suggest(`Run each shard that is not running now, such as: ${command}\n`));
+}
+
+/** Says so if `wanted` is the id of a shard's snapshot, which nobody should take for a backup of everything. */
+export async function printShardOnly(catalogue: Catalogue, wanted: string): Promise<void> {
+  if (wanted === "latest" || timeIn(wanted)) return;
+  const { shard, time } = await findSnapshot(catalogue, wanted);
+  if (shard === undefined) return;
+  printMessage(
+    `This snapshot has only the streams of shard ${shardText(shard)}. For all streams, give latest or a time, such as ${time.toISOString()}.\n`,
+  );
+}
