@@ -8,6 +8,7 @@ import { assertRestores, cutIntoSegments, lastBackup, pagesIn } from "../support
 import { readStream } from "../support/read-stream.ts";
 import { type RelightRun, startRelight } from "../support/relight-process.ts";
 import { RepositoryStory } from "../support/repository-story.ts";
+import { addStreams, backUpShards, shardsOf } from "../support/shard-story.ts";
 import { createStream } from "../support/stream-setup.ts";
 
 const program = process.env.RELIGHT_TEST_RELEASED;
@@ -101,5 +102,26 @@ describe("the released version", { skip }, () => {
     await succeeds(story, "verify", "--read-data");
     assert.deepEqual(await story.store.list("logs/"), log);
     await assertRestores(story, await readStream(nc, "S"), {}, await story.open());
+  });
+
+  it("SH-8: refuses a repository with shards, changes nothing, and works again when they are gone", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const names = await addStreams(story, 6);
+    await succeeds(story, "backup");
+    for (let round = 0; round < 2; round++) await backUpShards(story, shardsOf(3));
+    const lasting = async () =>
+      (await story.store.list("")).map(({ name }) => name).filter((name) => !/pending-/.test(name));
+    const before = await lasting();
+    for (const words of ["forget --keep-last 1", "prune --grace 0s", "backup", "restore latest --dry-run"]) {
+      const { code, stdout, stderr } = await released(story, ...words.split(" "));
+      assert.notEqual(code, 0, words);
+      assert.match(stdout + stderr, /a snapshot of a shard. Upgrade Relight/, words);
+    }
+    assert.deepEqual(await lasting(), before);
+    await story.backUp();
+    await story.forgetAll();
+    await succeeds(story, "backup");
+    await thinOut(story);
+    for (const name of names) await assertRestores(story, await readStream(story.server.nc, name), { streams: [name] });
   });
 });

@@ -34,7 +34,8 @@ export class PackUsage {
     const sparse = new Set(candidates.map(([pack]) => pack).filter((pack) => this.#isSparse(pack, used.get(pack))));
     if (sparse.size === 0 || this.#run.shard === undefined) return sparse;
     this.#ofOthers ??= this.#readOfOthers();
-    return sparse.difference(await this.#ofOthers);
+    const ofOthers = await this.#ofOthers;
+    return new Set([...sparse].filter((pack) => !ofOthers.has(pack)));
   }
 
   /** Packs from before the number of shards was changed have streams of other shards, too. */

@@ -5,13 +5,14 @@ import { drillHistoryJson, restoreDrillJson } from "../../results/drill-json.ts"
 import { countText, groupDigits } from "../../text.ts";
 import { snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { type ShardFlags, shardOption } from "../options/shard-option.ts";
 import { parseSize, streamInRepository } from "../options/values.ts";
 import { printJson, printNotice, printText } from "../output/print-text.ts";
 import { renderTable } from "../output/table.ts";
 import { runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
 
-interface Flags extends RepositoryFlags {
+interface Flags extends RepositoryFlags, ShardFlags {
   readonly serverVersion?: string;
   readonly liftMaxAge?: boolean;
   readonly maxSpace?: number;
@@ -38,6 +39,7 @@ export function registerDrillRestore(parent: Command): void {
       "disk space that the drill may use, e.g. 10GiB (default: $RELIGHT_DRILL_SPACE)",
       parseSize,
     )
+    .addOption(shardOption("drill"))
     .option("--no-progress", "has no effect: this command always prints lines")
     .option("--json", "one JSON document on stdout, at the end")
     .addHelpText(
@@ -56,6 +58,7 @@ export function registerDrillRestore(parent: Command): void {
       const report = await drillRestore(await openRepository(flags), {
         ...{ snapshot, streams, serverVersion, tool, signal, liftMaxAge: flags.liftMaxAge },
         maxBytes: flags.maxSpace,
+        shard: flags.shard,
         onUnreported: ({ message }) => {
           const hint = "The result below holds, but `relight drill list` and the page will not show this drill.";
           printNotice({ text: `the report was not stored: ${message}`, hint });

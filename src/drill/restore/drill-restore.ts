@@ -13,6 +13,7 @@ import {
 } from "../../maintenance/overview/restore-drill-report.ts";
 import { writeReport } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { isInShard, type Shard } from "../../repository/shard.ts";
 import { originNames } from "../../restore/plan/schedule.ts";
 import { findStreams, type StreamSelection } from "../../source/select-streams.ts";
 import { secondsSince } from "../cluster/prepare-drill.ts";
@@ -24,6 +25,8 @@ import { planDrill } from "./plan-drill.ts";
 import { type RestoredStream, restoreBatch } from "./restore-batch.ts";
 
 export interface RestoreDrillOptions extends StreamSelection {
+  /** Only the streams that this shard backs up. */
+  readonly shard?: Shard | undefined;
   /** Default: that of the server that was backed up last. */
   readonly serverVersion?: string | undefined;
   /** Drill a restore with --lift-max-age: messages that are older than `max_age` are no failure. */
@@ -69,7 +72,7 @@ export async function drillRestore(repository: Repository, options: RestoreDrill
 async function runDrill(repository: Repository, options: RestoreDrillOptions): Promise<RestoreDrillReport> {
   const { tool, signal, onEvent, liftMaxAge = false } = options;
   const begin = performance.now();
-  const states = await findStreams(repository, options);
+  const states = (await findStreams(repository, options)).filter(({ entry }) => isInShard(entry, options.shard));
   const plan = await planDrill(repository, states);
   const directory = tmpdir();
   const messages = states.reduce((sum, { entry }) => sum + entry.messages, 0);
