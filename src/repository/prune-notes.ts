@@ -5,9 +5,9 @@ import type { Catalogue } from "./catalogue.ts";
 import { isUnreadable } from "./latest-entries.ts";
 import { claimPrefix, leasePrefix } from "./lease-objects.ts";
 import { listOwn } from "./object-names.ts";
-import { shardLeasePrefix } from "./shard-lease.ts";
 import { randomPart, type Shard, shardOfId } from "./shard.ts";
 import { overlaps } from "./shard-cover.ts";
+import { shardLeasePrefix } from "./shard-lease.ts";
 import type { StoredObject } from "./store/store.ts";
 
 /** Packs that a later prune deletes, unless a snapshot needs them by then. */

@@ -1,5 +1,4 @@
 import { randomBytes } from "node:crypto";
-import type { StreamEntry } from "./snapshot.ts";
 
 /** One of `count` processes that share the streams among them. `index` counts from 0. See docs/design/shards.md. */
 export interface Shard {
@@ -7,7 +6,10 @@ export interface Shard {
   readonly count: number;
 }
 
-type Named = Pick<StreamEntry, "account" | "stream">;
+interface Named {
+  readonly account: string;
+  readonly stream: string;
+}
 
 export const mostShards = 999;
 
