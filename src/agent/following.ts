@@ -1,16 +1,23 @@
 import { followText } from "../backup/follow/follow-text.ts";
-import { Follower } from "../backup/follow/follower.ts";
+import { type ConfirmedStream, Follower } from "../backup/follow/follower.ts";
 import type { RepositoryBackup } from "../backup/repository/backup-to-repository.ts";
+import type { NamedSession } from "../backup/repository/named-accounts.ts";
 import { asRelightError } from "../errors.ts";
+import type { Session } from "../jetstream/session.ts";
+import { newestTime } from "../newest-time.ts";
+import { keyOf } from "../repository/latest-entries.ts";
+import { ConfirmationWriter } from "../repository/log/confirmations.ts";
 import { mergeLog } from "../repository/log/merge-log.ts";
 import { isInShard } from "../repository/shard.ts";
-import { coverage, strictestLossMs, targetFinder } from "../repository/targets.ts";
+import { coverage, followedBelowMs, strictestLossMs, targetFinder } from "../repository/targets.ts";
 import type { JobContext } from "./job-context.ts";
 
-/** A stream is followed if it may lose less than this. */
-const followedBelowMs = 60_000;
 /** Backups may come every few seconds, which would leave as many merged objects. */
 const mergeEveryMs = 5 * 60_000;
+/** A quiet stream is confirmed in the repository when this share of its `lose at most` has passed. */
+const confirmedAfter = 0.35;
+/** While something cannot be followed, the pause between the backups that try to mend it grows. */
+const retryMs = { first: 4_000, most: 60_000 };
 
 /** Follows the streams with a strict `lose at most` between the agent's backups. */
 export class Following {
@@ -18,7 +25,13 @@ export class Following {
   readonly #signal: AbortSignal;
   /** Undefined if no stream is followed. */
   readonly #follower: Follower | undefined;
-  #asked: ReadonlySet<string> = new Set();
+  readonly #confirmations: ConfirmationWriter;
+  /** Up to when the repository shows each stream as stored, by "ACCOUNT/STREAM". */
+  #shown = new Map<string, string>();
+  #isUnconfirmed = false;
+  #asked = { reasons: new Set<string>(), pauseMs: 0, againAt: 0 };
+  /** The connections that the follower has. */
+  #sessions = new Set<Session>();
   #mergedAt = performance.now();
   #merging: Promise<void> | undefined;
 
@@ -26,17 +39,15 @@ export class Following {
     const { repository, settings, report } = context;
     this.#context = context;
     this.#signal = signal;
+    this.#confirmations = new ConfirmationWriter(repository);
     if (strictestLossMs(settings.targets) >= followedBelowMs) return;
-    if (!repository.readsMessages) {
-      report("following", "no stream is followed between backups, as the key cannot read messages");
-      return;
-    }
     const [isCovered, targetOf] = [coverage(settings.targets), targetFinder({ ...settings.targets, accounts: [] })];
     this.#follower = new Follower(repository, {
       isWanted: (stream) =>
         isInShard(stream, settings.shard) && isCovered(stream) && targetOf(stream).loseAtMostMs < followedBelowMs,
       expectPurges: settings.targets.expectPurges,
       onEvent: (event) => report("following", followText(event)),
+      onConfirmed: (streams) => this.#confirm(streams),
     });
   }
 
@@ -45,11 +56,37 @@ export class Following {
     await this.#follower?.run(signal);
   }
 
-  /** Whether a stream has begun to wait for a backup since the last call. */
+  /** Whether a stream or an account cannot be followed without a backup, which was not asked for just now. */
   wantsBackup(): boolean {
+    if (this.#follower === undefined) return false;
+    const isOpen = ({ session }: NamedSession): boolean => this.#sessions.has(session) && !session.api.connection.isClosed();
+    const closed = this.#context.lines.filter(({ connected }) => !connected.some(isOpen));
+    const reasons = new Set([...this.#follower.waiting.map(({ key }) => key), ...closed.map((one) => one.settings.label)]);
     const before = this.#asked;
-    this.#asked = new Set(this.#follower?.waiting.map(({ key }) => key));
-    return [...this.#asked].some((stream) => !before.has(stream));
+    const isNew = !reasons.isSubsetOf(before.reasons);
+    const isDue = isNew || (reasons.size > 0 && performance.now() >= before.againAt);
+    const pauseMs = isNew ? retryMs.first : Math.min(2 * before.pauseMs, retryMs.most);
+    this.#asked = isDue ? { reasons, pauseMs, againAt: performance.now() + pauseMs } : { ...before, reasons };
+    return isDue;
+  }
+
+  /** Only what the store has taken counts, so that a quiet stream does not hide a store that is away. */
+  async #confirm(streams: readonly ConfirmedStream[]): Promise<void> {
+    const { view, settings } = this.#context;
+    const shown = new Map(streams.map(({ key, changedAt }) => [key, newestTime([changedAt, this.#shown.get(key) ?? ""])]));
+    this.#shown = shown;
+    view.confirm(shown);
+    const leastMs = confirmedAfter * strictestLossMs(settings.targets);
+    if (!streams.some(({ key, at }) => Date.parse(at) - Date.parse(shown.get(key) ?? "") >= leastMs)) return;
+    try {
+      await this.#confirmations.write(streams.map(({ key, through, at }) => ({ key, through, at })), view.now);
+      for (const { key, at } of streams) shown.set(key, newestTime([at, shown.get(key) ?? ""]));
+      view.confirm(shown);
+      this.#isUnconfirmed = false;
+    } catch (error) {
+      if (!this.#isUnconfirmed) this.#say(error);
+      this.#isUnconfirmed = true;
+    }
   }
 
   /** `began`: before the backup's run, by `performance.now()`. Never rejects: the next backup tries again. */
@@ -57,7 +94,13 @@ export class Following {
     const { repository, lines } = this.#context;
     if (this.#follower === undefined) return;
     const sessions = lines.flatMap(({ connected }) => connected);
-    await this.#follower.learn(backup, sessions, began).catch(this.#say);
+    for (const entry of backup.snapshot.streams) {
+      const shown = this.#shown.get(keyOf(entry));
+      if (shown !== undefined && shown < entry.takenAt) this.#shown.set(keyOf(entry), entry.takenAt);
+    }
+    await this.#follower.learn(backup, sessions, began).then(() => {
+      this.#sessions = new Set(sessions.map(({ session }) => session));
+    }, this.#say);
     if (this.#merging || performance.now() < this.#mergedAt + mergeEveryMs) return;
     this.#mergedAt = performance.now();
     this.#merging = mergeLog(repository, backup.snapshot, { signal: this.#signal })

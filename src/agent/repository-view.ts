@@ -2,10 +2,12 @@ import { asRelightError, type RelightError } from "../errors.ts";
 import { type Alarm, failureOf } from "../maintenance/overview/alarm.ts";
 import { alarmsOf } from "../maintenance/overview/alarms.ts";
 import { FactReader, noFacts, type RepositoryFacts, type WorkFailures } from "../maintenance/overview/facts.ts";
+import { withConfirmed } from "../maintenance/overview/followed-facts.ts";
 import { overviewOf, type RepositoryOverview } from "../maintenance/overview/overview.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { Snapshot } from "../repository/snapshot.ts";
+import { strictestLossMs } from "../repository/targets.ts";
 import { nowhere, type Whereabouts } from "../suggested-commands.ts";
 import { endsWithin } from "./ends-within.ts";
 import { silentStore } from "./store-faults.ts";
@@ -23,6 +25,7 @@ export class RepositoryView {
   #aheadMs = 0;
   #readAt = Number.NEGATIVE_INFINITY;
   #changedAt = 0;
+  #confirmed: ReadonlyMap<string, string> = new Map();
   #trouble: RelightError | undefined;
   /** A read that took too long and has not ended yet. */
   #overdue: Promise<void> | undefined;
@@ -69,11 +72,27 @@ export class RepositoryView {
     this.facts = { ...this.facts, streams: [...known.values()] };
   }
 
+  /** Adds up to when this process has stored followed streams. That changes too often to be read. */
+  confirm(times: ReadonlyMap<string, string>): void {
+    // The repository may be gone, and what was written before with it.
+    if (this.#trouble) return;
+    this.#confirmed = times;
+    this.facts = withConfirmed(this.facts, times);
+  }
+
+  /** How old the facts may be before their loss looks too high, in ms. */
+  get freshMs(): number {
+    const targets = this.facts.newest.targets?.content;
+    return targets ? strictestLossMs(targets) / 5 : Number.POSITIVE_INFINITY;
+  }
+
   /** Throws what the repository throws; then the facts stay as they were. */
   async refresh({ atOnce = false } = {}): Promise<void> {
     const began = performance.now();
     const hasLoss = this.facts.newest.alarms?.content.lasting.some(({ kind }) => kind === "history");
-    const isFresh = this.#readAt > this.#changedAt && began - this.#readAt < (hasLoss ? oldWithLossMs : oldMs);
+    // The process that does the work learns of its own backups.
+    const mostMs = Math.min(hasLoss ? oldWithLossMs : oldMs, this.failures ? oldMs : this.freshMs);
+    const isFresh = this.#readAt > this.#changedAt && began - this.#readAt < mostMs;
     if (!atOnce && isFresh && !this.#trouble) return;
     try {
       await this.#repository.checkPlace();
@@ -85,7 +104,7 @@ export class RepositoryView {
       const facts = await this.#reader.read(this.now);
       // A read that began later may have finished first.
       if (began < this.#readAt) return;
-      this.facts = facts;
+      this.facts = withConfirmed(facts, this.#confirmed);
       this.#readAt = began;
       this.#trouble = undefined;
     } catch (error) {

@@ -16,6 +16,7 @@ const ownNames = new RegExp(
     `sites/${snapshot}`,
     `reports/${snapshot}-[a-z][a-z0-9-]*`,
     String.raw`logs/${time}-[0-9a-f]{8}(?:\d\d)?-\d{10}(?:-\d{10}-${snapshot})?`,
+    `confirmations/${snapshot}`,
     String.raw`leases/\d{12}`,
     String.raw`claims/\d{12}-${claimSuffix}`,
     String.raw`shards/\d+-of-\d+-(?:lease-\d{12}|claim-\d{12}-${claimSuffix})`,

@@ -142,9 +142,14 @@ export class Repository implements Catalogue {
   }
 
   async writeNote(name: string, content: object): Promise<void> {
+    await this.store.put(name, await this.sealNote(name, content));
+  }
+
+  /** The bytes that `writeNote` stores. */
+  async sealNote(name: string, content: object): Promise<Uint8Array> {
     const object = await ObjectWriter.begin(name, this.#catalogueKey);
     object.add(await compress(Buffer.from(JSON.stringify(content))));
-    await this.store.put(object.name, object.finish());
+    return object.finish();
   }
 
   async packs(): Promise<readonly PackObject[]> {

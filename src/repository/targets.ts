@@ -58,6 +58,9 @@ export interface TargetException {
 export const strictestLossMs = ({ loseAtMostMs, exceptions }: Pick<Targets, "loseAtMostMs" | "exceptions">): number =>
   Math.min(loseAtMostMs, ...exceptions.flatMap((one) => one.loseAtMostMs ?? []));
 
+/** The agent follows a stream that may lose less than this. */
+export const followedBelowMs = 60_000;
+
 interface Named {
   readonly account: string;
   readonly stream: string;

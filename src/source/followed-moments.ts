@@ -2,7 +2,6 @@ import { inParallel } from "../in-parallel.ts";
 import type { Continuation } from "../repository/log/chains.ts";
 import { marginMs, type SeenChange } from "../repository/log/change.ts";
 import { continuationsOf, damageWarnings, logStart } from "../repository/log/latest-followed.ts";
-import { listLog } from "../repository/log/log-names.ts";
 import { followedEntry, type LogPart } from "../repository/log/log-reader.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { StreamEntry } from "../repository/snapshot.ts";
@@ -31,7 +30,8 @@ export async function followedAt(
   const bases = [...states.values()].filter(({ entry }) => entry.takenAt <= at.toISOString());
   const start = logStart(bases.map(({ entry }) => entry));
   const end = Math.min(at.getTime() + aheadMs, lastNext(bases) + 6 * marginMs);
-  if (!(await listLog(repository.store)).objects.some(({ from }) => from <= end)) return states;
+  const begins = await repository.log.begins();
+  if (begins === undefined || begins > end) return states;
   // A backup takes a while, so one from just before the moment may have seen what came after it.
   const earlier = await backupsAt(new Date(at.getTime() - marginMs));
   const first = Math.min(start, logStart([...earlier.values()].map(({ entry }) => entry)));
@@ -41,7 +41,7 @@ export async function followedAt(
   await inParallel([...states], atOnce, async ([key, state]) => {
     // The time of a backup means that backup.
     if (state.until === undefined || state.entry.takenAt > at.toISOString()) return;
-    const moment = { repository, log, snapshots, at };
+    const moment = { repository, log, begins, snapshots, at };
     const older = earlier.get(key)?.entry;
     const isOlder = older !== undefined && older.takenAt < state.entry.takenAt;
     const within = (isOlder && (await inChain(moment, older))) || (await inChain(moment, state.entry));
@@ -56,6 +56,8 @@ const lastNext = (states: readonly StreamState[]): number =>
 interface FollowedMoment {
   readonly repository: Repository;
   readonly log: LogPart;
+  /** When the whole log begins, in ms. */
+  readonly begins: number;
   /** The ids of all snapshots. */
   readonly snapshots: ReadonlySet<string>;
   readonly at: Date;
@@ -97,13 +99,13 @@ async function inChain(moment: FollowedMoment, base: StreamEntry): Promise<Strea
 
 /** The state at a moment that no chain reaches: the last followed state before it, and the next backup. */
 async function afterChain(moment: FollowedMoment, state: StreamState): Promise<StreamState> {
-  const { log, at } = moment;
+  const { log, begins, at } = moment;
   const lasts = (await statesAfter(moment, state.entry)).flatMap((states) => states.at(-1) ?? []);
   const last = lasts.sort((a, b) => a.seen.to - b.seen.to).at(-1);
   const entry = last ? followedEntry(state.entry, last) : state.entry;
   // Chain and backup may have looked at nearly the same time.
   const next = state.next && state.next.takenAt > entry.takenAt ? state.next : state.next && entry;
-  const isGap = next && next.lastSequence !== entry.lastSequence && (log.begins ?? Number.NaN) <= at.getTime();
+  const isGap = next && next.lastSequence !== entry.lastSequence && begins <= at.getTime();
   const warnings = [...damageWarnings(log), ...(isGap ? [gapWarning(entry.takenAt, next.takenAt)] : [])];
   return { ...state, entry, next, ...(warnings.length > 0 && { warnings }) };
 }

@@ -2,7 +2,7 @@ import { ambiguousUnit, dayMs, durationWords } from "../../duration.ts";
 import type { ForgetPolicy } from "../../repository/forget.ts";
 import type { Shard } from "../../repository/shard.ts";
 import { type StoreSettings, storeSettingsOf } from "../../repository/store/store-kinds.ts";
-import { strictestLossMs, type Targets } from "../../repository/targets.ts";
+import { followedBelowMs, strictestLossMs, type Targets } from "../../repository/targets.ts";
 import { longestGap, type Schedule } from "../schedule.ts";
 import { type AccountSettings, accountsOf, checkConnection } from "./accounts.ts";
 import { ConfigurationText, nameOf } from "./configuration-text.ts";
@@ -103,7 +103,11 @@ function checkSense(
 }
 
 const usualLossMs = 15 * 60_000;
-const leastLossMs = 10_000;
+/** A follower stores changes every second, and readers need a few more to learn of them. */
+const leastLossMs = 5_000;
+/** Backups cannot keep a stricter target, so following alone does, with a backup now and then. */
+const leastByBackupsMs = 10_000;
+const whileFollowedMs = { usual: 5 * 60_000, most: 60 * 60_000 };
 /** So many backups fit into the time that may be lost: one may fail, and the next one may be late. */
 const backupsInTarget = 3;
 /** The default policy keeps at least one backup of each day. */
@@ -120,9 +124,11 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
   const loseAtMostMs = given["lose at most"] ?? (gap === undefined ? usualLossMs : 2 * gap);
   const strictest = strictestLossMs({ loseAtMostMs, exceptions });
   if (strictest < leastLossMs) {
-    text.wrong(["lose at most"], "a backup takes a few seconds, so `lose at most` cannot be less than 10s");
+    text.wrong(["lose at most"], "following stores changes every second, and `lose at most` cannot be less than 5s");
   }
-  if (gap !== undefined && gap > strictest) {
+  const losses = [loseAtMostMs, ...exceptions.flatMap((one) => one.loseAtMostMs ?? [])];
+  const everyMs = Math.min(...losses.map((ms) => (ms < leastByBackupsMs ? whileFollowedMs.usual : ms / backupsInTarget)));
+  if (gap !== undefined && losses.some((ms) => gap > (ms < followedBelowMs ? whileFollowedMs.most : ms))) {
     text.wrong(
       ["backup"],
       "these backups are too rare for `lose at most`; remove `backup`, and the agent picks a schedule",
@@ -159,7 +165,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
         return { name, place: repository.repository, withinMs: twice(when) };
       }),
     },
-    backup: stated ?? { everyMs: strictest / backupsInTarget },
+    backup: stated ?? { everyMs },
     verify: { when: verified, share: verify.read },
     drill: drilled,
     drillLiftsMaxAge: drill["lift max age"] ?? false,

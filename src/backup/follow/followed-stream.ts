@@ -19,7 +19,7 @@ export interface FollowContext {
   readonly hash: KeyedHash;
   readonly writer: LogWriter;
   /** The time by the store's clock; RFC 3339. */
-  readonly now: () => string;
+  readonly now: (agoMs?: number) => string;
   readonly expectPurges: readonly string[];
   readonly signal: AbortSignal;
 }
@@ -43,6 +43,8 @@ export class FollowedStream {
   #at: string;
   /** The last time that the stream was seen in that state, in ms by the server's clock. */
   #sameUntil: number | undefined;
+  /** The same by the store's clock, if the leader said so. */
+  #confirmedAt = "";
   /** The server and the leader that answered last. */
   #answerer: string | undefined;
   #hasChanged = false;
@@ -75,6 +77,12 @@ export class FollowedStream {
     return !this.isStepping && !this.end && (this.#hasChanged || hasNews || this.#live.isBehind);
   }
 
+  /** Up to when the changes so far have all messages, and the time of the last of them. */
+  get confirmed(): { readonly through: number; readonly at: string; readonly changedAt: string } {
+    const [at, changedAt] = [this.#confirmedAt, this.#at];
+    return { through: this.#live.through, at: at > changedAt ? at : changedAt, changedAt };
+  }
+
   /** A later backup has confirmed the stream. */
   absorb(record: StreamRecord): void {
     this.#live.absorb(record);
@@ -88,6 +96,8 @@ export class FollowedStream {
     if (!info || !this.#hasSameCounts(info) || config !== before || this.feed.needsProof) this.#hasChanged = true;
     else if (!this.#hasChanged && !this.isStepping) {
       this.#sameUntil = Math.max(this.#sameUntil ?? 0, earliestTime(info, askedMs));
+      if (isLed(info) && info.state.last_seq <= this.#live.through)
+        this.#confirmedAt = this.#context.now(Date.now() - askedMs);
       if (info.state.consumer_count === this.info.state.consumer_count) return;
       this.info = { ...this.info, state: info.state };
       this.consumers.wake();
@@ -118,8 +128,7 @@ export class FollowedStream {
     const { news } = this.consumers;
     const [read, askedMs, takenAt] = [this.#buffer.last, Date.now(), now()];
     const asked = await session.api.streamInfo(this.info.config.name);
-    // Without a leader, any replica answers with what it has.
-    if (asked.cluster && !asked.cluster.leader) throw silentStream(asked.config.name, "it has no leader");
+    if (!isLed(asked)) throw silentStream(asked.config.name, "it has no leader");
     this.#check(session, asked, read);
     const look: Look = await this.#live.list(session, { info: asked, takenAt }, now);
     const { info } = look;
@@ -154,7 +163,7 @@ export class FollowedStream {
     this.info = { config: info.config, state: stateOf(info), created: info.created };
     if (config !== this.#config) this.#listedConfig = undefined;
     this.#config = config;
-    if (through === info.state.last_seq) this.#sameUntil = from;
+    if (through === info.state.last_seq) [this.#sameUntil, this.#confirmedAt] = [from, takenAt];
   }
 
   /** Throws HISTORY_DIVERGED. */
@@ -212,6 +221,9 @@ export class FollowedStream {
     this.#buffer.cut();
   }
 }
+
+/** Without a leader, any replica answers with what it has. */
+const isLed = ({ cluster }: StreamInfo): boolean => !cluster || Boolean(cluster.leader);
 
 type WithState = Pick<StreamInfo, "state">;
 

@@ -1,7 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
-import { RelightError } from "../../errors.ts";
+import type { RelightError } from "../../errors.ts";
 import { inParallel } from "../../in-parallel.ts";
 import { isDamage, keyOf } from "../../repository/latest-entries.ts";
+import type { Confirmation } from "../../repository/log/confirmations.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { inShard, isInShard, type Shard } from "../../repository/shard.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
@@ -29,6 +30,13 @@ export interface FollowerOptions {
   readonly shard?: Shard | undefined;
   readonly expectPurges?: readonly string[] | undefined;
   readonly onEvent: (event: FollowEvent) => void;
+  /** Gets all streams about every second, as far as they are durable. The next call waits for it. It must not reject. */
+  readonly onConfirmed?: ((streams: readonly ConfirmedStream[]) => Promise<void>) | undefined;
+}
+
+export interface ConfirmedStream extends Confirmation {
+  /** The time of its last state in the repository. */
+  readonly changedAt: string;
 }
 
 const tickMs = 1_000;
@@ -49,14 +57,9 @@ export class Follower {
   readonly #chains = new WeakMap<FollowedStream, { place: StreamEntry["record"]; storedAt?: number }>();
   readonly #troubled = new Set<string>();
   #offsetMs = 0;
+  #isConfirming = false;
 
-  /** Throws USAGE if the repository's key cannot read messages. */
   constructor(repository: Repository, options: FollowerOptions) {
-    if (!repository.readsMessages) {
-      throw new RelightError("USAGE", "following needs a key that reads messages, as it merges what it has written", {
-        hint: "Open the repository with its password or a full identity.",
-      });
-    }
     this.#repository = repository;
     const { shard } = options;
     this.#options = { ...options, isWanted: (one) => isInShard(one, shard) && options.isWanted(one) };
@@ -74,7 +77,7 @@ export class Follower {
       writer,
       signal,
       expectPurges: options.expectPurges ?? [],
-      now: () => new Date(now()).toISOString(),
+      now: (agoMs = 0) => new Date(now() - Math.max(0, agoMs)).toISOString(),
     };
   }
 
@@ -144,6 +147,7 @@ export class Follower {
       await Promise.race([tick(false).then(() => void writer.flush()), systemClock.sleep(patienceMs, signal)]);
       void writer.flush();
       this.#noteEnds();
+      void this.#confirm();
       await next;
     }
     const timer = setTimeout(() => this.#stop.abort(), endMs);
@@ -156,6 +160,18 @@ export class Follower {
     this.#stop.abort();
     for (const { streams } of this.#accounts.values()) for (const stream of streams.values()) stream.close("stopped");
     return isStored;
+  }
+
+  async #confirm(): Promise<void> {
+    const { onConfirmed } = this.#options;
+    if (!onConfirmed || this.#isConfirming) return;
+    this.#isConfirming = true;
+    const confirmed = [...this.#accounts].flatMap(([account, { streams }]) =>
+      [...streams].flatMap(([stream, one]) => (one.end ? [] : { key: keyOf({ account, stream }), ...one.confirmed })),
+    );
+    await this.#context.writer.flush();
+    if (!this.#stop.signal.aborted) await onConfirmed(confirmed);
+    this.#isConfirming = false;
   }
 
   #dropVanished(entries: readonly StreamEntry[]): void {

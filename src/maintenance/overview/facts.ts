@@ -1,6 +1,4 @@
 import { keyOf, lastRuns, mergeEntries, readUndamaged } from "../../repository/latest-entries.ts";
-import { withFollowed } from "../../repository/log/latest-followed.ts";
-import { listLog } from "../../repository/log/log-names.ts";
 import { type MergeNote, readMergeReports, unfinishedMerges } from "../../repository/merge-notes.ts";
 import { listReports, type ReportName, readIntactReport, writeReport } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -11,6 +9,7 @@ import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapsho
 import { type CopyTarget, coverage, type Targets } from "../../repository/targets.ts";
 import type { VerifiedRepository } from "../../repository/verify-repository.ts";
 import type { Failure, RaisedAlarm, UnsentAlarms } from "./alarm.ts";
+import { type FollowedFacts, followedFacts } from "./followed-facts.ts";
 import { type FoundDrills, findDrills } from "./last-drills.ts";
 import { type RestoreDrillReport, restoreDrill } from "./restore-drill-report.ts";
 import { isShardKind, ShardReader, type ShardReport, type ShardState } from "./shard-facts.ts";
@@ -119,11 +118,9 @@ export interface StreamDrills {
 }
 
 /** What a repository says of its backups, as far as an overview needs it. */
-export interface RepositoryFacts {
+export interface RepositoryFacts extends FollowedFacts {
   /** The last backup of each stream. */
   readonly streams: readonly StreamEntry[];
-  /** `streams` have a followed state after their last backup. The log has every moment from `since` on. */
-  readonly followed?: { readonly streams: ReadonlyMap<string, StreamEntry>; readonly since: string } | undefined;
   /** What the last runs did not expect. */
   readonly unexpected: readonly (Unexpected & { readonly at: string })[];
   /** The restores that no backup has followed yet, and maybe some earlier ones. Oldest first. */
@@ -211,24 +208,13 @@ export class FactReader {
     return {
       ...{ streams, drills, newest },
       shards: await this.#shards.read(newest, now),
-      ...(await followedFacts(repository, streams)),
+      ...(await followedFacts(repository, streams, targets, now)),
       restores: await readRestores(repository, { after: streams, reports }),
       abandoned: await abandonedMerges(repository, reports, now),
       blocked: newestCover(snapshots.filter(({ blocked }) => blocked)).items.flatMap(({ blocked = [] }) => blocked),
       unexpected: snapshots.flatMap(({ finished, unexpected }) => unexpected.map((one) => ({ ...one, at: finished }))),
     };
   }
-}
-
-async function followedFacts(
-  repository: Repository,
-  last: readonly StreamEntry[],
-): Promise<Pick<RepositoryFacts, "followed">> {
-  const [oldest] = (await listLog(repository.store)).objects;
-  if (oldest === undefined) return {};
-  const entries = await withFollowed(repository, new Map(last.map((entry) => [keyOf(entry), entry])));
-  const streams = new Map([...entries].filter(([, { record }]) => record.followed));
-  return { followed: { streams, since: new Date(oldest.from).toISOString() } };
 }
 
 async function abandonedMerges(

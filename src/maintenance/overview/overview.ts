@@ -64,7 +64,9 @@ export function overviewOf(facts: RepositoryFacts, now: Date): RepositoryOvervie
     .map((entry) => {
       const target = (targetOf as NonNullable<typeof targetOf>)(entry);
       const followed = facts.followed?.streams.get(keyOf(entry));
-      const last = followed && followed.takenAt > entry.takenAt ? followed : entry;
+      const stored = followed && followed.takenAt > entry.takenAt ? followed : entry;
+      const confirmed = facts.confirmed?.get(keyOf(entry)) ?? "";
+      const last = confirmed > stored.takenAt ? { ...stored, takenAt: confirmed } : stored;
       return streamOverview(last, { target, drills: facts.drills.get(keyOf(entry)), now });
     });
   return {

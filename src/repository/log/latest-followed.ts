@@ -7,6 +7,7 @@ import { overlaps } from "../shard-cover.ts";
 import type { StreamEntry } from "../snapshot.ts";
 import { type Continuation, continuation } from "./chains.ts";
 import { marginMs } from "./change.ts";
+import type { LogName } from "./log-names.ts";
 import { followedEntry, type LogPart } from "./log-reader.ts";
 
 /** The newest state of a stream that can be restored. */
@@ -22,6 +23,16 @@ const atOnce = 16;
 export const logStart = (entries: Iterable<StreamEntry>): number =>
   [...entries].reduce((first, { takenAt }) => Math.min(first, Date.parse(takenAt)), Number.POSITIVE_INFINITY) -
   marginMs;
+
+/** Whether an object may add to the last backups. */
+function addsTo(entries: readonly StreamEntry[]): (object: LogName) => boolean {
+  const start = logStart(entries.filter(({ vanishedAt }) => vanishedAt === null));
+  const spans = entries.flatMap((one) =>
+    one.vanishedAt === null ? [] : { first: logStart([one]), last: Date.parse(one.vanishedAt) + marginMs },
+  );
+  // An object is merged only when snapshots are newer than all its changes.
+  return ({ isMerged, from }) => !isMerged && (from >= start || spans.some(({ first, last }) => first <= from && from <= last));
+}
 
 /** What each chain of a stream adds to its backup. Nothing, if that is damaged: whoever reads it reports that. */
 export async function continuationsOf(
@@ -53,9 +64,10 @@ export async function latestStates(
   { areLast = true, shard }: { readonly areLast?: boolean; readonly shard?: Shard | undefined } = {},
 ): Promise<ReadonlyMap<string, LatestState>> {
   const start = logStart(entries.values());
-  // An object is merged only when snapshots are newer than all its changes.
+  const isWanted = areLast ? addsTo([...entries.values()]) : ({ until }: LogName) => until >= start;
   const log = await repository.log.read(
-    (one) => !(one.isMerged && areLast) && one.until >= start && overlaps(one.shard, shard),
+    (one) => isWanted(one) && overlaps(one.shard, shard),
+    areLast ? start : undefined,
   );
   const damage = damageWarnings(log);
   const states = new Map<string, LatestState>([...entries].map(([key, entry]) => [key, { entry, warnings: damage }]));

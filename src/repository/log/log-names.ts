@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { listOwn } from "../object-names.ts";
+import { listOwn, listOwnEnds } from "../object-names.ts";
 import { type Shard, shardOfId } from "../shard.ts";
 import { timeOf } from "../snapshot.ts";
 import { isWithheld, type Store, type StoredObject } from "../store/store.ts";
@@ -29,7 +29,7 @@ export interface LogListing {
   readonly isWithheld?: true;
 }
 
-const stamp = (ms: number): string => new Date(ms).toISOString().replace(/[-:]/g, "");
+export const stamp = (ms: number): string => new Date(ms).toISOString().replace(/[-:]/g, "");
 const count = (number: number): string => String(number).padStart(10, "0");
 
 export const logName = (time: number, writer: string, number: number): string =>
@@ -54,11 +54,21 @@ function parse(object: StoredObject): LogName {
   };
 }
 
-/** Throws the store's errors. */
-export async function listLog(store: Pick<Store, "list">): Promise<LogListing> {
-  const listed = await listOwn(store, logPrefix).catch((error: unknown) => {
-    if (!isWithheld(error)) throw error;
-  });
+function unlessWithheld(error: unknown): undefined {
+  if (!isWithheld(error)) throw error;
+  return undefined;
+}
+
+/** When the oldest object begins, in ms; undefined: there is none. Throws the store's errors. */
+export async function logBegins(store: Pick<Store, "list" | "listEnds">): Promise<number | undefined> {
+  const [oldest] = (await listOwnEnds(store, logPrefix).catch(unlessWithheld))?.objects ?? [];
+  return oldest && parse(oldest).from;
+}
+
+/** It may leave out the objects that begin before `from`, in ms. Throws the store's errors. */
+export async function listLog(store: Pick<Store, "list">, from?: number): Promise<LogListing> {
+  const after = from !== undefined && Number.isFinite(from) ? logPrefix + stamp(from) : undefined;
+  const listed = await listOwn(store, logPrefix, after).catch(unlessWithheld);
   if (listed === undefined) return { objects: [], covered: [], isWithheld: true };
   const all = listed.map(parse);
   const covered: { readonly object: LogName; readonly by: LogName }[] = [];

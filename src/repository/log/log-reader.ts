@@ -10,7 +10,7 @@ import { isWithheld, type Store } from "../store/store.ts";
 import type { Segment, StreamRecord } from "../stream-record.ts";
 import { continuation, followedRecord, timeOfState } from "./chains.ts";
 import { type Change, marginMs, type SeenChange } from "./change.ts";
-import { type LogName, listLog, logPrefix } from "./log-names.ts";
+import { type LogName, listLog, logBegins, logPrefix } from "./log-names.ts";
 import { readLog } from "./log-object.ts";
 
 /** What the log needs of its repository. */
@@ -28,8 +28,6 @@ export interface LogPart {
   readonly chains: ReadonlyMap<string, readonly (readonly Change[])[]>;
   /** The names of the objects that cannot be read. */
   readonly damaged: readonly string[];
-  /** When the whole log begins, in ms; undefined: it is empty. */
-  readonly begins: number | undefined;
 }
 
 const atOnce = 16;
@@ -56,12 +54,19 @@ export class LogReader {
   /** The changes of the objects that were needed last. No object changes. */
   readonly #known = new Map<string, { readonly changes: readonly Change[]; usedAt: number }>();
   #recent: { readonly chains: ReadonlyMap<string, readonly Change[]>; readonly at: number }[] = [];
-
+  #begins: { readonly ms: number | undefined; readonly at: number } | undefined;
   /** The streams of a moment mostly need the same snapshot. */
   #holder: Snapshot | undefined;
 
   constructor(repository: LogRepository) {
     this.#repository = repository;
+  }
+
+  /** When the log begins, in ms; undefined: it is empty. Only retention changes that, so it is not asked each time. */
+  async begins(): Promise<number | undefined> {
+    if (this.#begins?.ms === undefined || performance.now() - this.#begins.at > recentMs)
+      this.#begins = { ms: await logBegins(this.#repository.store), at: performance.now() };
+    return this.#begins.ms;
   }
 
   /** Throws OBJECT_MISSING and REPOSITORY_DAMAGED too. */
@@ -71,10 +76,10 @@ export class LogReader {
     return changes;
   }
 
-  /** Reads the objects that `isWanted` selects. */
-  read(isWanted: (object: LogName) => boolean): Promise<LogPart> {
+  /** Reads the objects that `isWanted` selects. `from`: none of them begins before this time, in ms. */
+  read(isWanted: (object: LogName) => boolean, from?: number): Promise<LogPart> {
     return retryIfForgotten(async () => {
-      const { objects, isWithheld: isClosed } = await listLog(this.#repository.store);
+      const { objects, isWithheld: isClosed } = await listLog(this.#repository.store, from);
       const byChain = new Map<string, Map<number, Change>>();
       const damaged: string[] = isClosed ? [logPrefix] : [];
       const began = performance.now();
@@ -94,7 +99,7 @@ export class LogReader {
       );
       this.#recent = [{ chains, at: began }, ...this.#recent.slice(0, 1)];
       const ofStreams = Map.groupBy(chains.values(), ([first]) => keyOf(first as Change));
-      return { chains: ofStreams, damaged: damaged.sort(), begins: objects[0]?.from };
+      return { chains: ofStreams, damaged: damaged.sort() };
     });
   }
 

@@ -12,6 +12,8 @@ import { StreamHistories } from "./stream-histories.ts";
 
 /** Requests that come together read the repository once. */
 const freshMs = 3_000;
+/** While somebody looks at the page, the repository is read this often. */
+const lookEveryMs = 10_000;
 const timeoutMs = 20_000;
 
 /** What the page shows of a repository. It is read again when somebody asks. */
@@ -44,9 +46,14 @@ export class PageView {
     return this.#view.facts;
   }
 
+  /** A strict `lose at most` makes it shorter. */
+  get lookEveryMs(): number {
+    return Math.min(lookEveryMs, 2 * this.#view.freshMs);
+  }
+
   /** Throws what the repository throws, unless it was read before. */
   async refresh(): Promise<void> {
-    if (performance.now() - this.#readAt > freshMs) {
+    if (performance.now() - this.#readAt > Math.min(freshMs, this.#view.freshMs)) {
       this.#reading ??= this.#read().finally(() => {
         this.#reading = undefined;
       });
@@ -84,7 +91,9 @@ export class PageView {
     else await this.#view.refresh({ atOnce: true }).catch(() => {});
     this.#trouble = this.#view.trouble;
     this.#readAt = performance.now();
-    if (this.#state !== before) this.onChange();
+    // When a follower dies, only the time tells that the loss grows.
+    const isFollowed = this.facts.followed !== undefined || this.lookEveryMs < lookEveryMs;
+    if (isFollowed || this.#state !== before) this.onChange();
     // How streams have grown takes longer to read, and the page can wait for it.
     this.#growing ??= this.#grow().finally(() => {
       this.#growing = undefined;

@@ -28,9 +28,6 @@ export interface PageOptions {
   readonly work?: PageAgent["work"];
 }
 
-/** While somebody looks at the page, the repository is read this often. */
-const lookEveryMs = 10_000;
-
 /** The page and all that it asks for. */
 export class WebPage implements AsyncDisposable {
   readonly #view: PageView;
@@ -74,7 +71,7 @@ export class WebPage implements AsyncDisposable {
   async #look(): Promise<void> {
     const { signal } = this.#end;
     while (!signal.aborted) {
-      await wait(lookEveryMs, undefined, { signal, ref: false }).catch(() => {});
+      await wait(this.#view.lookEveryMs, undefined, { signal, ref: false }).catch(() => {});
       if (this.#front.events.isHeard && !signal.aborted) await this.#view.refresh().catch(() => {});
     }
   }

@@ -1,0 +1,80 @@
+import { randomBytes } from "node:crypto";
+import { isUnreadable } from "../latest-entries.ts";
+import { listOwn } from "../object-names.ts";
+import type { Repository } from "../repository.ts";
+import type { StreamEntry } from "../snapshot.ts";
+import { putBrief } from "../store/store.ts";
+import { stamp } from "./log-names.ts";
+
+/** A stream's leader has said at the time `at` that it has no message after `through`, and those are all stored. */
+export interface Confirmation {
+  /** "ACCOUNT/STREAM". */
+  readonly key: string;
+  readonly through: number;
+  /** By the store's clock; RFC 3339. */
+  readonly at: string;
+}
+
+const prefix = "confirmations/";
+/** A reader may have just listed an object, and a locked bucket keeps a brief one for 20 s. */
+const keptMs = 25_000;
+/** Older objects are left by a writer that has ended. They are not read, and the next writer deletes them. */
+const readMs = 3_600_000;
+const deletedAtOnce = 4;
+
+/** Tells other processes that quiet streams are still followed, which the log does not show. */
+export class ConfirmationWriter {
+  readonly #repository: Repository;
+  readonly #id = randomBytes(4).toString("hex");
+  /** The objects that wait to be deleted, oldest first. */
+  #written: string[] | undefined;
+
+  constructor(repository: Repository) {
+    this.#repository = repository;
+  }
+
+  /** `now`: by the store's clock. Throws the store's errors. */
+  async write(streams: readonly Confirmation[], now: Date): Promise<void> {
+    const repository = this.#repository;
+    const { store } = repository;
+    const isOlder = (name: string, ms: number): boolean => name < prefix + stamp(now.getTime() - ms);
+    // The mount point of a lost volume would accept objects that nobody can read.
+    if (!store.address.includes("://")) await repository.checkPlace();
+    this.#written ??= (await listOwn(store, prefix)).map(({ name }) => name).filter((name) => isOlder(name, readMs));
+    const name = `${prefix}${stamp(now.getTime())}-${this.#id}`;
+    this.#written.push(name);
+    await putBrief(store, name, await repository.sealNote(name, { streams }));
+    const spent = this.#written.slice(0, deletedAtOnce).filter((one) => isOlder(one, keptMs));
+    this.#written.splice(0, spent.length);
+    await Promise.allSettled(spent.map((one) => store.delete(one)));
+  }
+}
+
+/**
+ * The latest time at which each stream was confirmed, by "ACCOUNT/STREAM". A confirmation counts only if `newest` has
+ * the messages that it vouches for. Throws the store's errors.
+ */
+export async function readConfirmations(
+  repository: Repository,
+  newest: ReadonlyMap<string, StreamEntry>,
+  now: Date,
+): Promise<ReadonlyMap<string, string>> {
+  const after = prefix + stamp(now.getTime() - readMs);
+  const listed = (await listOwn(repository.store, prefix, after).catch(unlessUnreadable)) ?? [];
+  const names = listed.map(({ name }) => name).filter((name) => name > after);
+  const lastOfWriters = [...new Map(names.map((name) => [name.slice(-8), name])).values()];
+  const notes = await Promise.all(lastOfWriters.map((name) => repository.readNote(name).catch(unlessUnreadable)));
+  const times = new Map<string, string>();
+  for (const note of notes as readonly ({ readonly streams: readonly Confirmation[] } | undefined)[]) {
+    for (const { key, through, at } of note?.streams ?? []) {
+      const entry = newest.get(key);
+      if (entry && entry.lastSequence >= through && at > (times.get(key) ?? entry.takenAt)) times.set(key, at);
+    }
+  }
+  return times;
+}
+
+function unlessUnreadable(error: unknown): undefined {
+  if (!isUnreadable(error)) throw error;
+  return undefined;
+}
