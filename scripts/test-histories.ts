@@ -1,5 +1,5 @@
-// npm run test:histories -- [--count 200] [--seed 1] [--only 13,17] [--server-version 2.15] [--servers 1|3] [--verbose]:
-// plays random histories of streams on servers that crash, go back, lose files and lag, with slow links and writers that
+// npm run test:histories -- [--count 200] [--seed 1] [--only 13,17] [--server-version 2.15] [--servers 1|3] [--follow]
+// [--verbose]: plays random histories of streams on servers that crash, go back, lose files and lag, with slow links and writers that
 // never pause. Every backup is restored and compared with what the stream's leader had. A failed history prints its
 // steps and the command that repeats it. The last line is "N of N histories passed".
 import { monitorEventLoopDelay } from "node:perf_hooks";
@@ -19,6 +19,7 @@ const { values } = parseArgs({
     only: { type: "string" },
     "server-version": { type: "string" },
     servers: { type: "string" },
+    follow: { type: "boolean", default: false },
     verbose: { type: "boolean", default: false },
   },
 });
@@ -44,7 +45,7 @@ function report(played: Played): void {
   const failed = played.faults.length > 0;
   console.log(`${failed ? "FAILED" : "ok    "} history ${number} of seed ${seed}: ${kind} on ${nameSetting(setting)}`);
   if (failed || values.verbose) for (const line of tellPlayed(played)) console.log(`         ${line}`);
-  const where = `--server-version ${setting.version} --servers ${setting.servers}`;
+  const where = `--server-version ${setting.version} --servers ${setting.servers}${values.follow ? " --follow" : ""}`;
   if (failed)
     console.log(`         repeat it with: npm run test:histories -- --seed ${seed} --only ${number} ${where}`);
 }
@@ -55,7 +56,11 @@ const stalls = monitorEventLoopDelay({ resolution: 100 });
 stalls.enable();
 const began = Date.now();
 const all = await inTemporaryDirectory(async (home) =>
-  playHistories(histories, { natsCli: await NatsCli.find(home, console.error), onPlayed: report }),
+  playHistories(histories, {
+    natsCli: await NatsCli.find(home, console.error),
+    follow: values.follow,
+    onPlayed: report,
+  }),
 );
 const failed = all.filter(({ faults }) => faults.length > 0).map(({ history }) => history.number);
 const judged = all.reduce((sum, played) => sum + played.judged, 0);

@@ -59,11 +59,15 @@ export class Following {
   /** Whether a stream or an account cannot be followed without a backup, which was not asked for just now. */
   wantsBackup(): boolean {
     if (this.#follower === undefined) return false;
-    const isOpen = ({ session }: NamedSession): boolean => this.#sessions.has(session) && !session.api.connection.isClosed();
+    const isOpen = ({ session }: NamedSession): boolean =>
+      this.#sessions.has(session) && !session.api.connection.isClosed();
     const closed = this.#context.lines.filter(({ connected }) => !connected.some(isOpen));
-    const reasons = new Set([...this.#follower.waiting.map(({ key }) => key), ...closed.map((one) => one.settings.label)]);
+    const reasons = new Set([
+      ...this.#follower.waiting.map(({ key }) => key),
+      ...closed.map((one) => one.settings.label),
+    ]);
     const before = this.#asked;
-    const isNew = !reasons.isSubsetOf(before.reasons);
+    const isNew = [...reasons].some((one) => !before.reasons.has(one));
     const isDue = isNew || (reasons.size > 0 && performance.now() >= before.againAt);
     const pauseMs = isNew ? retryMs.first : Math.min(2 * before.pauseMs, retryMs.most);
     this.#asked = isDue ? { reasons, pauseMs, againAt: performance.now() + pauseMs } : { ...before, reasons };
@@ -73,13 +77,18 @@ export class Following {
   /** Only what the store has taken counts, so that a quiet stream does not hide a store that is away. */
   async #confirm(streams: readonly ConfirmedStream[]): Promise<void> {
     const { view, settings } = this.#context;
-    const shown = new Map(streams.map(({ key, changedAt }) => [key, newestTime([changedAt, this.#shown.get(key) ?? ""])]));
+    const shown = new Map(
+      streams.map(({ key, changedAt }) => [key, newestTime([changedAt, this.#shown.get(key) ?? ""])]),
+    );
     this.#shown = shown;
     view.confirm(shown);
     const leastMs = confirmedAfter * strictestLossMs(settings.targets);
     if (!streams.some(({ key, at }) => Date.parse(at) - Date.parse(shown.get(key) ?? "") >= leastMs)) return;
     try {
-      await this.#confirmations.write(streams.map(({ key, through, at }) => ({ key, through, at })), view.now);
+      await this.#confirmations.write(
+        streams.map(({ key, through, at }) => ({ key, through, at })),
+        view.now,
+      );
       for (const { key, at } of streams) shown.set(key, newestTime([at, shown.get(key) ?? ""]));
       view.confirm(shown);
       this.#isUnconfirmed = false;

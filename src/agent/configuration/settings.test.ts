@@ -39,6 +39,12 @@ describe("the agent's configuration", () => {
     assert.equal(read(`${head}backup:\n  cron: 0 * * * *\n`).targets.loseAtMostMs, 7_200_000);
   });
 
+  it("leaves a target of seconds to following", () => {
+    assert.deepEqual(read(`${head}lose at most: 5s\n`).backup, { everyMs: 300_000 });
+    assert.deepEqual(read(`${head}lose at most: 3m\ntargets: {A: {lose at most: 5s}}\n`).backup, { everyMs: 60_000 });
+    assert.deepEqual(read(`${head}lose at most: 30s\nbackup: {every: 10min}\n`).backup, { everyMs: 600_000 });
+  });
+
   it("opens and thins out copies like the repository, unless they say otherwise", () => {
     const [near, far] = read(
       `${head}password file: secret\nretention: {keep daily: 9}\ncopies:\n  near: {repository: near, every: 1h}\n` +
@@ -166,6 +172,8 @@ describe("the agent's configuration", () => {
     ],
     [`${head}verify:\n  cron: "@daily"\n  time zone: Europe/Berlinn\n`, /^5:14: .*did you mean Europe\/Berlin\?/],
     [`${head}backup:\n  every: 1h\nlose at most: 5m\n`, /^4:3: these backups are too rare/],
+    [`${head}backup:\n  every: 2h\nlose at most: 5s\n`, /^4:3: these backups are too rare/],
+    [`${head}lose at most: 4s\n`, /cannot be less than 5s/],
     [`${head}listen: example:80\n`, /^3:9: .*is not an address such as/],
     [`${head}page:\n  allow: [restore, delete]\n`, '4:20: "delete" is not backup, restore or recover'],
     [`${head}copies: {Off Site: {repository: /c}}\n`, "3:10: this name needs small letters, digits and hyphens only"],

@@ -127,7 +127,9 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
     text.wrong(["lose at most"], "following stores changes every second, and `lose at most` cannot be less than 5s");
   }
   const losses = [loseAtMostMs, ...exceptions.flatMap((one) => one.loseAtMostMs ?? [])];
-  const everyMs = Math.min(...losses.map((ms) => (ms < leastByBackupsMs ? whileFollowedMs.usual : ms / backupsInTarget)));
+  const everyMs = Math.min(
+    ...losses.map((ms) => (ms < leastByBackupsMs ? whileFollowedMs.usual : ms / backupsInTarget)),
+  );
   if (gap !== undefined && losses.some((ms) => gap > (ms < followedBelowMs ? whileFollowedMs.most : ms))) {
     text.wrong(
       ["backup"],

@@ -10,7 +10,7 @@ import {
   type RepositoryBackupOptions,
 } from "../repository/backup-to-repository.ts";
 import { type FailedAccount, nameAccounts } from "../repository/named-accounts.ts";
-import { type FollowEvent, Follower } from "./follower.ts";
+import { type FollowEvent, Follower, type FollowerOptions } from "./follower.ts";
 
 export interface Connected {
   readonly sessions: readonly Session[];
@@ -28,6 +28,7 @@ export interface FollowOptions
   /** Ends the following. */
   readonly signal: AbortSignal;
   readonly onEvent: (event: FollowEvent) => void;
+  readonly onConfirmed?: FollowerOptions["onConfirmed"];
   readonly onSnapshot: (backup: RepositoryBackup) => void;
 }
 
@@ -50,13 +51,8 @@ const longestPauseMs = 16_000;
 export async function followStreams(repository: Repository, options: FollowOptions): Promise<Followed> {
   const failed = new AbortController();
   const signal = AbortSignal.any([options.signal, failed.signal]);
-  const { connect, snapshotEveryMs, onEvent, onSnapshot, expectPurges, shard } = options;
-  const follower = new Follower(repository, {
-    isWanted: (one) => isSelected(one, options),
-    shard,
-    expectPurges,
-    onEvent,
-  });
+  const { connect, snapshotEveryMs, onEvent, onSnapshot } = options;
+  const follower = new Follower(repository, { ...options, isWanted: (one) => isSelected(one, options) });
   let sessions: readonly Session[] = [];
   let last: RepositoryBackup;
   const snapshot = async (also: Partial<RepositoryBackupOptions>): Promise<RepositoryBackup> => {

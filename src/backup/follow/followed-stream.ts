@@ -4,6 +4,7 @@ import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { asideStage } from "../../jetstream/aside.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { newestTime } from "../../newest-time.ts";
 import type { KeyedHash } from "../../repository/keyed-hash.ts";
 import type { SeenState } from "../../repository/log/change.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
@@ -79,8 +80,7 @@ export class FollowedStream {
 
   /** Up to when the changes so far have all messages, and the time of the last of them. */
   get confirmed(): { readonly through: number; readonly at: string; readonly changedAt: string } {
-    const [at, changedAt] = [this.#confirmedAt, this.#at];
-    return { through: this.#live.through, at: at > changedAt ? at : changedAt, changedAt };
+    return { through: this.#live.through, at: newestTime([this.#confirmedAt, this.#at]), changedAt: this.#at };
   }
 
   /** A later backup has confirmed the stream. */

@@ -31,7 +31,8 @@ function addsTo(entries: readonly StreamEntry[]): (object: LogName) => boolean {
     one.vanishedAt === null ? [] : { first: logStart([one]), last: Date.parse(one.vanishedAt) + marginMs },
   );
   // An object is merged only when snapshots are newer than all its changes.
-  return ({ isMerged, from }) => !isMerged && (from >= start || spans.some(({ first, last }) => first <= from && from <= last));
+  return ({ isMerged, from }) =>
+    !isMerged && (from >= start || spans.some(({ first, last }) => first <= from && from <= last));
 }
 
 /** What each chain of a stream adds to its backup. Nothing, if that is damaged: whoever reads it reports that. */

@@ -12,6 +12,7 @@ import { restoreStreams } from "../../../src/restore/restore-streams.ts";
 import { exitCodeOfRun } from "../../../src/results/exit-code-of.ts";
 import { repositorySources } from "../../../src/source/repository-source.ts";
 import { selectStreams } from "../../../src/source/select-streams.ts";
+import { HistoryFollower } from "./history-follower.ts";
 
 const tool = "relight test";
 
@@ -46,6 +47,11 @@ export class HistoryRepository {
     return { snapshot: id, said: [`exit ${exitCode}`, ...how, ...unexpected.map(({ code }) => code)].join(", ") };
   }
 
+  async follow(url: string, snapshotEveryMs: number): Promise<HistoryFollower> {
+    return new HistoryFollower(await this.#open(), () => this.#connect(url), snapshotEveryMs);
+  }
+
+  /** `snapshot`: an id, "latest" or a time. */
   async restore(url: string, snapshot: string, chosen: RestoreOptions): Promise<void> {
     await using session = await this.#connect(url);
     const repository = await this.#open();

@@ -8,6 +8,8 @@ import { Stage } from "./stage.ts";
 
 export interface PlayOptions {
   readonly natsCli?: NatsCli | undefined;
+  /** See `Props`. */
+  readonly follow?: boolean | undefined;
   /** The number of stages at a time. Default: 3, because a cluster often waits for an election. */
   readonly stages?: number | undefined;
   readonly onPlayed?: ((played: Played) => void) | undefined;
@@ -19,7 +21,7 @@ const mostOnStage = 8;
 /** Plays histories, several at a time on the same servers. Throws only if servers do not start. */
 export async function playHistories(
   histories: readonly History[],
-  { natsCli, stages = 3, onPlayed }: PlayOptions = {},
+  { natsCli, follow, stages = 3, onPlayed }: PlayOptions = {},
 ): Promise<readonly Played[]> {
   const groups = [...Map.groupBy(histories, ({ setting }) => nameSetting(setting)).values()]
     .flatMap((same) => [...Map.groupBy(same, (_, index) => Math.floor(index / mostOnStage)).values()])
@@ -29,7 +31,12 @@ export async function playHistories(
     inParallel(groups, stages, async (group) => {
       await using stage = await Stage.start((group[0] as History).setting, group.map(accountOf));
       const play = async (history: History): Promise<void> => {
-        const played = await playHistory(history, { stage, natsCli, directory: join(directory, accountOf(history)) });
+        const played = await playHistory(history, {
+          stage,
+          natsCli,
+          follow,
+          directory: join(directory, accountOf(history)),
+        });
         all.push(played);
         onPlayed?.(played);
       };

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { cp, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { askLeader, type LeaderContents } from "../ask-leader.ts";
 import { jsRequest } from "../js-request.ts";
@@ -11,6 +12,7 @@ import { Dice } from "../trials/dice.ts";
 import { Application, type Read } from "./application.ts";
 import { damageStore } from "./damage-store.ts";
 import { type Backup, type History, type Kill, type Route, type Step, tellStep } from "./history.ts";
+import type { HistoryFollower } from "./history-follower.ts";
 import { HistoryRepository } from "./history-repository.ts";
 import { type Evidence, judgeBackup, type Seen } from "./judge-backup.ts";
 import { patiently } from "./patiently.ts";
@@ -33,6 +35,8 @@ export interface Props {
   /** An empty directory. */
   readonly directory: string;
   readonly natsCli: NatsCli | undefined;
+  /** A follower runs all the time, and what it has stored is judged in place of most backups. */
+  readonly follow?: boolean | undefined;
 }
 
 export const accountOf = ({ number }: History): string => `H${number}`;
@@ -85,6 +89,7 @@ class Player {
   #saved = "";
   /** What the stream had at the last backup, until a step changes it. */
   #lastRead: Read | undefined;
+  #follower: HistoryFollower | undefined;
 
   constructor(played: { history: History; story: string[]; judged: number }, props: Props, cast: Cast) {
     this.#played = played;
@@ -97,13 +102,26 @@ class Player {
   async play(): Promise<void> {
     const { app, repository } = this.#cast;
     await app.create();
-    await this.#steps(this.#played.history.steps);
+    {
+      const { follow, stage } = this.#props;
+      await using follower = follow
+        ? await repository.follow(stage.server().url, this.#dice.pick([7_000, 3_600_000]))
+        : undefined;
+      this.#follower = follower;
+      await follower?.confirmed();
+      await this.#steps(this.#played.history.steps);
+    }
+    assert.ok(this.#backups.length > 0, "the history has no backup");
     const index = this.#dice.between(0, this.#backups.length - 1);
-    const { snapshot, evidence } = this.#backups[index] ?? assert.fail("the history has no backup");
-    this.#played.story.push(`verify, and restore backup ${index + 1} again`);
+    this.#played.story.push("verify");
     const damages = await repository.verify().catch(blame("verify failed"));
     if (damages.length > 0) throw new Fault(`verify found damage: ${JSON.stringify(damages)}`);
-    await this.#judge(repository, snapshot, evidence);
+    // Each later loss and each merge may change how a followed moment is put together.
+    for (const [at, { snapshot, evidence }] of this.#backups.entries()) {
+      if (at !== index && !this.#follower) continue;
+      this.#played.story.push(`restore backup ${at + 1} again, ${snapshot}`);
+      await this.#judge(repository, snapshot, evidence);
+    }
     await app.remove();
   }
 
@@ -112,7 +130,7 @@ class Player {
     for (const step of steps) {
       this.#played.story.push(when + tellStep(step));
       if (step.do !== "backup" && step.do !== "save") this.#lastRead = undefined;
-      if (step.do === "backup") await this.#backUp(step);
+      if (step.do === "backup") await (this.#follower ? this.#look(this.#follower, step) : this.#backUp(step));
       else if (step.do === "kill") await this.#kill(step);
       else if (step.do === "create-again") await app.remove().then(() => app.create());
       else if ("by" in step) await (step.do === "save" ? this.#save(step.by) : this.#goBack(step.by));
@@ -155,6 +173,41 @@ class Player {
     await this.#judge(repository, fresh ? backup.snapshot : "latest", evidence);
     if (!fresh) this.#backups.push({ snapshot: backup.snapshot, evidence });
     return backup.snapshot;
+  }
+
+  /** Judges what the follower has: last, and at a moment. The moment of a busy step lies among the writes. */
+  async #look(follower: HistoryFollower, { busy }: Backup): Promise<void> {
+    const { app, repository } = this.#cast;
+    const { history, story } = this.#played;
+    const caughtUp = (): Promise<void> => follower.confirmed().catch(blame("following failed"));
+    await caughtUp();
+    const before = await app.read(this.#lastRead);
+    const writing = busy ? await app.keepWriting(`${history.seed} ${history.number} ${story.length}`) : undefined;
+    const { log: written = [], batches = [] } = writing?.writer ?? {};
+    if (writing) await sleep(this.#dice.between(0, 1_000));
+    const acknowledged = written.reduce((last, { seq = 0 }) => Math.max(last, seq), 0);
+    // A time has whole milliseconds, and the last message may be from within this one.
+    await sleep(2);
+    const moment = new Date().toISOString();
+    if (writing) await sleep(300).then(writing.stop).then(caughtUp);
+    const after = await app.read(busy ? undefined : before);
+    this.#lastRead = after;
+    this.#note(`${moment}: ${after.messages.length} messages up to ${after.info.state.last_seq}; ${follower.said()}`);
+    const still = {
+      kind: history.kind,
+      before: seen(after),
+      after: seen(after),
+      written: [],
+      batches: [],
+      acknowledged: 0,
+    };
+    await this.#judge(repository, "latest", still);
+    // A queue is polled, so its moments promise nothing among writes and acknowledgements.
+    if (busy && history.kind === "queue") return;
+    this.#backups.push({
+      snapshot: moment,
+      evidence: { ...still, before: seen(before), written, batches, acknowledged },
+    });
   }
 
   async #judge(repository: HistoryRepository, snapshot: string, evidence: Evidence): Promise<void> {
