@@ -90,8 +90,9 @@ export class RepositoryView {
   async refresh({ atOnce = false } = {}): Promise<void> {
     const began = performance.now();
     const hasLoss = this.facts.newest.alarms?.content.lasting.some(({ kind }) => kind === "history");
-    // The process that does the work learns of its own backups.
-    const mostMs = Math.min(hasLoss ? oldWithLossMs : oldMs, this.failures ? oldMs : this.freshMs);
+    // A process that does all the work learns of each backup without reading.
+    const knowsAll = this.failures !== undefined && !this.facts.shards;
+    const mostMs = Math.min(hasLoss ? oldWithLossMs : oldMs, knowsAll ? oldMs : this.freshMs);
     const isFresh = this.#readAt > this.#changedAt && began - this.#readAt < mostMs;
     if (!atOnce && isFresh && !this.#trouble) return;
     try {
