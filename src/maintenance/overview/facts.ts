@@ -40,6 +40,8 @@ export interface AgentReports {
   /** Somebody has asked all shards for a backup. */
   readonly "backup-request": object;
   readonly [shard: `shard-${string}`]: ShardReport;
+  /** Written by a drill of the whole site: how much longer its restore took than the restores of its streams. */
+  readonly "drill-site": { readonly beyondStreamsMs: number };
   /** Of the further repository of that name. */
   readonly [copy: `copy-${string}`]: CopyReport;
 }
@@ -153,7 +155,7 @@ export const noFacts: RepositoryFacts = {
 const drillsRead = 500;
 
 const isOfAgent = (kind: string): kind is keyof AgentReports =>
-  ["targets", "verification", "retention", "alarms", "new-streams", "backup-request"].includes(kind) ||
+  ["targets", "verification", "retention", "alarms", "new-streams", "backup-request", "drill-site"].includes(kind) ||
   /^(?:copy-|drill-attempts)/.test(kind) ||
   isShardKind(kind);
 

@@ -41,7 +41,7 @@ export interface OverviewTotal {
   readonly streams: number;
   /** Of the stream that would lose most. */
   readonly lossMs: number;
-  /** All restores, one after another; null: of some it is not known. */
+  /** All restores, one after another, and what the last drill of the whole site took besides; null: of some it is not known. */
   readonly restoreMs: number | null;
   /** Since when every stream is proven; null: some never were. */
   readonly provenAt: string | null;
@@ -70,7 +70,7 @@ export function overviewOf(facts: RepositoryFacts, now: Date): RepositoryOvervie
       return streamOverview(last, { target, drills: facts.drills.get(keyOf(entry)), now });
     });
   return {
-    ...{ at: now.toISOString(), streams, total: totalOf(streams) },
+    ...{ at: now.toISOString(), streams, total: totalOf(streams, facts.newest["drill-site"]?.content.beyondStreamsMs ?? 0) },
     verifiedAt: facts.newest.verification?.at ?? null,
   };
 }
@@ -101,7 +101,7 @@ function streamOverview(entry: StreamEntry, { target, drills, now }: StreamConte
   };
 }
 
-function totalOf(streams: readonly StreamOverview[]): OverviewTotal | null {
+function totalOf(streams: readonly StreamOverview[], siteMs: number): OverviewTotal | null {
   const present = streams.filter(({ vanishedAt }) => vanishedAt === null);
   if (present.length === 0) return null;
   const restores = present.map(({ restoreMs }) => restoreMs);
@@ -109,7 +109,7 @@ function totalOf(streams: readonly StreamOverview[]): OverviewTotal | null {
   return {
     streams: present.length,
     lossMs: present.reduce((most, { lossMs }) => Math.max(most, lossMs), 0),
-    restoreMs: restores.includes(null) ? null : restores.reduce<number>((sum, one) => sum + (one ?? 0), 0),
+    restoreMs: restores.includes(null) ? null : restores.reduce<number>((sum, one) => sum + (one ?? 0), siteMs),
     provenAt: proofs.includes(null) ? null : ([...proofs].sort()[0] ?? null),
   };
 }

@@ -15,6 +15,8 @@ export interface RestoreDrillReport {
   readonly snapshot: string;
   readonly serverVersion: string;
   readonly streams: readonly DrilledStream[];
+  /** Only with `--all-accounts`. */
+  readonly site?: DrilledSite | undefined;
   readonly seconds: {
     /** Until the server ran. */
     readonly start: number;
@@ -24,6 +26,18 @@ export interface RestoreDrillReport {
     readonly compare: number;
     readonly total: number;
   };
+}
+
+/** What a drill of the whole site has shown besides the streams. */
+export interface DrilledSite {
+  /** "given": the keys that the drill was given had to open the accounts. "own": it made keys of its own. */
+  readonly keys: "given" | "own";
+  /** The accounts that were put into an empty resolver. */
+  readonly accounts: number;
+  /** What went wrong that is not about one stream. Each fails the drill. */
+  readonly differences: readonly string[];
+  /** What a real restore needs, and the drill has not tried. */
+  readonly unproven: readonly string[];
 }
 
 /** What happens in a drill. */
