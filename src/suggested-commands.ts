@@ -4,6 +4,8 @@ import { shellCommand } from "./shell-command.ts";
 export interface Whereabouts {
   readonly repository: readonly string[];
   readonly connection: readonly string[];
+  /** Only with `--all-accounts`: all flags of "relight cluster plan" and the like, by the command's last word. */
+  readonly cluster?: Readonly<Record<string, readonly string[]>> | undefined;
   /** The value of `--as-of`. */
   readonly asOf?: string | undefined;
 }
@@ -43,17 +45,22 @@ export const commandsIn = (text: string): readonly string[] => text.match(sugges
 
 /** Adds the flags that they lack to the commands in a text, so that each one works when it is pasted. Pure. */
 export function withWhereabouts(text: string, whereabouts: Whereabouts): string {
-  return text.replace(suggestion, (command: string, at: number) => {
+  const { cluster } = whereabouts;
+  // The flags take the place of the words that ask for them.
+  const plain = cluster ? text.replace(/(: relight cluster .*?), with the same (?:flags|credentials)/g, "$1") : text;
+  return plain.replace(suggestion, (command: string, at: number) => {
     const isOneOf = (names: readonly string[]): boolean =>
       names.some((name) => `${command} `.startsWith(`relight ${name} `));
     const takes = (kind: FlagKind): boolean => isOneOf(completed[kind]);
     // A name in backticks, without more, is spoken of and not suggested.
-    if (text[at - 1] === "`" && Object.values(completed).flat().includes(command.slice("relight ".length))) {
+    if (plain[at - 1] === "`" && Object.values(completed).flat().includes(command.slice("relight ".length))) {
       return command;
     }
     const { repository, connection, asOf } = whereabouts;
     const takesTime = takes("repository") && !isOneOf(writingCommands) && !command.includes(" --as-of ");
+    const ofCluster = plain[at - 1] === "`" ? undefined : cluster?.[/^relight cluster (\w+)/.exec(command)?.[1] ?? ""];
     const typed = [
+      ...(ofCluster && !command.includes(" --all-accounts") ? ofCluster : []),
       ...(asOf && takesTime ? ["--as-of", asOf] : []),
       ...(takes("repository") && !/ (?:-r|--repository) /.test(command) ? repository : []),
       ...(takes("connection") && !/ (?:-s|--server|--context|--creds) /.test(command) ? connection : []),

@@ -13,6 +13,7 @@ import { orAnnouncedServers } from "../jetstream/connection/with-announced-serve
 import type { Session } from "../jetstream/session.ts";
 import { optionWords } from "../suggested-commands.ts";
 import { accountFlags, connectionFlags, systemFlags } from "./options/connection-options.ts";
+import { checkSiteFlags, usesSite } from "./options/site-options.ts";
 import { printMessage } from "./output/print-text.ts";
 import { reportPending } from "./report-pending.ts";
 
@@ -78,6 +79,7 @@ export async function openClusterSession(
   signal: AbortSignal,
   told: readonly string[] = [],
 ): Promise<ClusterSession> {
+  if (usesSite(command)) return await openSiteSession(command, signal, told);
   const settings = resolveConnectionSettings(connectionFlags(command));
   const systemSettings = resolveSystemSettings(systemFlags(command), settings);
   const accountSettings = resolveAccountSettings(accountFlags(command), settings);
@@ -114,6 +116,26 @@ export async function openClusterSession(
   for (const { api } of [...(session ? [session] : []), ...others]) await reportPending(api);
   const resources = opening.move();
   return { session, account: session?.api, others, system, [Symbol.asyncDispose]: () => resources.disposeAsync() };
+}
+
+/** Only commands that change the cluster, or read replicas through consumers, get users that may do more than read. */
+async function openSiteSession(
+  command: Command,
+  signal: AbortSignal,
+  told: readonly string[],
+): Promise<ClusterSession> {
+  const { openAllAccounts } = await import("../cluster/apply/all-accounts.ts");
+  const { openSite } = await import("./open-site.ts");
+  checkSiteFlags(command, { isWhole: true });
+  const { auto, deep, dryRun } = command.opts<{ auto?: boolean; deep?: boolean; dryRun?: boolean }>();
+  const publishes = Boolean(auto) || (["apply", "peer-remove"].includes(command.name()) && !dryRun);
+  const purpose = publishes || deep ? "recovery" : "backup";
+  await using opening = new AsyncDisposableStack();
+  const access = await openSite(command, signal, told);
+  const session = opening.use(await openAllAccounts(access, { purpose, publishes, signal }));
+  for (const { api } of session.others) await reportPending(api);
+  opening.move();
+  return session;
 }
 
 /** With several users, a refusal has to say whose it is. Other errors stay as they are. */

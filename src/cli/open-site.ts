@@ -11,7 +11,7 @@ import { printMessage } from "./output/print-text.ts";
  * Connects to the system account of a command for which `usesSite` holds. Throws USAGE, CONTEXT_INVALID, and what
  * `SiteAccess.connect` throws.
  */
-export async function openSite(command: Command, signal: AbortSignal): Promise<SiteAccess> {
+export async function openSite(command: Command, signal: AbortSignal, told?: readonly string[]): Promise<SiteAccess> {
   checkSiteFlags(command);
   const ordinary = resolveConnectionSettings(connectionFlags(command));
   const system = resolveSystemSettings(systemFlags(command), ordinary) as ConnectionSettings;
@@ -29,7 +29,7 @@ export async function openSite(command: Command, signal: AbortSignal): Promise<S
   const isOnlyWay = signingKeys === undefined && credentialsCommand === undefined && further.length === 0;
   const own = hasUser || isOnlyWay ? [{ ...base, credentials, token }] : [];
   return await SiteAccess.connect(
-    { system, base, users: [...own, ...further], signingKeys, credentialsCommand },
+    { system, base, users: [...own, ...further], signingKeys, credentialsCommand, told },
     signal,
   );
 }

@@ -9,8 +9,10 @@ import {
   operatorWords,
   type RecoveryFlags,
 } from "../options/recovery-options.ts";
+import { addSiteOptions, usesSite } from "../options/site-options.ts";
 import { durationOption } from "../options/values.ts";
 import { printJson, printMessage, printText, useColor } from "../output/print-text.ts";
+import { suggestForSite } from "../output/suggest.ts";
 import { connectCluster, runCommand } from "../run-command.ts";
 import { tool } from "../version.ts";
 import { showClusterPlan } from "./cluster-plan.ts";
@@ -47,13 +49,15 @@ export function registerClusterApply(parent: Command): void {
       "\nExamples:\n" +
         "  relight cluster apply --system-context sys --gone n3 -r /backups/nats\n" +
         "  relight cluster apply --system-context sys --gone n3 --backups ./all\n" +
+        "  relight cluster apply --all-accounts --system-creds sys.creds \\\n" +
+        "    --signing-keys ./keys --gone n3 -r /backups/nats\n" +
         "  relight cluster apply --context orders --account-context shop \\\n" +
         "    --system-context sys --gone n3 --backups ./orders ./shop\n" +
         "  relight cluster apply plan.json --system-context sys --gone n3 --yes\n" +
         "\nExit codes: 0 all done and verified, or nothing to do; 3 something is left for a person; 1 a step failed; 11 another\n" +
         "recovery of this cluster is running; 130 cancelled.\n",
     );
-  addClusterOptions(command).action((path: string | undefined, flags: ApplyFlags) =>
+  addSiteOptions(addClusterOptions(command)).action((path: string | undefined, flags: ApplyFlags) =>
     flags.dryRun && path === undefined ? showClusterPlan(command, flags) : apply(command, path, flags),
   );
 }
@@ -100,7 +104,7 @@ async function apply(command: Command, path: string | undefined, flags: ApplyFla
     );
     progress.clear();
     if (flags.json) printJson(outcome);
-    else await printOutcome(outcome);
+    else await printOutcome(outcome, usesSite(command));
     return exitCodes[outcome.status];
   });
 }
@@ -117,11 +121,12 @@ function validate({ dryRun, yes }: ApplyFlags): void {
   });
 }
 
-async function printOutcome(outcome: RecoveryOutcome): Promise<void> {
+async function printOutcome(outcome: RecoveryOutcome, isSite: boolean): Promise<void> {
   const { renderRecovery, withAccounts } = await import("../output/recovery-report.ts");
-  printText(renderRecovery(outcome, useColor()));
+  printText(suggestForSite(renderRecovery(outcome, useColor())));
   const missing = [...new Set(outcome.left.flatMap(({ account = [] }) => account))];
-  if (missing.length > 0) printText(`Next: ${withAccounts(process.argv.slice(2), missing)}\n`);
+  // With --all-accounts the plan says what each of them lacks.
+  if (missing.length > 0 && !isSite) printText(`Next: ${withAccounts(process.argv.slice(2), missing)}\n`);
 }
 
 const exitCodes: Readonly<Record<RecoveryOutcome["status"], ExitCode>> = {

@@ -4,7 +4,9 @@ import { ExitCode } from "../../errors.ts";
 import { groupDigits } from "../../text.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
 import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/recovery-options.ts";
+import { addSiteOptions } from "../options/site-options.ts";
 import { printJson, printMessage, printNotice, printText, useColor } from "../output/print-text.ts";
+import { suggestForSite } from "../output/suggest.ts";
 import { connectCluster, runCommand } from "../run-command.ts";
 import { reportReading } from "./cluster-plan.ts";
 
@@ -40,7 +42,7 @@ export function registerClusterDoctor(parent: Command): void {
         "    jq '.findings[] | select(.severity == \"critical\")'\n",
     );
   addLedgerOptions(addRepositorySource(command));
-  addClusterOptions(command).action(async (flags: DoctorFlags) => {
+  addSiteOptions(addClusterOptions(command)).action(async (flags: DoctorFlags) => {
     await runCommand(command, {}, async ({ signal }) => {
       const { examineCluster } = await import("../../cluster/status/read-cluster-status.ts");
       const { blindSpots } = await import("../../cluster/state/blind-spots.ts");
@@ -63,7 +65,7 @@ export function registerClusterDoctor(parent: Command): void {
       if (flags.json) printJson({ ...examination, not_seen: notSeen, picture: clusterState });
       else {
         const { renderFindings } = await import("../output/cluster-findings.ts");
-        printText(renderFindings(examination, notSeen, useColor()));
+        printText(suggestForSite(renderFindings(examination, notSeen, useColor())));
       }
       const toFix = examination.findings.some(({ severity }) => severity !== "info");
       return toFix ? ExitCode.incomplete : ExitCode.ok;

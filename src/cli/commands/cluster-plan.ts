@@ -8,7 +8,9 @@ import {
   operatorWords,
   type RecoveryFlags,
 } from "../options/recovery-options.ts";
+import { addSiteOptions } from "../options/site-options.ts";
 import { printJson, printMessage, printNotice, printText, useColor } from "../output/print-text.ts";
+import { suggestForSite } from "../output/suggest.ts";
 import { connectCluster, runCommand } from "../run-command.ts";
 
 export function registerClusterPlan(parent: Command): void {
@@ -33,7 +35,7 @@ export function registerClusterPlan(parent: Command): void {
         "regularly while the cluster is healthy. Otherwise nobody knows what a stream on a dead server held, and no backup can be\n" +
         "shown to cover it.\n",
     );
-  addClusterOptions(command).action((flags: RecoveryFlags) => showClusterPlan(command, flags));
+  addSiteOptions(addClusterOptions(command)).action((flags: RecoveryFlags) => showClusterPlan(command, flags));
 }
 
 /** Plans a recovery and prints the plan: `cluster plan`, and `cluster apply --dry-run`. */
@@ -58,13 +60,15 @@ export async function showClusterPlan(command: Command, flags: RecoveryFlags): P
       const { blindSpots } = await import("../../cluster/state/blind-spots.ts");
       const { situationLine } = await import("../output/situation-line.ts");
       printText(
-        renderClusterPlan(plan, {
-          situation: situationLine({ plan, clusterState, ledger }),
-          notSeen: blindSpots(clusterState.later),
-          ledger: file.path,
-          color: useColor(),
-          probes: clusterState.earlier === null ? 1 : 2,
-        }),
+        suggestForSite(
+          renderClusterPlan(plan, {
+            situation: situationLine({ plan, clusterState, ledger }),
+            notSeen: blindSpots(clusterState.later),
+            ledger: file.path,
+            color: useColor(),
+            probes: clusterState.earlier === null ? 1 : 2,
+          }),
+        ),
       );
     }
     return plan.complete ? ExitCode.ok : ExitCode.incomplete;

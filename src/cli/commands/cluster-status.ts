@@ -3,7 +3,9 @@ import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import { ExitCode } from "../../errors.ts";
 import { clusterStatusJson } from "../../results/cluster-status-json.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
+import { addSiteOptions } from "../options/site-options.ts";
 import { printJson, printMessage, printNotice, printText, useColor } from "../output/print-text.ts";
+import { suggestForSite } from "../output/suggest.ts";
 import { connectCluster, runCommand } from "../run-command.ts";
 
 interface StatusFlags {
@@ -35,7 +37,7 @@ export function registerClusterStatus(parent: Command): void {
         "    jq '.streams[] | select(.light != \"green\")'\n",
     );
   addLedgerOptions(command);
-  addClusterOptions(command).action(async (flags: StatusFlags) => {
+  addSiteOptions(addClusterOptions(command)).action(async (flags: StatusFlags) => {
     await runCommand(command, {}, async ({ signal }) => {
       const { readClusterStatus } = await import("../../cluster/status/read-cluster-status.ts");
       const { status, clusterState } = await readClusterStatus({
@@ -50,7 +52,9 @@ export function registerClusterStatus(parent: Command): void {
       if (flags.json) printJson(clusterStatusJson(status, clusterState));
       else {
         const { renderClusterStatus } = await import("../output/cluster-status.ts");
-        printText(renderClusterStatus(status, clusterState, { all: flags.all ?? false, color: useColor() }));
+        printText(
+          suggestForSite(renderClusterStatus(status, clusterState, { all: flags.all ?? false, color: useColor() })),
+        );
       }
       return status.light === "green" ? ExitCode.ok : ExitCode.incomplete;
     });

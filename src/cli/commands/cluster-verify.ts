@@ -3,6 +3,7 @@ import type { VerifiedCluster } from "../../cluster/verify/verify-cluster.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
 import { verifiedClusterJson } from "../../results/verified-cluster-json.ts";
 import { addClusterOptions } from "../options/connection-options.ts";
+import { addSiteOptions } from "../options/site-options.ts";
 import { parsePositive, parseSize, streamNames } from "../options/values.ts";
 import { printJson, printMessage, printNotice, printText, useColor } from "../output/print-text.ts";
 import { connectCluster, type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
@@ -46,7 +47,7 @@ export function registerClusterVerify(parent: Command): void {
         "    jq '.streams[] | select(.verdict != \"proven\")'\n" +
         "\nExit codes: 0 proven, 13 damage found, 3 something could not be proven, 14 unreachable, 130 cancelled.\n",
     );
-  addClusterOptions(command).action(async (flags: VerifyFlags) => {
+  addSiteOptions(addClusterOptions(command)).action(async (flags: VerifyFlags) => {
     const { deep = false, stream: streams = [], sample, rate: bytesPerSecond } = flags;
     await runCommand(command, { validate: () => validate(flags) }, async ({ signal }) => {
       const { compareReplicas } = await import("../../cluster/status/read-cluster-status.ts");

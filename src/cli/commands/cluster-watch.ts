@@ -5,6 +5,7 @@ import type { WatchEvent } from "../../cluster/watch/watch-request.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
 import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/recovery-options.ts";
+import { addSiteOptions } from "../options/site-options.ts";
 import { durationOption } from "../options/values.ts";
 import { printJson, printNotice, printSummary, printText } from "../output/print-text.ts";
 import { connectCluster, type ProgressFlags, runCommand } from "../run-command.ts";
@@ -56,7 +57,7 @@ export function registerClusterWatch(parent: Command): void {
         "\nExit codes: 0 stopped by Ctrl-C or SIGTERM, the normal end; 130 stopped while it was replacing a server; 14 the cluster\n" +
         "could not be reached at the start.\n",
     );
-  addClusterOptions(command).action((flags: WatchFlags) => watch(command, flags));
+  addSiteOptions(addClusterOptions(command)).action((flags: WatchFlags) => watch(command, flags));
 }
 
 async function watch(command: Command, flags: WatchFlags): Promise<void> {

@@ -4,6 +4,7 @@ import type { ClusterSession } from "../../cluster/apply/cluster-session.ts";
 import { RelightError } from "../../errors.ts";
 import { addClusterOptions } from "../options/connection-options.ts";
 import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/recovery-options.ts";
+import { addSiteOptions } from "../options/site-options.ts";
 import { streamNames } from "../options/values.ts";
 import { addChangeOutputOptions, type ChangeFlags, runChange } from "../run-change.ts";
 import { tool } from "../version.ts";
@@ -47,7 +48,7 @@ export function registerServerRaft(parent: Command): void {
       "\nExit codes: 0 removed and verified, or it was no member; 3 refused or declined, or removed and something is left to do;\n" +
       "1 failed; 11 a recovery of this cluster is running; 130 cancelled.\n",
   );
-  addClusterOptions(command).action((server: string, flags: RemoveFlags) =>
+  addSiteOptions(addClusterOptions(command)).action((server: string, flags: RemoveFlags) =>
     runChange(command, flags, {
       server,
       asksBefore: "a server is removed",
@@ -58,9 +59,9 @@ export function registerServerRaft(parent: Command): void {
         const sources = await openBackupSources(flags);
         const { release: released = [], withoutSpare = false } = flags;
         const words = { released, restore: [], drain: [], withoutSpare };
-        const { session: account, others } = session;
+        const { session: account, others, unopened } = session;
         return removeServer(
-          { ...request, server, system: connection, account, others, words, ...sources, tool, confirm },
+          { ...request, server, system: connection, account, others, unopened, words, ...sources, tool, confirm },
           options,
         );
       },

@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { storeFlagsOf } from "../../repository/store/store-kinds.ts";
 import { connectionWords, optionWords, repositoryWords, type Whereabouts } from "../../suggested-commands.ts";
+import { clusterWords } from "./cluster-words.ts";
 import { withoutConfigured } from "./configured-options.ts";
 import { connectionFlags } from "./connection-options.ts";
 import type { RepositoryFlags } from "./repository-options.ts";
@@ -16,6 +17,7 @@ export function whereaboutsOf(command: Command): Whereabouts {
       ...(repository ? ["-r", repository] : []),
       ...repositoryWords({ ...storeFlagsOf(typed), passwordFile, passwordCommand, identity }),
     ],
+    cluster: clusterWords(command),
     asOf: typed.asOf?.toISOString(),
     connection: hasPassword ? optionWords({ ...flags, user }) : connectionWords({ ...flags, user }),
   };

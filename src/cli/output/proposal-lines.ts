@@ -3,6 +3,7 @@ import { isLasting, type Proposal } from "../../cluster/watch/watch-request.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { shortTextList } from "../../text.ts";
 import { decisionFlags, readableTimes, stepName } from "./step-names.ts";
+import { suggestForSite } from "./suggest.ts";
 
 /** A proposal shows this many steps, blockers and reasons; `cluster plan` has all. */
 const shownLines = 5;
@@ -36,7 +37,7 @@ export function proposalLines({ plan, unasked }: Proposal, { auto, backups }: Pr
     const onlyWaits = unasked.reasons.every(({ code }) => code === "not-silent-enough");
     if (!auto || !onlyWaits) lines.push(`to do it: ${applyCommand(steps, backups)}, with the same credentials`);
   }
-  return lines;
+  return lines.map(suggestForSite);
 }
 
 function stepLine(step: PlanStep): string {

@@ -4,7 +4,7 @@ import { observeCluster } from "../observe/observe-cluster.ts";
 import type { Probe } from "../state/cluster-state.ts";
 import type { Ledger } from "../state/ledger.ts";
 import { checkNames } from "./check-names.ts";
-import { type ClusterSession, observersOf } from "./cluster-session.ts";
+import { type ClusterSession, observersOf, withKeys } from "./cluster-session.ts";
 import { findBackups, savedStreams } from "./find-backups.ts";
 import { recoverCluster } from "./recover-cluster.ts";
 import type { RecoveryOptions, RecoveryOutcome, RecoveryRequest } from "./recovery-request.ts";
@@ -35,12 +35,13 @@ export interface ApplyOptions extends RecoveryOptions {
  * recoverCluster}. Throws USAGE for a wrong request, and what connecting, reading backups and recovering throw.
  */
 export async function applyRecovery(request: ApplyRequest, options: ApplyOptions): Promise<RecoveryOutcome> {
-  const { connect, words, backups, ...rest } = request;
+  const { connect, backups, ...rest } = request;
   const { signal, onEvent, onStart } = options;
   await checkLedger(request.ledger);
   const found = await findBackups(backups, request.repository);
   await using session = await connect();
   const { system } = session;
+  const { words, accept } = withKeys(request, session);
   if (!system) {
     throw new RelightError("USAGE", "a recovery needs a credential of the system account, to ask the servers", {
       hint: "Give --system-context, --system-creds, --system-nkey or --system-user.",
@@ -60,7 +61,7 @@ export async function applyRecovery(request: ApplyRequest, options: ApplyOptions
   const { session: account, others, unopened } = session;
   // `await` keeps the connections open until the recovery has ended.
   return await recoverCluster(
-    { ...rest, words, backups, system, account, others, unopened, ledger, earlier: probe },
+    { ...rest, words, accept, backups, system, account, others, unopened, ledger, earlier: probe },
     { signal, onEvent },
   );
 }

@@ -1,8 +1,10 @@
 import type { NatsConnection } from "@nats-io/nats-core";
+import type { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { ObserveOptions } from "../observe/observe-cluster.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
+import type { OperatorWords } from "../plan/plan-request.ts";
 import { byAccount, nameless, type Probe, type UnopenedAccount } from "../state/cluster-state.ts";
 import type { RecoveryRequest } from "./recovery-request.ts";
 
@@ -18,6 +20,8 @@ export interface ClusterSession extends AsyncDisposable {
   readonly unopened?: readonly UnopenedAccount[] | undefined;
   /** The system account, which can query the servers themselves. */
   readonly system: NatsConnection | undefined;
+  /** The names that people have for the accounts, where the servers know them by keys. */
+  readonly names?: AccountNames | undefined;
   /** Looks for accounts again, and changes `others` and `unopened`. Never call it during a probe or a recovery. */
   readonly findAccounts?: (() => Promise<void>) | undefined;
 }
@@ -43,4 +47,18 @@ export function sessionsByAccount(probe: Probe, sessions: Sessions): ReadonlyMap
 export function sessionOf({ target }: PlanStep, probe: Probe, sessions: Sessions): Session | undefined {
   if (target.account === null) return sessions.account;
   return sessionsByAccount(probe, sessions).get(target.account);
+}
+
+interface Decisions {
+  readonly words: OperatorWords;
+  readonly accept?: readonly string[] | undefined;
+}
+
+/** Puts the accounts' keys in the place of the names that a person typed. Throws USAGE for a name of several accounts. */
+export function withKeys(
+  { words, accept = [] }: Decisions,
+  { names }: ClusterSession,
+): Decisions & { readonly accept: readonly string[] } {
+  const keyed = (streams: readonly string[]): readonly string[] => streams.map((one) => names?.streamOf(one) ?? one);
+  return { words: { ...words, released: keyed(words.released), restore: keyed(words.restore) }, accept: keyed(accept) };
 }

@@ -16,7 +16,7 @@ import { emptyLedger, type Ledger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
 import { unsettledStreams } from "../state/pending-restores.ts";
 import { checkNames } from "./check-names.ts";
-import { type ClusterSession, observersOf } from "./cluster-session.ts";
+import { type ClusterSession, observersOf, withKeys } from "./cluster-session.ts";
 import { findBackups, savedStreams, withEarlierBackups } from "./find-backups.ts";
 import { usableBackups } from "./usable-backups.ts";
 
@@ -50,10 +50,11 @@ export interface PlannedRecovery {
  * a wrong request, and what connecting and reading backups throw.
  */
 export async function planRecovery(request: PlanningRequest): Promise<PlannedRecovery> {
-  const { words, accept, signal, onWait, onReading } = request;
+  const { signal, onWait, onReading } = request;
   await checkLedger(request.ledger);
   const given = await findBackups(request.backups, request.repository);
   await using session = await request.connect();
+  const { words, accept } = withKeys(request, session);
   const connection = session.system ?? session.account?.connection;
   if (!connection?.info?.cluster) {
     throw new RelightError("USAGE", "this server belongs to no cluster, so there is nothing to plan", {

@@ -72,6 +72,7 @@ export async function askStreams(
 
 /** The account of a connection, as the user may ask for it, else as the system account knows it. */
 async function accountName(api: JetStreamApi, system: NatsConnection | undefined): Promise<Known<string>> {
+  if (api.account !== undefined) return api.account;
   try {
     const reply = await api.connection.request("$SYS.REQ.USER.INFO", "", { timeout: api.timeoutMs });
     const account = reply.json<{ data?: { account?: string } }>().data?.account;

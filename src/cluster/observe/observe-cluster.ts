@@ -56,7 +56,7 @@ export async function observeCluster(options: ObserveOptions): Promise<Probe> {
   const start = Date.now();
   const noSystem: Unknown = { unseen: "no-system-credential" };
   const probing: Promise<Known<SystemView>> = system
-    ? probeAsSystem(system, { pingMs, expected, askDomain: () => domainOf(account), signal })
+    ? probeAsSystem(system, { pingMs, expected, askDomain: () => domainOf(account ?? others[0]), signal })
     : Promise.resolve(noSystem);
   const apis = account ? [account, ...others] : others;
   const [view, ...lists] = await Promise.all([probing, ...apis.map((api) => listAccount(api, system))]);

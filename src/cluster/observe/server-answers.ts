@@ -75,6 +75,7 @@ export interface PeerAnswer {
 /** The answer to JSZ, without its envelope. */
 export interface JszAnswer {
   readonly disabled?: boolean;
+  readonly accounts?: number;
   readonly streams?: number;
   readonly consumers?: number;
   readonly meta_cluster?: MetaAnswer | null;

@@ -64,14 +64,18 @@ export async function probeAsSystem(
 
 /** JSZ of one server, all pages of accounts put together. */
 async function listReplicas(system: NatsConnection, id: string, timeoutMs: number): Promise<Known<JszAnswer>> {
-  const accounts: AccountDetail[] = [];
+  const accounts = new Map<string, AccountDetail>();
   const what = { accounts: true, streams: true, consumer: true, config: true, raft: true };
-  for (;;) {
-    const body = { ...what, offset: accounts.length, limit: accountsPerPage };
-    const page = await askServer<JszAnswer>(system, id, "JSZ", { body, timeoutMs });
+  const ask = (offset: number, limit: number): Promise<Known<JszAnswer>> =>
+    askServer<JszAnswer>(system, id, "JSZ", { body: { ...what, offset, limit }, timeoutMs });
+  for (let offset = 0; ; offset += accountsPerPage) {
+    const page = await ask(offset, accountsPerPage);
     if (isUnknown(page)) return page;
     const details = page.account_details ?? [];
-    accounts.push(...details);
-    if (details.length < accountsPerPage) return { ...page, account_details: accounts };
+    for (const detail of details) accounts.set(detail.id || detail.name, detail);
+    if (details.length >= accountsPerPage) continue;
+    // Old servers do not sort the first page, and an account that comes or goes shifts the pages.
+    if (offset > 0 && accounts.size < (page.accounts ?? 0)) return await ask(0, 2 * (page.accounts ?? 0));
+    return { ...page, account_details: [...accounts.values()] };
   }
 }

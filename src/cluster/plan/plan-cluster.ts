@@ -156,9 +156,11 @@ function notesOf(view: View, steps: readonly PlanStep[]): readonly string[] {
   }
   const unknown = onlyInBackups(view);
   if (unknown.length > 0) {
+    const { sight } = view.request.clusterState.later;
+    const account = view.backups.get(unknown[0] ?? "")?.[0]?.account ?? knownOr(sight.account, "ACCOUNT");
     notes.push(
       `The backups contain streams that neither the cluster nor the ledger knows: ${shortNameList(unknown)}. ` +
-        `To restore one: ${shellCommand`--restore ${knownOr(view.request.clusterState.later.sight.account, "ACCOUNT")}/${unknown[0]}`}.`,
+        `To restore one: ${shellCommand`--restore ${account}/${unknown[0]}`}.`,
     );
   }
   notes.push(...unneededRestores(view, steps));

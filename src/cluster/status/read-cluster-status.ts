@@ -102,8 +102,9 @@ interface ComparedReplicas {
 
 /** Probes a cluster and verifies its streams. Throws what connecting and {@link verifyCluster} throw. */
 export async function compareReplicas(request: CompareRequest): Promise<ComparedReplicas> {
-  const { connect, onWait, onNotice, ...options } = request;
+  const { connect, onWait, onNotice, ...typed } = request;
   await using session = await connect();
+  const options = { ...typed, streams: typed.streams.map((one) => session.names?.streamOf(one) ?? one) };
   const observers = observersOf(session);
   const clusterState = await readClusterState({
     ...observers,

@@ -37,7 +37,7 @@ export type ReservationCode =
   | "nothing-ready"
   /** A step is blocked, or for a person. */
   | "person"
-  /** A step needs another account than that of the ordinary credential. */
+  /** A step needs an account that the watch has no credential of. */
   | "account"
   /** A step is not marked as safe, or a person is always asked about this kind. */
   | "step-not-safe"
@@ -123,8 +123,8 @@ function stepReservations(step: PlanStep, { request }: View): readonly Reservati
   if (blockers.length > 0) return blockers.map(({ text }) => ({ code: "person", text }));
   if (by === "operator") return [{ code: "person", text: why }];
   if (kind === "wait") return [];
-  const own = knownOr(request.clusterState.later.sight.account, null);
-  const foreign = target.stream !== null && target.account !== own;
+  const { account, others } = request.clusterState.later.sight;
+  const foreign = target.stream !== null && ![account, ...others].includes(target.account ?? "");
   if (foreign) return [{ code: "account", text: `${id} needs a credential of account ${target.account}` }];
   return safe && kinds.has(kind) ? [] : [{ code: "step-not-safe", text: `${id} needs the consent of a person` }];
 }

@@ -161,10 +161,13 @@ class Watch implements AsyncDisposable {
     return acted.status === "cancelled";
   }
 
-  /** Looks for new accounts now and then, and at once if servers have shown streams of one. */
-  async #findAccounts({ findAccounts }: ClusterSession, { sight, accounts }: Probe): Promise<void> {
+  /** Looks for new accounts now and then, and at once if servers have shown streams of one, or a connection is closed. */
+  async #findAccounts({ findAccounts, others }: ClusterSession, { sight, accounts }: Probe): Promise<void> {
     const tried = new Set([sight.account, ...sight.others, ...(sight.unopened ?? []).map(({ account }) => account)]);
-    const isDue = Date.now() >= this.#accountsFoundAt + findAccountsMs || accounts.some(({ name }) => !tried.has(name));
+    const isDue =
+      Date.now() >= this.#accountsFoundAt + findAccountsMs ||
+      accounts.some(({ name }) => !tried.has(name)) ||
+      others.some(({ api }) => api.connection.isClosed());
     if (!findAccounts || !isDue) return;
     this.#accountsFoundAt = Date.now();
     await findAccounts().catch((error: unknown) => {

@@ -2,8 +2,10 @@ import type { NatsConnection } from "@nats-io/nats-core";
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import { inParallel } from "../../in-parallel.ts";
 import { connectedAs } from "../connected-as.ts";
+import { announcedServers } from "../connection/announced-servers.ts";
 import { connect, openSettingsSession } from "../connection/connect.ts";
 import type { ConnectionSettings } from "../connection/connection-settings.ts";
+import { orAnnouncedServers } from "../connection/with-announced-servers.ts";
 import type { Session } from "../session.ts";
 import { claimsOf } from "./account-jwt.ts";
 import { AccountNames } from "./account-names.ts";
@@ -16,6 +18,8 @@ import { type WayOptions, WaysIn } from "./ways-in.ts";
 
 export interface SiteAccessOptions extends WayOptions {
   readonly system: ConnectionSettings;
+  /** Servers that an earlier connection was told of. They are tried when none of the given ones can be reached. */
+  readonly told?: readonly string[] | undefined;
 }
 
 export interface OpenOptions {
@@ -52,7 +56,15 @@ export class SiteAccess implements AsyncDisposable {
   static async connect(options: SiteAccessOptions, signal?: AbortSignal): Promise<SiteAccess> {
     const ways = new WaysIn(options);
     await ways.refresh();
-    return new SiteAccess(options, ways, await connectSystem(options.system, signal));
+    return new SiteAccess(
+      options,
+      ways,
+      await orAnnouncedServers(
+        options.system,
+        () => options.told,
+        (to) => connectSystem(to, signal),
+      ),
+    );
   }
 
   /** {@link survey} replaces it if the client has given up on its servers. */
@@ -87,7 +99,12 @@ export class SiteAccess implements AsyncDisposable {
     let failure: RelightError | undefined;
     for await (const { settings, isCertain } of this.#ways.into({ id, name, jwt }, { purpose, publishes, domain })) {
       try {
-        return await openInDomain({ ...settings, account: isCertain ? id : undefined }, identity, signal);
+        // The given servers may have died since the system account connected.
+        return await orAnnouncedServers(
+          { ...settings, account: isCertain ? id : undefined },
+          () => announcedServers(this.#system),
+          (to) => openInDomain(to, identity, signal),
+        );
       } catch (error) {
         if (!isRelightError(error) || signal?.aborted) throw error;
         failure ??= error;

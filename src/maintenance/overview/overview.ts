@@ -70,7 +70,11 @@ export function overviewOf(facts: RepositoryFacts, now: Date): RepositoryOvervie
       return streamOverview(last, { target, drills: facts.drills.get(keyOf(entry)), now });
     });
   return {
-    ...{ at: now.toISOString(), streams, total: totalOf(streams, facts.newest["drill-site"]?.content.beyondStreamsMs ?? 0) },
+    ...{
+      at: now.toISOString(),
+      streams,
+      total: totalOf(streams, facts.newest["drill-site"]?.content.beyondStreamsMs ?? 0),
+    },
     verifiedAt: facts.newest.verification?.at ?? null,
   };
 }
