@@ -1,5 +1,5 @@
-// npm run docs: writes what is generated of docs/ and schemas/.
-import { writeFileSync } from "node:fs";
+// npm run docs: writes what is generated of docs/, schemas/ and the Helm chart.
+import { copyFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { renderErrors } from "./render-errors.ts";
@@ -8,4 +8,7 @@ import { renderSchemas } from "./render-schemas.ts";
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 writeFileSync(join(root, "docs", "errors.md"), renderErrors());
 for (const [name, text] of renderSchemas()) writeFileSync(join(root, "schemas", name), text);
-console.log("docs/errors.md, schemas/");
+// A chart reads no file outside its folder, and npm packs no links.
+const rules = "relight.rules.yaml";
+copyFileSync(join(root, "deploy", "prometheus", rules), join(root, "deploy", "helm", "relight", rules));
+console.log(`docs/errors.md, schemas/, deploy/helm/relight/${rules}`);

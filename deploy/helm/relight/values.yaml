@@ -1,6 +1,14 @@
-# agent: a Deployment that keeps streams backed up, verified and drilled, and serves the page.
+# agent: a StatefulSet that keeps streams backed up, verified and drilled, and serves the page.
 # job: a CronJob that runs one command, without an agent.
+# restore, drill: a Job that runs once. Install it as a release of its own, with the values of the agents.
 mode: agent
+
+# So many pods share the streams. They need a repository that all of them reach: a bucket, or a ReadWriteMany volume.
+shards: 1
+
+# `helm install` makes the repository first, unless it is there. An upgrade or a new pod never does, because that would
+# hide a lost repository.
+init: false
 
 image:
   # Made with deploy/docker/Dockerfile.
@@ -11,27 +19,51 @@ image:
   # [{ name: registry }]
   pullSecrets: []
 
-# The agent's relight.yaml, without `listen`. `relight agent example` prints all keys. File names refer to
-# `secrets.files`.
+# The agent's relight.yaml: `relight agent example` prints all keys. File names refer to `secrets.files`. The chart adds
+# `listen` if it is missing. This default needs `claims.backups`.
 configuration: |
   server: nats://nats:4222
   repository: /backups/nats
 
-# Two agents: one works, and the other takes over within 30 s of its death.
+# Agents for each shard. With two, one works, and the other takes over within 30 s of its death.
 replicas: 1
 
 job:
   schedule: "*/15 * * * *"
   # For example Europe/Berlin; default: the cluster's.
   timeZone: ""
-  # What follows `relight`. It needs RELIGHT_REPOSITORY and NATS_URL in `environment`.
+  # What follows `relight`. It takes the repository and the server from `configuration`, unless `environment` has
+  # RELIGHT_REPOSITORY. Then it needs NATS_URL there too.
   arguments: [backup]
   # After a stream has lost data, every backup job fails until `relight release`. The backups are still made. Without
   # this, only the first attempt fails, and its retry completes the job.
   failUntilReleased: true
+  # A job that has not ended by then is stopped, and fails.
+  deadlineSeconds: 86400
+  # Of each shard.
+  retries: 1
+
+restore:
+  snapshot: latest
+  # merge or skip. With either, a new pod continues the work of a lost one.
+  ifExists: merge
+  # Further words for `relight restore`: [ORDERS, --at, "2026-12-18T03:10:00Z"], or [--dry-run].
+  arguments: []
+  deadlineSeconds: 86400
+  # Of each shard. Six retries wait for ten minutes in all.
+  retries: 6
+
+drill:
+  snapshot: latest
+  # Further words for `relight drill restore`.
+  arguments: []
+  deadlineSeconds: 86400
+  retries: 2
 
 # Variables that are no secrets: RELIGHT_REPOSITORY, AWS_REGION, NATS_CREDS: /etc/relight/app.creds
 environment: {}
+# Variables as in a container, for those with `valueFrom`.
+extraEnv: []
 
 # Names of secrets that you have made.
 secrets:
@@ -39,6 +71,11 @@ secrets:
   environment: ""
   # Each entry becomes a file in /etc/relight, beside relight.yaml: credentials, contexts, web users, certificates.
   files: ""
+  # Its entry sys.creds has the credentials of a user of the system account. The chart adds `system creds` to the
+  # configuration.
+  systemCreds: ""
+  # Each entry is a signing key of an account. The chart adds `signing keys` and `all accounts` to the configuration.
+  signingKeys: ""
 
 # Names of PersistentVolumeClaims that you have made.
 claims:
@@ -48,8 +85,14 @@ claims:
   # content is lost with the pod.
   state: ""
 
-# Drills and restores need space for a copy of the streams. A drill that needs more than this does not begin.
+# As in a pod and in its container.
+extraVolumes: []
+extraVolumeMounts: []
+
+# The size of each pod's /tmp. Drills need space for a copy of the streams, and do not begin if they need more than this.
 temporarySpace: 10Gi
+# With a storage class, each pod gets a volume of that size. Otherwise /tmp is on the node's disk.
+temporaryStorageClass: ""
 
 resources:
   requests: { cpu: 100m, memory: 256Mi }
@@ -61,11 +104,46 @@ serviceAccountName: ""
 # With these, the chart makes the service account: azure.workload.identity/client-id, iam.gke.io/gcp-service-account or
 # eks.amazonaws.com/role-arn.
 serviceAccountAnnotations: {}
+
+# For all objects, and for the pods.
+commonLabels: {}
+commonAnnotations: {}
 # Azure's workload identity needs azure.workload.identity/use: "true".
 podLabels: {}
 podAnnotations: {}
+
 nodeSelector: {}
 tolerations: []
+affinity: {}
+topologySpreadConstraints: []
+priorityClassName: ""
+
+# These meet the Pod Security Standard "restricted". On OpenShift, set the three numbers to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+
+# Leads to the page.
+service:
+  type: ClusterIP
+  annotations: {}
+
+# Needs `sign in` and `behind proxy` below `page` in the configuration.
+ingress:
+  enabled: false
+  className: ""
+  host: ""
+  # The secret with the host's certificate; default: that of the ingress controller.
+  tlsSecret: ""
+  annotations: {}
 
 networkPolicy:
   enabled: false
@@ -80,4 +158,8 @@ serviceMonitor:
   enabled: false
   interval: 1m
   # What your Prometheus selects by: { release: prometheus }
+  labels: {}
+# The alerts of deploy/prometheus/relight.rules.yaml.
+prometheusRule:
+  enabled: false
   labels: {}

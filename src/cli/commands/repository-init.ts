@@ -1,6 +1,7 @@
 import { type Command, InvalidArgumentError } from "commander";
-import { ExitCode } from "../../errors.ts";
+import { ExitCode, isRelightError } from "../../errors.ts";
 import type { KeyHolder } from "../../repository/keys.ts";
+import type { Repository } from "../../repository/repository.ts";
 import { isConfigured } from "../options/configured-options.ts";
 import {
   addRepositoryOptions,
@@ -30,6 +31,7 @@ export function registerInit(parent: Command): void {
   )
     .option("--recipient <key>", "public age key whose owner can open the repository, instead of a password", collect)
     .option("--no-encryption", "let anybody with access to the store read the messages")
+    .option("--if-missing", "succeed if there is a repository already that the key opens")
     .option("--dry-run", "say whether a repository can be made there; change nothing")
     .option("--json", "one JSON document on stdout")
     .addHelpText(
@@ -42,11 +44,18 @@ export function registerInit(parent: Command): void {
       throw new InvalidArgumentError("-r names another place.");
     command.setOptionValueWithSource("repository", place, "cli");
   });
-  command.action(async (_place: unknown, flags: KeyFlags & { readonly encryption: boolean }) => {
+  command.action(async (_place: unknown, flags: InitFlags) => {
     await runCommand(command, {}, async () => {
       const { Repository } = await import("../../repository/repository.ts");
       const store = await storeOf(flags);
       const { dryRun = false } = flags;
+      const found = flags.ifMissing ? await openIfThere(flags) : undefined;
+      if (found) {
+        const { id } = found.config;
+        if (flags.json) printSummary("init", ExitCode.ok, { dry_run: dryRun, repository: store.address, id });
+        else printText(`Repository ${store.address} is there already\n`);
+        return ExitCode.ok;
+      }
       await Repository.refuseUsed(store);
       if (dryRun) {
         if (flags.json) printSummary("init", ExitCode.ok, { dry_run: true, repository: store.address, id: null });
@@ -71,6 +80,20 @@ export function registerInit(parent: Command): void {
       return ExitCode.ok;
     });
   });
+}
+
+interface InitFlags extends KeyFlags {
+  readonly encryption: boolean;
+  readonly ifMissing?: boolean;
+}
+
+async function openIfThere(flags: InitFlags): Promise<Repository | undefined> {
+  try {
+    return await openRepository(flags);
+  } catch (error) {
+    if (isRelightError(error, "REPOSITORY_NOT_FOUND")) return undefined;
+    throw error;
+  }
 }
 
 async function holderOf(command: Command, flags: KeyFlags): Promise<KeyHolder> {

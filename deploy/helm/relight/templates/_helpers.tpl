@@ -1,11 +1,35 @@
+{{- /*
+`helm upgrade --reuse-values` gives the templates the values of the earlier chart, and not those of values.yaml. So each
+value that chart 0.1.0 lacked may be missing.
+*/}}
+
 {{- define "relight.name" -}}
 {{- $name := ternary .Release.Name (printf "%s-relight" .Release.Name) (contains "relight" .Release.Name) -}}
 {{- $name | trunc 52 | trimSuffix "-" -}}
 {{- end }}
 
-{{- define "relight.labels" -}}
+{{- define "relight.selector" -}}
 app.kubernetes.io/name: relight
-app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- /* Joins a list of maps into one whose values are strings. The last map wins. */}}
+{{- define "relight.strings" -}}
+{{- $all := dict -}}
+{{- range . }}{{ range $name, $value := . }}{{ $_ := set $all $name (toString $value) }}{{ end }}{{ end -}}
+{{- toYaml $all -}}
+{{- end }}
+
+{{- /* The metadata of an object. Takes `root`, and optionally `name`, `labels` and `annotations`. */}}
+{{- define "relight.metadata" -}}
+{{- $selector := include "relight.selector" .root | fromYaml -}}
+{{- with .name }}
+name: {{ . }}
+{{- end }}
+labels: {{- include "relight.strings" (list .root.Values.commonLabels .labels $selector) | nindent 2 }}
+{{- if or .root.Values.commonAnnotations .annotations }}
+annotations: {{- include "relight.strings" (list .root.Values.commonAnnotations .annotations) | nindent 2 }}
+{{- end }}
 {{- end }}
 
 {{- /* The name of the pods' service account. Empty for the namespace's default. */}}
@@ -13,131 +37,39 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- .Values.serviceAccountName | default (ternary "" (include "relight.name" .) (empty .Values.serviceAccountAnnotations)) -}}
 {{- end }}
 
-{{- /* How the agent answers: with TLS, if its configuration names a certificate. */}}
-{{- define "relight.scheme" -}}
-{{- /* The agent takes keys in any case, and variables where YAML takes none. */ -}}
-{{- $text := regexReplaceAll "\\$\\{[^{}]*\\}" (lower .Values.configuration) "x" -}}
-{{- $page := (fromYaml $text).page | default dict -}}
-{{- ternary "https" "http" (hasKey $page "certificate") -}}
+{{- /* How many pods share the work. A job whose command has no --shard, such as `prune`, has one. */}}
+{{- define "relight.shards" -}}
+{{- $isShared := or (ne .Values.mode "job") (regexMatch "^(backup|restore|verify|drill restore)( |$)" (join " " .Values.job.arguments)) -}}
+{{- ternary (.Values.shards | default 1 | int) 1 $isShared -}}
 {{- end }}
 
-{{- /* The template of the pods, for agents and jobs. */}}
-{{- define "relight.pod" -}}
-{{- $hasFiles := or (eq .Values.mode "agent") .Values.secrets.files -}}
-metadata:
-  labels: {{- include "relight.labels" . | nindent 4 }}
-    {{- range $name, $value := .Values.podLabels }}
-    {{ $name }}: {{ $value | toString | quote }}
-    {{- end }}
-  {{- if or (eq .Values.mode "agent") .Values.podAnnotations }}
-  annotations:
-    {{- if eq .Values.mode "agent" }}
-    # A new configuration starts new pods.
-    checksum/configuration: {{ sha256sum .Values.configuration }}
-    {{- end }}
-    {{- range $name, $value := .Values.podAnnotations }}
-    {{ $name }}: {{ $value | toString | quote }}
-    {{- end }}
-  {{- end }}
-spec:
-  automountServiceAccountToken: false
-  enableServiceLinks: false
-  {{- with include "relight.serviceAccount" . }}
-  serviceAccountName: {{ . }}
-  {{- end }}
-  {{- with .Values.image.pullSecrets }}
-  imagePullSecrets: {{- toYaml . | nindent 4 }}
-  {{- end }}
-  {{- with .Values.nodeSelector }}
-  nodeSelector: {{- toYaml . | nindent 4 }}
-  {{- end }}
-  {{- with .Values.tolerations }}
-  tolerations: {{- toYaml . | nindent 4 }}
-  {{- end }}
-  {{- if eq .Values.mode "job" }}
-  restartPolicy: Never
-  {{- end }}
-  securityContext:
-    runAsNonRoot: true
-    runAsUser: 1000
-    runAsGroup: 1000
-    fsGroup: 1000
-    fsGroupChangePolicy: OnRootMismatch
-    seccompProfile: { type: RuntimeDefault }
-  containers:
-    - name: relight
-      image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-      imagePullPolicy: {{ .Values.image.pullPolicy }}
-      {{- if eq .Values.mode "agent" }}
-      ports:
-        - { name: http, containerPort: 8420 }
-      # Not /readyz: the Service must lead to the page and the metrics also while the repository fails.
-      readinessProbe:
-        httpGet: { path: /healthz, port: http, scheme: {{ include "relight.scheme" . | upper }} }
-      livenessProbe:
-        httpGet: { path: /healthz, port: http, scheme: {{ include "relight.scheme" . | upper }} }
-        # The agent begins to answer when it has opened the repository, which may take minutes.
-        periodSeconds: 60
-        failureThreshold: 5
-      {{- else }}
-      {{- $arguments := .Values.job.arguments }}
-      {{- if and (ne (toString .Values.job.failUntilReleased) "false") (eq (first $arguments | toString) "backup") }}
-      {{- $arguments = concat (list "backup" "--fail-until-released") (rest $arguments) }}
-      {{- end }}
-      args: {{- toYaml $arguments | nindent 8 }}
-      {{- end }}
-      env:
-        {{- if and (eq .Values.mode "agent") (not (hasKey (.Values.environment | default dict) "RELIGHT_CONFIG")) }}
-        - { name: RELIGHT_CONFIG, value: /etc/relight/relight.yaml }
-        {{- end }}
-        {{- if not (hasKey (.Values.environment | default dict) "RELIGHT_DRILL_SPACE") }}
-        # A drill that fills the volume would get the pod evicted.
-        - { name: RELIGHT_DRILL_SPACE, value: {{ .Values.temporarySpace | toString | quote }} }
-        {{- end }}
-        {{- range $name, $value := .Values.environment }}
-        - { name: {{ $name }}, value: {{ $value | toString | quote }} }
-        {{- end }}
-      {{- with .Values.secrets.environment }}
-      envFrom:
-        - secretRef: { name: {{ . }} }
-      {{- end }}
-      securityContext:
-        allowPrivilegeEscalation: false
-        readOnlyRootFilesystem: true
-        capabilities: { drop: [ALL] }
-      resources: {{- toYaml .Values.resources | nindent 8 }}
-      volumeMounts:
-        {{- if $hasFiles }}
-        - { name: files, mountPath: /etc/relight, readOnly: true }
-        {{- end }}
-        - { name: temporary, mountPath: /tmp }
-        - { name: state, mountPath: /var/lib/relight }
-        {{- if .Values.claims.backups }}
-        - { name: backups, mountPath: /backups }
-        {{- end }}
-  volumes:
-    {{- if $hasFiles }}
-    - name: files
-      projected:
-        defaultMode: 0440
-        sources:
-          {{- if eq .Values.mode "agent" }}
-          - configMap: { name: {{ include "relight.name" . }} }
-          {{- end }}
-          {{- with .Values.secrets.files }}
-          - secret: { name: {{ . }} }
-          {{- end }}
-    {{- end }}
-    - name: temporary
-      emptyDir: { sizeLimit: {{ .Values.temporarySpace }} }
-    - name: state
-      {{- if .Values.claims.state }}
-      persistentVolumeClaim: { claimName: {{ .Values.claims.state }} }
-      {{- else }}
-      emptyDir: {}
-      {{- end }}
-    {{- with .Values.claims.backups }}
-    - name: backups
-      persistentVolumeClaim: { claimName: {{ . }} }
-    {{- end }}
+{{- /* The words that follow `relight`, as the list `words`. */}}
+{{- define "relight.arguments" -}}
+{{- $command := list "agent" -}}
+{{- $rest := list -}}
+{{- if eq .Values.mode "job" -}}
+  {{- $length := ternary 2 1 (hasPrefix "drill restore" (join " " .Values.job.arguments)) -}}
+  {{- $command = slice .Values.job.arguments 0 $length -}}
+  {{- $rest = slice .Values.job.arguments $length -}}
+  {{- if and (ne (toString .Values.job.failUntilReleased) "false") (eq (first $command) "backup") -}}
+    {{- $command = append $command "--fail-until-released" -}}
+  {{- end -}}
+{{- else if eq .Values.mode "restore" -}}
+  {{- $given := .Values.restore | default dict -}}
+  {{- $command = list "restore" ($given.snapshot | default "latest") "--if-exists" ($given.ifExists | default "merge") -}}
+  {{- if eq (last $command) "merge" }}{{ $command = append $command "--yes" }}{{ end -}}
+  {{- $rest = $given.arguments | default list -}}
+{{- else if eq .Values.mode "drill" -}}
+  {{- $command = list "drill" "restore" ((.Values.drill).snapshot | default "latest") -}}
+  {{- $rest = (.Values.drill).arguments | default list -}}
+{{- end -}}
+{{- if and (has .Values.mode (list "restore" "drill")) (include "relight.isWholeSite" .) -}}
+  {{- $command = append $command "--all-accounts" -}}
+{{- end -}}
+{{- if ne (include "relight.shards" .) "1" -}}
+  {{- $command = concat $command (list "--shard" (printf "$(SHARD_INDEX)/%s" (include "relight.shards" .))) -}}
+{{- end -}}
+{{- /* Helm reads the numbers of a file as floats, and would print a million as 1e+06. */ -}}
+{{- range $rest }}{{ $command = append $command (ternary (int64 .) . (kindIs "float64" .) | toString) }}{{ end -}}
+{{- toYaml (dict "words" $command) -}}
 {{- end }}

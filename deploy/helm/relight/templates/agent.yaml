@@ -1,37 +1,44 @@
 {{- if eq .Values.mode "agent" }}
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: {{ include "relight.name" . }}
-  labels: {{- include "relight.labels" . | nindent 4 }}
-data:
-  relight.yaml: |
-    # Without users, the page answers only those who come through a tunnel.
-    listen: 0.0.0.0:8420
-    {{- .Values.configuration | nindent 4 }}
----
+{{- $name := include "relight.name" . }}
+{{- $shards := include "relight.shards" . | int }}
+{{- $port := include "relight.port" . }}
+{{- /* A pod's number is its shard, so each further agent of a shard is in a StatefulSet of its own. */}}
+{{- range $replica := until (max 1 .Values.replicas | int) }}
+{{- $setName := ternary $name (printf "%s-standby%d" (trunc 42 $name | trimSuffix "-") $replica) (eq $replica 0) }}
+{{- $component := ternary "agent" (printf "standby%d" $replica) (eq $replica 0) }}
 apiVersion: apps/v1
-kind: Deployment
-metadata:
-  name: {{ include "relight.name" . }}
-  labels: {{- include "relight.labels" . | nindent 4 }}
+kind: StatefulSet
+metadata: {{- include "relight.metadata" (dict "root" $ "name" $setName) | trim | nindent 2 }}
 spec:
-  replicas: {{ .Values.replicas }}
-  {{- if or .Values.claims.backups .Values.claims.state }}
-  # Most volumes are for one node at a time.
-  strategy: { type: Recreate }
-  {{- end }}
+  replicas: {{ ternary 0 $shards (eq (int $.Values.replicas) 0) }}
+  serviceName: {{ $name }}-agents
+  # No shard waits for another, and a corrected configuration replaces a pod that never became ready.
+  podManagementPolicy: Parallel
   selector:
-    matchLabels: {{- include "relight.labels" . | nindent 6 }}
-  template: {{- include "relight.pod" . | nindent 4 }}
+    matchLabels: {{- include "relight.selector" $ | nindent 6 }}
+      app.kubernetes.io/component: {{ $component }}
+  template: {{- include "relight.pod" (dict "root" $ "component" $component) | nindent 4 }}
+---
+{{- end }}
+apiVersion: v1
+kind: Service
+metadata: {{- include "relight.metadata" (dict "root" . "name" $name "annotations" (.Values.service).annotations) | trim | nindent 2 }}
+spec:
+  type: {{ (.Values.service).type | default "ClusterIP" }}
+  selector: {{- include "relight.selector" . | nindent 4 }}
+    {{- if gt $shards 1 }}
+    # Each shard's page shows all streams, but only one pod knows who has signed in.
+    apps.kubernetes.io/pod-index: "0"
+    {{- end }}
+  ports:
+    - { name: http, port: {{ $port }}, targetPort: http }
 ---
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ include "relight.name" . }}
-  labels: {{- include "relight.labels" . | nindent 4 }}
+metadata: {{- include "relight.metadata" (dict "root" . "name" (printf "%s-agents" $name) "labels" (dict "app.kubernetes.io/component" "agents")) | trim | nindent 2 }}
 spec:
-  selector: {{- include "relight.labels" . | nindent 4 }}
+  clusterIP: None
+  selector: {{- include "relight.selector" . | nindent 4 }}
   ports:
-    - { name: http, port: 8420, targetPort: http }
+    - { name: metrics, port: {{ $port }}, targetPort: http }
 {{- end }}

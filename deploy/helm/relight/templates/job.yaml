@@ -1,9 +1,30 @@
+{{- define "relight.job" -}}
+{{- $given := index .Values .Values.mode | default dict -}}
+{{- $shards := include "relight.shards" . -}}
+completionMode: Indexed
+completions: {{ $shards }}
+parallelism: {{ $shards }}
+activeDeadlineSeconds: {{ $given.deadlineSeconds | default 86400 | int }}
+backoffLimitPerIndex: {{ dig "retries" (get (dict "job" 1 "restore" 6 "drill" 2) .Values.mode) $given | int }}
+podFailurePolicy:
+  rules:
+    # A pod that was evicted or stopped uses up no retry.
+    - { action: Ignore, onPodConditions: [{ type: DisruptionTarget, status: "True" }] }
+    - { action: Ignore, onExitCodes: { operator: In, values: [130] } }
+    # Wrong arguments, no repository, wrong key: no shard can succeed.
+    - { action: FailJob, onExitCodes: { operator: In, values: [2, 10, 12] } }
+    # Damage, a failed drill, lost data: a retry finds the same. The other shards go on.
+    {{- $retriesLoss := eq (toString $given.failUntilReleased) "false" }}
+    - { action: FailIndex, onExitCodes: { operator: In, values: {{ ternary "[13, 15]" "[13, 15, 16]" $retriesLoss }} } }
+    # Failed, incomplete, locked, unreachable. All other codes count too, such as 137 after a kill.
+    - { action: Count, onExitCodes: { operator: In, values: [1, 3, 11, 14] } }
+template: {{- include "relight.pod" (dict "root" . "component" .Values.mode) | nindent 2 }}
+{{- end }}
+
 {{- if eq .Values.mode "job" }}
 apiVersion: batch/v1
 kind: CronJob
-metadata:
-  name: {{ include "relight.name" . }}
-  labels: {{- include "relight.labels" . | nindent 4 }}
+metadata: {{- include "relight.metadata" (dict "root" . "name" (include "relight.name" .)) | trim | nindent 2 }}
 spec:
   schedule: {{ .Values.job.schedule | quote }}
   {{- with .Values.job.timeZone }}
@@ -11,7 +32,12 @@ spec:
   {{- end }}
   concurrencyPolicy: Forbid
   jobTemplate:
-    spec:
-      backoffLimit: 1
-      template: {{- include "relight.pod" . | nindent 8 }}
+    metadata: {{- include "relight.metadata" (dict "root" .) | trim | nindent 6 }}
+    spec: {{- include "relight.job" . | nindent 6 }}
+{{- else if ne .Values.mode "agent" }}
+apiVersion: batch/v1
+kind: Job
+{{- /* A Job cannot be changed, so each `helm upgrade` runs a new one. */}}
+metadata: {{- include "relight.metadata" (dict "root" . "name" (printf "%s-%d" (include "relight.name" .) .Release.Revision)) | trim | nindent 2 }}
+spec: {{- include "relight.job" . | nindent 2 }}
 {{- end }}

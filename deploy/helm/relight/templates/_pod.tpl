@@ -1,0 +1,178 @@
+{{- /*
+The template of all pods. Takes `root` and `component`, and for the pod that makes the repository also `arguments` and
+`configMap`.
+*/}}
+{{- define "relight.pod" -}}
+{{- $values := .root.Values -}}
+{{- $isAgent := and (eq $values.mode "agent") (not .arguments) -}}
+{{- $isConfigured := include "relight.isConfigured" .root -}}
+{{- $environment := $values.environment | default dict -}}
+{{- $labels := merge (dict "app.kubernetes.io/component" .component) ($values.podLabels | default dict) -}}
+{{- $annotations := deepCopy ($values.podAnnotations | default dict) -}}
+{{- if $isAgent -}}
+  {{- /* A new configuration starts new pods. */ -}}
+  {{- $_ := set $annotations "checksum/configuration" (include "relight.configuration" .root | sha256sum) -}}
+{{- end -}}
+metadata: {{- include "relight.metadata" (dict "root" .root "labels" $labels "annotations" $annotations) | trim | nindent 2 }}
+spec:
+  automountServiceAccountToken: false
+  enableServiceLinks: false
+  {{- with include "relight.serviceAccount" .root }}
+  serviceAccountName: {{ . }}
+  {{- end }}
+  {{- with $values.image.pullSecrets }}
+  imagePullSecrets: {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- range $key, $value := pick $values "nodeSelector" "tolerations" "affinity" "topologySpreadConstraints" "priorityClassName" }}
+  {{- with $value }}
+  {{ $key }}: {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- end }}
+  {{- if not $isAgent }}
+  restartPolicy: Never
+  {{- end }}
+  securityContext:
+    {{- if $values.podSecurityContext }}
+    {{- toYaml $values.podSecurityContext | nindent 4 }}
+    {{- else }}
+    runAsNonRoot: true
+    runAsUser: 1000
+    runAsGroup: 1000
+    fsGroup: 1000
+    fsGroupChangePolicy: OnRootMismatch
+    seccompProfile: { type: RuntimeDefault }
+    {{- end }}
+  containers:
+    - name: relight
+      image: "{{ $values.image.repository }}:{{ $values.image.tag | default .root.Chart.AppVersion }}"
+      imagePullPolicy: {{ $values.image.pullPolicy }}
+      args: {{- .arguments | default (include "relight.arguments" .root | fromYaml).words | toYaml | nindent 8 }}
+      # `kubectl describe` then shows why it ended.
+      terminationMessagePolicy: FallbackToLogsOnError
+      {{- if $isAgent }}
+      {{- $scheme := include "relight.scheme" .root | upper }}
+      ports:
+        - { name: http, containerPort: {{ include "relight.port" .root }} }
+      # Not /readyz: the Service must lead to the page and the metrics also while the repository fails.
+      readinessProbe:
+        httpGet: { path: /healthz, port: http, scheme: {{ $scheme }} }
+        timeoutSeconds: 5
+      livenessProbe:
+        httpGet: { path: /healthz, port: http, scheme: {{ $scheme }} }
+        timeoutSeconds: 10
+        # The agent begins to answer when it has opened the repository, which may take minutes.
+        periodSeconds: 60
+        failureThreshold: 5
+      {{- end }}
+      env:
+        {{- if and (ne (include "relight.shards" .root) "1") (not .arguments) }}
+        - name: SHARD_INDEX
+          valueFrom:
+            fieldRef:
+              {{- if $isAgent }}
+              fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
+              {{- else }}
+              fieldPath: metadata.annotations['batch.kubernetes.io/job-completion-index']
+              {{- end }}
+        {{- if eq $values.mode "restore" }}
+        # The pods of one Job follow one plan, also those that replace lost ones.
+        - name: RELIGHT_RESTORE_ID
+          valueFrom:
+            fieldRef: { fieldPath: "metadata.labels['batch.kubernetes.io/controller-uid']" }
+        {{- end }}
+        {{- end }}
+        {{- if and $isConfigured (not (hasKey $environment "RELIGHT_CONFIG")) }}
+        - { name: RELIGHT_CONFIG, value: /etc/relight/relight.yaml }
+        {{- end }}
+        {{- if not (hasKey $environment "RELIGHT_DRILL_SPACE") }}
+        # The limit of an emptyDir is no quota: the pod sees all free space of the node, and is evicted when it takes more.
+        - { name: RELIGHT_DRILL_SPACE, value: {{ $values.temporarySpace | toString | quote }} }
+        {{- end }}
+        {{- range $name, $value := $environment }}
+        - { name: {{ $name }}, value: {{ $value | toString | quote }} }
+        {{- end }}
+        {{- with $values.extraEnv }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      {{- with $values.secrets.environment }}
+      envFrom:
+        - secretRef: { name: {{ . }} }
+      {{- end }}
+      securityContext:
+        {{- if $values.securityContext }}
+        {{- toYaml $values.securityContext | nindent 8 }}
+        {{- else }}
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities: { drop: [ALL] }
+        {{- end }}
+      {{- $resources := deepCopy ($values.resources | default dict) }}
+      {{- if and (eq $values.mode "drill") (not $values.temporaryStorageClass) }}
+      {{- /* Only a request makes the scheduler choose a node that has the space. */}}
+      {{- $resources = merge $resources (dict "requests" (dict "ephemeral-storage" $values.temporarySpace)) }}
+      {{- end }}
+      resources: {{- toYaml $resources | nindent 8 }}
+      volumeMounts:
+        {{- if or $isConfigured $values.secrets.files }}
+        - { name: files, mountPath: /etc/relight, readOnly: true }
+        {{- end }}
+        {{- if $values.secrets.systemCreds }}
+        - { name: system-creds, mountPath: /run/relight/system, readOnly: true }
+        {{- end }}
+        {{- if $values.secrets.signingKeys }}
+        - { name: signing-keys, mountPath: /run/relight/signing-keys, readOnly: true }
+        {{- end }}
+        - { name: temporary, mountPath: /tmp }
+        - { name: state, mountPath: /var/lib/relight }
+        {{- if $values.claims.backups }}
+        - { name: backups, mountPath: /backups }
+        {{- end }}
+        {{- with $values.extraVolumeMounts }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+  volumes:
+    {{- if or $isConfigured $values.secrets.files }}
+    - name: files
+      projected:
+        defaultMode: 0440
+        sources:
+          {{- if $isConfigured }}
+          - configMap: { name: {{ .configMap | default (include "relight.name" .root) }} }
+          {{- end }}
+          {{- with $values.secrets.files }}
+          - secret: { name: {{ . }} }
+          {{- end }}
+    {{- end }}
+    {{- with $values.secrets.systemCreds }}
+    - name: system-creds
+      secret: { secretName: {{ . }}, defaultMode: 0440, items: [{ key: sys.creds, path: sys.creds }] }
+    {{- end }}
+    {{- with $values.secrets.signingKeys }}
+    - name: signing-keys
+      secret: { secretName: {{ . }}, defaultMode: 0440 }
+    {{- end }}
+    - name: temporary
+      {{- if $values.temporaryStorageClass }}
+      ephemeral:
+        volumeClaimTemplate:
+          spec:
+            accessModes: [ReadWriteOnce]
+            storageClassName: {{ $values.temporaryStorageClass }}
+            resources: { requests: { storage: {{ $values.temporarySpace }} } }
+      {{- else }}
+      emptyDir: { sizeLimit: {{ $values.temporarySpace }} }
+      {{- end }}
+    - name: state
+      {{- if $values.claims.state }}
+      persistentVolumeClaim: { claimName: {{ $values.claims.state }} }
+      {{- else }}
+      emptyDir: {}
+      {{- end }}
+    {{- with $values.claims.backups }}
+    - name: backups
+      persistentVolumeClaim: { claimName: {{ . }} }
+    {{- end }}
+    {{- with $values.extraVolumes }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+{{- end }}

@@ -1,0 +1,56 @@
+{{- /* What pods need beside them. Takes `root`, `name` and optionally `annotations`. */}}
+{{- define "relight.shared" -}}
+{{- $values := .root.Values -}}
+{{- $metadata := include "relight.metadata" . | trim | nindent 2 -}}
+{{- if include "relight.isConfigured" .root }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {{- $metadata }}
+data: {{- dict "relight.yaml" (include "relight.configuration" .root) | toYaml | nindent 2 }}
+{{- end }}
+{{- if include "relight.makesServiceAccount" .root }}
+{{- $annotations := merge dict (.annotations | default dict) $values.serviceAccountAnnotations }}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata: {{- include "relight.metadata" (dict "root" .root "name" (include "relight.serviceAccount" .root) "annotations" $annotations) | trim | nindent 2 }}
+automountServiceAccountToken: false
+{{- end }}
+{{- if $values.networkPolicy.enabled }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {{- $metadata }}
+spec:
+  podSelector:
+    matchLabels: {{- include "relight.selector" .root | nindent 6 }}
+  policyTypes: [Ingress, Egress]
+  {{- if eq $values.mode "agent" }}
+  ingress:
+    - ports:
+        - { port: {{ include "relight.port" .root }} }
+      {{- with $values.networkPolicy.admit }}
+      from: {{- toYaml . | nindent 8 }}
+      {{- end }}
+  {{- end }}
+  egress:
+    - ports:
+        - { port: 53, protocol: UDP }
+        - { port: 53 }
+        {{- range $values.networkPolicy.connectTo }}
+        - { port: {{ . }} }
+        {{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* A restore or a drill beside the agents uses their account, which it could not own too. */}}
+{{- define "relight.makesServiceAccount" -}}
+{{- if .Values.serviceAccountAnnotations -}}
+  {{- $found := dict -}}
+  {{- if and .Values.serviceAccountName (has .Values.mode (list "restore" "drill")) -}}
+    {{- $found = lookup "v1" "ServiceAccount" .Release.Namespace .Values.serviceAccountName -}}
+  {{- end -}}
+  {{- if or (not $found) (eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $found) .Release.Name) }}true{{ end -}}
+{{- end -}}
+{{- end }}

@@ -1,0 +1,1 @@
+{{- include "relight.shared" (dict "root" . "name" (include "relight.name" .)) }}
