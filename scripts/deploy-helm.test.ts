@@ -21,7 +21,11 @@ interface Resource {
 }
 
 const helm = (args: readonly string[], values: object = {}) =>
-  spawnSync("helm", args, { encoding: "utf8", input: JSON.stringify(values), env: { ...process.env, KUBECONFIG: devNull } });
+  spawnSync("helm", args, {
+    encoding: "utf8",
+    input: JSON.stringify(values),
+    env: { ...process.env, KUBECONFIG: devNull },
+  });
 
 const inBucket = "server: nats://nats:4222\nrepository: s3://bucket/nats\n";
 const template = (values: object, from = chart) =>
@@ -33,9 +37,13 @@ function render(values: object = {}, from = chart): readonly Resource[] {
   return parseAllDocuments(stdout).flatMap((document) => (document.toJS() as Resource | null) ?? []);
 }
 
-const kindsOf = (values: object): readonly string[] => render(values).map(({ kind }) => kind).sort();
+const kindsOf = (values: object): readonly string[] =>
+  render(values)
+    .map(({ kind }) => kind)
+    .sort();
 /** The objects of one kind, as JSON. */
-const textOf = (kind: string, values: object): string => JSON.stringify(render(values).filter((one) => one.kind === kind));
+const textOf = (kind: string, values: object): string =>
+  JSON.stringify(render(values).filter((one) => one.kind === kind));
 const fileOf = (values: object): string => render(values).find(({ data }) => data)?.data?.["relight.yaml"] ?? "";
 const argumentsOf = (values: object): string =>
   (JSON.parse(/"args":(\[.*?\])/.exec(JSON.stringify(render(values)))?.[1] ?? "") as string[]).join(" ");
@@ -176,7 +184,8 @@ describe("the Helm chart", { skip }, () => {
     inTemporaryDirectory(async (copy) => {
       cpSync(chart, copy, { recursive: true });
       cpSync(join(root, "testdata", "released", "helm-values.yaml"), join(copy, "values.yaml"));
-      for (const mode of ["agent", "job", "restore", "drill"]) assert.deepEqual(render({ mode }, copy), render({ mode }));
+      for (const mode of ["agent", "job", "restore", "drill"])
+        assert.deepEqual(render({ mode }, copy), render({ mode }));
     }));
 
   it("refuses values that it does not know", () => assertRefused({ replica: 2 }, /replica/));

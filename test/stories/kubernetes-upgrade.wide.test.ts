@@ -69,12 +69,17 @@ describe("installing and upgrading the Helm chart", needsKubernetes, () => {
   });
 
   it("makes the repository in one step, keeps it at the next install, and takes the user's port", async () => {
-    const namespace = await prepare("fresh", "listen: 0.0.0.0:9000\npage: { sign in: users, behind proxy: 'https://a.example' }");
+    const namespace = await prepare(
+      "fresh",
+      "listen: 0.0.0.0:9000\npage: { sign in: users, behind proxy: 'https://a.example' }",
+    );
     const usual = "--set init=true,serviceAccountAnnotations.role=backup,networkPolicy.enabled=true";
     const ingress = "--set ingress.enabled=true,ingress.host=a.example,replicas=0";
     await namespace.run(`helm install relight ${chart} -f values.yaml ${usual} ${ingress}`);
     assert.match(namespace.logs, /Made repository/);
-    await namespace.run("kubectl get serviceaccount/relight ingress/relight networkpolicy/relight; helm uninstall relight");
+    await namespace.run(
+      "kubectl get serviceaccount/relight ingress/relight networkpolicy/relight; helm uninstall relight",
+    );
 
     namespace.write("plain.yaml", {
       configuration: `server: ${nats.server.url}\nrepository: /backups/nats\ndrill: false\nlisten: 0.0.0.0:9000\n`,
@@ -88,7 +93,9 @@ describe("installing and upgrading the Helm chart", needsKubernetes, () => {
     assert.equal(await refused.ended, 1);
     assert.match(refused.output, /All shards mount the claim backups, but it is ReadWriteOnce/);
 
-    await namespace.run("helm uninstall relight; kubectl create secret generic other --from-literal=RELIGHT_PASSWORD=x");
+    await namespace.run(
+      "helm uninstall relight; kubectl create secret generic other --from-literal=RELIGHT_PASSWORD=x",
+    );
     const wrong = namespace.start(`helm install relight ${chart} -f values.yaml ${usual},secrets.environment=other`);
     assert.equal(await wrong.ended, 1);
     assert.match(wrong.output, /password/);

@@ -93,7 +93,9 @@ export class ControlPlane implements AsyncDisposable {
     const path = this.#path(`${namespace}.kubeconfig`);
     const config = {
       ...{ apiVersion: "v1", kind: "Config", "current-context": "test" },
-      clusters: [{ name: "test", cluster: { server: this.#url, "certificate-authority": this.#path("apiserver.crt") } }],
+      clusters: [
+        { name: "test", cluster: { server: this.#url, "certificate-authority": this.#path("apiserver.crt") } },
+      ],
       users: [{ name: "test", user: { token: this.#token } }],
       contexts: [{ name: "test", context: { cluster: "test", user: "test", namespace } }],
     };

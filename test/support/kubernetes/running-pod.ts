@@ -121,6 +121,7 @@ export class RunningPod {
 
 /** A pod can be deleted, or be replaced by one of its name, at any moment. */
 export function ignoreIfGone(error: unknown): void {
-  const isGone = error instanceof ApiError && ([404, 409].includes(error.status) || /metadata\.uid/.test(error.message));
+  const isGone =
+    error instanceof ApiError && ([404, 409].includes(error.status) || /metadata\.uid/.test(error.message));
   if (!isGone) throw error;
 }
