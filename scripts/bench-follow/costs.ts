@@ -24,7 +24,7 @@ async function shareOf(site: Site, seconds: number): Promise<number> {
 export async function busy(kind: StoreKind, { rate, streams }: Traffic, seconds: number): Promise<boolean> {
   await using site = await Site.start(kind);
   const load = await site.load(streams);
-  await site.follow("--snapshot-every", `${Math.round(seconds * 0.7)}s`);
+  await site.follow("--snapshot-every", `${Math.round(seconds * 0.6)}s`);
   using arrivals = new Arrivals(site);
   load.publish(rate);
   const share = await shareOf(site, seconds);

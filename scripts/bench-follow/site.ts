@@ -100,7 +100,7 @@ export class Site implements AsyncDisposable {
     child.once("exit", () => followers.delete(child));
     await new Promise<void>((resolve, reject) => {
       createInterface(child.stdout).on("line", (line) => {
-        const { type } = JSON.parse(line) as { readonly type: string };
+        const type = /"type": ?"(\w+)"/.exec(line)?.[1];
         if (type === "following") resolve();
         else if (type === "snapshot") this.snapshots++;
         else console.log(`  the follower says: ${line}`);

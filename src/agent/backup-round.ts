@@ -24,6 +24,8 @@ export interface BackupRound {
   readonly mayWait: (line: AccountLine) => boolean;
   /** Large streams whose first backup is under way. */
   readonly underWay: ReadonlySet<string>;
+  /** Set if streams are followed meanwhile. */
+  readonly giveWay?: (() => Promise<unknown>) | undefined;
   /** Gets the covered streams of each account that answered, before any of them is backed up. */
   readonly onListed: (streams: ReadonlyMap<string, readonly string[]>) => Promise<void>;
 }
@@ -48,7 +50,7 @@ const atOnce = 16;
  * trouble wait. Throws what the repository throws, and CANCELLED.
  */
 export async function backUpRound(lines: readonly AccountLine[], round: BackupRound): Promise<RoundResult> {
-  const { repository, facts, targets, shard, tool, signal } = round;
+  const { repository, facts, targets, shard, tool, signal, giveWay } = round;
   const probes: AccountProbe[] = [];
   const unreachable: FailedAccount[] = [];
   const obstacles = new Map<AccountLine, readonly string[]>();
@@ -78,7 +80,7 @@ export async function backUpRound(lines: readonly AccountLine[], round: BackupRo
   const sessions = probes.map(({ session }) => session);
   const { expectPurges, compareWithinMs } = targets;
   const run = (also: Partial<Parameters<typeof backupToRepository>[2]>): Promise<RepositoryBackup> =>
-    backupToRepository(repository, sessions, { tool, signal, shard, expectPurges, compareWithinMs, ...also });
+    backupToRepository(repository, sessions, { tool, signal, shard, expectPurges, compareWithinMs, giveWay, ...also });
   const fresh = large.filter((name) => !round.underWay.has(name));
   const result = { obstacles, waiting, large: fresh, beginLarge: () => run({ streams: fresh }) };
   if (count === 0 && large.length > 0 && unreachable.length === 0) return { ...result, backup: undefined };

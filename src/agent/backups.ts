@@ -70,7 +70,9 @@ export class Backups {
       shard: settings.shard,
       mayWait: (line) => this.#mayWait(line),
       underWay: this.#first,
+      giveWay: this.#following?.giveWay,
       onListed: async (listed) => {
+        await this.#following?.prepare();
         if (!this.#isLeading()) return;
         const streams = nextNewStreams(view.facts, listed, view.now.toISOString());
         if (streams) await ifWritable(reportOf(repository, "new-streams", { streams }));

@@ -45,6 +45,8 @@ export class Following {
     this.#follower = new Follower(repository, {
       isWanted: (stream) =>
         isInShard(stream, settings.shard) && isCovered(stream) && targetOf(stream).loseAtMostMs < followedBelowMs,
+      // A quiet stream counts as safe only up to its last poll.
+      pollWithinMs: strictestLossMs(settings.targets) / 2 - 500,
       expectPurges: settings.targets.expectPurges,
       onEvent: (event) => report("following", followText(event)),
       onConfirmed: (streams) => this.#confirm(streams),
@@ -54,6 +56,16 @@ export class Following {
   /** Ends with the signal. Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
     await this.#follower?.run(signal);
+  }
+
+  /** For backups; undefined if no stream is followed. */
+  get giveWay(): Follower["giveWay"] | undefined {
+    return this.#follower?.giveWay;
+  }
+
+  /** Call it before a backup. Never rejects. */
+  async prepare(): Promise<void> {
+    await this.#follower?.prepare(this.#context.lines.flatMap(({ connected }) => connected));
   }
 
   /** Whether a stream or an account cannot be followed without a backup, which was not asked for just now. */

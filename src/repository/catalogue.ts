@@ -4,7 +4,7 @@ import type { Snapshot } from "./snapshot.ts";
 import type { Store, StoredObject } from "./store/store.ts";
 import type { TimeCorrections } from "./time-corrections.ts";
 
-export type PieceWriter = Pick<PackWriter, "add" | "finish" | "storedBytes">;
+export type PieceWriter = Pick<PackWriter, "add" | "finish" | "storedBytes"> & Partial<Pick<PackWriter, "isLean">>;
 
 export interface PackObject extends StoredObject {
   /** Its name without "packs/". */

@@ -1,5 +1,7 @@
 import { randomBytes } from "node:crypto";
+import { freeMemory } from "../system/free-memory.ts";
 import { compress } from "./compress.ts";
+import { compressNow } from "./compress-now.ts";
 import type { KeyPair } from "./keys.ts";
 import { ObjectWriter } from "./sealed-object.ts";
 import type { Store } from "./store/store.ts";
@@ -45,6 +47,8 @@ export class PackWriter {
   readonly #underWay = new Set<Promise<void>>();
   /** The total size of all packs, including unfinished ones. */
   storedBytes = 0;
+  /** It then starts no thread and holds one pack at a time. That takes far less memory, and longer. */
+  isLean = false;
 
   constructor(store: Store, key: KeyPair) {
     this.#store = store;
@@ -53,8 +57,9 @@ export class PackWriter {
 
   /** Returns the piece's location. The piece is durable only after `finish`. Waits if the store falls behind. */
   async add(content: Uint8Array): Promise<PiecePlace> {
-    const compressed = await compress(content);
-    while (this.#underWay.size >= atOnce) await Promise.race(this.#underWay);
+    const { isLean } = this;
+    const compressed = isLean ? compressNow(content) : await compress(content);
+    while (this.#underWay.size >= (isLean ? 1 : atOnce)) await Promise.race(this.#underWay);
     for (;;) {
       this.#open ??= ObjectWriter.begin(`${packPrefix}${randomBytes(16).toString("hex")}`, this.#key);
       const open = this.#open;
@@ -62,6 +67,7 @@ export class PackWriter {
       // A concurrent call may have filled the pack.
       if (this.#open !== open) continue;
       const place = pack.add(compressed);
+      if (isLean) freeMemory(compressed);
       if (pack.bytes >= packBytes) this.#close(pack);
       return { pack: pack.name.slice(packPrefix.length), ...place };
     }

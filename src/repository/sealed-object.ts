@@ -11,6 +11,13 @@ const olderMagic = Buffer.from("RELIGHT1");
 const checksumBytes = 4;
 const tagBytes = 16;
 const cipher = "aes-256-gcm";
+/** From this size on, an object is put together as it grows, so that it is never in memory twice. */
+const largeBytes = 6 * 1024 * 1024;
+/**
+ * glibc takes a block of more than 32 MiB straight from the system, and gives it back. Only its used part counts. Smaller
+ * blocks leave holes that the process keeps.
+ */
+const blockBytes = 33 * 1024 * 1024;
 
 /**
  * Writes an object: a header with the object's data key, followed by separately encrypted pieces. A piece decrypts only
@@ -21,6 +28,8 @@ export class ObjectWriter {
   readonly #key: Uint8Array;
   readonly #parts: Uint8Array[];
   #bytes: number;
+  /** The start of a large object. The parts follow its first `used` bytes. */
+  #block: { readonly memory: Buffer; used: number } | undefined;
 
   private constructor(name: string, key: Uint8Array, head: Uint8Array) {
     this.name = name;
@@ -49,12 +58,25 @@ export class ObjectWriter {
     this.#parts.push(...sealed);
     const length = compressed.length + tagBytes;
     this.#bytes += length;
+    if (this.#bytes >= largeBytes && this.#bytes <= blockBytes) this.#gather();
     return { offset, length };
+  }
+
+  #gather(): void {
+    this.#block ??= { memory: Buffer.allocUnsafeSlow(blockBytes), used: 0 };
+    for (const part of this.#parts.splice(0)) {
+      this.#block.memory.set(part, this.#block.used);
+      this.#block.used += part.length;
+      freeMemory(part);
+    }
   }
 
   /** Nothing can be added afterwards. `trailers` follow the last piece as they are. */
   finish(...trailers: readonly Uint8Array[]): Buffer {
-    const whole = Buffer.concat([...this.#parts, ...trailers]);
+    const start = this.#block?.memory.subarray(0, this.#block.used);
+    const rest = [...this.#parts, ...trailers];
+    if (start && rest.length === 0) return start;
+    const whole = Buffer.concat(start ? [start, ...rest] : rest);
     for (const part of this.#parts) freeMemory(part);
     return whole;
   }

@@ -14,6 +14,8 @@ export type FollowEventJson =
       readonly may_get_consumer: boolean;
       /** A change is noticed after at most this time. */
       readonly within_ms: number;
+      /** The same for a change that alters the size of the account, as a new message mostly does. */
+      readonly size_within_ms: number;
     }
   | { readonly type: "interrupted"; readonly account: string; readonly stream: string; readonly reason: string }
   | { readonly type: "trouble"; readonly what: string; readonly code: string; readonly message: string }
@@ -32,8 +34,9 @@ export function followEventJson(event: FollowEvent): FollowEventJson {
   }
   const { account, stream } = event;
   if (event.kind === "interrupted") return { type: event.kind, account, stream, reason: event.reason };
-  const { by, mayGetConsumer, withinMs } = event;
-  return { type: event.kind, account, stream, by, may_get_consumer: mayGetConsumer, within_ms: withinMs };
+  const { by, mayGetConsumer, withinMs, sizeWithinMs } = event;
+  const times = { within_ms: withinMs, size_within_ms: sizeWithinMs };
+  return { type: event.kind, account, stream, by, may_get_consumer: mayGetConsumer, ...times };
 }
 
 export const followedSnapshotJson = ({

@@ -34,8 +34,11 @@ export class Following implements AsyncDisposable {
 
   async snapshot(): Promise<RepositoryBackup> {
     const began = performance.now();
-    const backup = await backupToRepository(this.#repository, this.#session, { tool: "test", allowEmpty: true });
-    await this.follower.learn(backup, await nameAccounts([this.#session]), began);
+    const named = await nameAccounts([this.#session]);
+    await this.follower.prepare(named);
+    const options = { tool: "test", allowEmpty: true, giveWay: this.follower.giveWay };
+    const backup = await backupToRepository(this.#repository, this.#session, options);
+    await this.follower.learn(backup, named, began);
     return backup;
   }
 

@@ -7,6 +7,8 @@ import { readConsumers } from "../repository/compare-with-backup.ts";
 /** How often consumers are asked that have work, and others. */
 const activeMs = 2_000;
 const quietMs = 30_000;
+/** Each stream with consumers adds this to the time between two looks at quiet ones. */
+const quietMsPerStream = 500;
 
 const essence = ({ created, config, delivered, ack_floor, num_ack_pending }: StoredConsumer): string =>
   JSON.stringify([
@@ -32,11 +34,14 @@ export class ConsumerPositions {
     this.#isActive = true;
   }
 
-  /** When they should be asked next, by `performance.now()`. */
-  dueAt({ state }: Pick<StreamInfo, "state">): number {
-    if (this.#isAsking || state.consumer_count + (this.news ?? this.#written).length === 0)
-      return Number.POSITIVE_INFINITY;
-    return this.#askedAt + (this.#isActive ? activeMs : quietMs);
+  exist({ state }: Pick<StreamInfo, "state">): boolean {
+    return state.consumer_count + (this.news ?? this.#written).length > 0;
+  }
+
+  /** When they should be asked next, by `performance.now()`. `streams`: how many of the account have consumers. */
+  dueAt(streams: number): number {
+    if (this.#isAsking) return Number.POSITIVE_INFINITY;
+    return this.#askedAt + (this.#isActive ? activeMs : Math.max(quietMs, streams * quietMsPerStream));
   }
 
   /** Never rejects: the next poll tries again. */

@@ -60,14 +60,17 @@ export async function followStreams(repository: Repository, options: FollowOptio
     await repository.checkPlace();
     const connected = await connect();
     sessions = connected.sessions;
+    const named = await nameAccounts(sessions);
+    await follower.prepare(named);
     const backup = await backupToRepository(repository, sessions, {
       ...options,
+      giveWay: follower.giveWay,
       unreachable: connected.unreachable,
       ...also,
     });
     last = backup;
     onSnapshot(backup);
-    await follower.learn(backup, await nameAccounts(sessions), began);
+    await follower.learn(backup, named, began);
     return backup;
   };
   /** Runs `work` whenever something is `due`. What stays due is tried again after ever longer pauses. */

@@ -7,7 +7,9 @@ export function followText(event: FollowEvent): string {
   if (event.kind === "trouble") return `trouble with ${event.what}: ${event.error.message}`;
   if (event.kind === "recovered") return `${event.what} works again`;
   if (event.kind === "interrupted") return `${keyOf(event)} waits for a snapshot: ${event.reason}`;
-  const polled = `${keyOf(event)} is polled every ${durationWords(event.withinMs).replace(/^1 /, "")}`;
+  const every = (ms: number): string => `every ${durationWords(ms).replace(/^1 /, "")}`;
+  const sooner = event.sizeWithinMs < event.withinMs ? ` (${every(event.sizeWithinMs)} if its size changes)` : "";
+  const polled = `${keyOf(event)} is polled ${every(event.withinMs)}${sooner}`;
   if (event.by === "consumer") return `${keyOf(event)} is followed: each message is read as it comes`;
   if (event.mayGetConsumer) return `${polled} while it is quiet, and followed while it is busy`;
   return `${polled}: a message that is gone again sooner is missed`;

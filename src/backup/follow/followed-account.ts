@@ -2,21 +2,24 @@ import { asRelightError, type RelightError } from "../../errors.ts";
 import { inParallel } from "../../in-parallel.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { systemClock } from "../../system/clock.ts";
+import { AccountSize, type Size, sizeOf } from "./account-size.ts";
+import { hearAdvisories } from "./advisories.ts";
+import { type EarlyRoom, EarlyTails } from "./early-tails.ts";
 import type { FollowedStream } from "./followed-stream.ts";
+import { ListPace } from "./list-pace.ts";
 import type { LogWriter } from "./log-writer.ts";
+import { mostTails, placeTails, quietMs } from "./place-tails.ts";
 
-/** The most consumers that Relight keeps open in an account, and how many of them get a connection of their own. */
-const mostTails = 256;
-const mostHeavyTails = 4;
-/** Messages in a second from which a connection pays. */
-const heavyMessages = 1_000;
-/** A stream without a message for this long is quiet. */
-const quietMs = 60_000;
-/** Each stream adds this to the time between two lists, so that listing takes the same share of a core. */
-const listMsPerStream = 4;
+/** Streams without a consumer that are asked by name in each second, because they have just had messages. */
+const mostAskedByName = 256;
+/** A consumer that has just been opened has no news yet, so its stream is asked all the same. */
+const justNowMs = 2_500;
 /** Streams whose consumers are asked in one second. */
 const mostConsumerLists = 50;
-const atOnce = 16;
+/** The account's size is compared after this time at the latest, even if streams have not answered. */
+const answersMs = 100;
+const atOnce = 32;
 
 /** How a stream is followed. */
 export interface StreamPromise {
@@ -26,12 +29,16 @@ export interface StreamPromise {
   readonly mayGetConsumer: boolean;
   /** A change is noticed after at most this time. */
   readonly withinMs: number;
+  /** The same for a change that alters the size of the account. */
+  readonly sizeWithinMs: number;
 }
 
 export interface AccountOptions {
   readonly writer: LogWriter;
   /** The streams that are listed. Default: all. */
   readonly only?: ((stream: string) => boolean) | undefined;
+  readonly earlyRoom: EarlyRoom;
+  readonly pollWithinMs?: number | undefined;
   readonly isWanted: (stream: string) => boolean;
   /** Gets each failure, and undefined when that stream, or the account's list, works again. */
   readonly onTrouble: (stream: string | undefined, error: RelightError | undefined) => void;
@@ -42,12 +49,20 @@ export class FollowedAccount {
   readonly #options: AccountOptions;
   session: Session;
   readonly streams = new Map<string, FollowedStream>();
+  readonly #early: EarlyTails;
+  readonly #pace: ListPace;
+  readonly #size = new AccountSize();
   /** Wanted streams of the last list that have no chain. */
   unknown: readonly string[] = [];
   /** The names in the last list. */
   listed: ReadonlySet<string> = new Set();
-  #ticksToList = 0;
+  /** The size of each listed stream when it was last seen. */
+  #sizes = new Map<string, number>();
+  #tailed: ReadonlySet<FollowedStream> = new Set();
+  #advisories: { readonly session: Session; readonly stop: () => void } | undefined;
+  #ticks = 0;
   #isListing = false;
+  #state: "new" | "started" | "closed" = "new";
   #server: string | undefined;
   /** When another server, or the same after a restart, was first seen; by `performance.now()`. */
   reconnectedAt = Number.NEGATIVE_INFINITY;
@@ -55,61 +70,174 @@ export class FollowedAccount {
   constructor(session: Session, options: AccountOptions) {
     this.session = session;
     this.#options = options;
+    this.#pace = new ListPace(options.pollWithinMs);
+    this.#early = new EarlyTails(options.earlyRoom);
     this.#server = session.api.connection.info?.server_id;
   }
 
-  get #listTicks(): number {
-    return Math.max(1, Math.round((Math.max(this.listed.size, this.streams.size) * listMsPerStream) / 1_000));
+  get isConnected(): boolean {
+    const { connection } = this.session.api;
+    return this.#state !== "closed" && !connection.isClosed() && connection.info !== undefined;
   }
 
-  promiseOf({ feed, info }: FollowedStream): StreamPromise {
-    const by = feed.tail ? "consumer" : "poll";
-    return { by, mayGetConsumer: feed.mayTail(this.session, info), withinMs: this.#listTicks * 1_000 };
+  /** Begins to keep the values of buckets, before their first snapshot. Never rejects: the snapshot reports trouble. */
+  async prepare(): Promise<void> {
+    const list = await this.session.api.streams(this.#options.only).catch(() => undefined);
+    const wanted = list?.streams.filter(({ config }) => this.#options.isWanted(config.name));
+    if (wanted && this.isConnected) this.#early.update(this.session, wanted, mostTails);
+  }
+
+  /** Begins a chain, in the place of the stream's last one. */
+  add(stream: FollowedStream): void {
+    const { name } = stream.info.config;
+    const early = this.#early.take(name);
+    if (early) stream.feed.adopt(early, stream.info);
+    this.streams.set(name, stream);
+    this.#pace.want();
+    // Its first look must not wait for a list, which may be far off.
+    if (this.#ticks > 0) stream.wake();
+  }
+
+  /** A backup has looked at the account, so a stream without a chain is a new one from now on. */
+  start(): void {
+    if (this.#state === "new") this.#state = "started";
+    this.#placeTails();
+  }
+
+  promiseOf(stream: FollowedStream): StreamPromise {
+    const { feed, info } = stream;
+    const { quietTicks, busyTicks } = this.#pace;
+    return {
+      by: this.#tailed.has(stream) && overwritesMessages(info.config) ? "consumer" : "poll",
+      mayGetConsumer: feed.mayTail(this.session, info),
+      withinMs: promisedMs(quietTicks),
+      sizeWithinMs: promisedMs(this.#size.isRefused ? quietTicks : busyTicks),
+    };
   }
 
   /** Call it about every second. It resolves when the steps that it began have ended, and never rejects. */
   async tick({ isLast = false } = {}): Promise<void> {
-    const { connection } = this.session.api;
-    if (connection.isClosed() || connection.info === undefined) return;
-    if (connection.info.server_id !== this.#server) {
-      this.reconnectedAt = performance.now();
-      for (const { feed } of this.streams.values()) feed.doubt();
-    }
-    this.#server = connection.info.server_id;
+    if (this.#state === "new" || !this.isConnected) return;
+    this.#noteConnection();
     if (this.#options.writer.isFull) {
       for (const stream of this.streams.values()) stream.spill();
       return;
     }
-    if (!isLast) this.placeTails();
+    this.#ticks++;
+    this.#pace.tick();
+    if (!isLast) this.#placeTails();
     const asking = this.#askConsumers(isLast);
     if (isLast) await asking;
+    const isListedRarely = this.#pace.quietTicks > 1;
+    if (isListedRarely) this.#wakeRecent();
     const stepped = new Set<FollowedStream>();
-    const isListDue = (--this.#ticksToList <= 0 || isLast) && !this.#isListing;
+    const steps = this.#stepAll(stepped);
     // A list may take long, so the streams whose tails have news do not wait for it.
-    await Promise.all([this.#stepAll(stepped), isListDue && this.#list().then(() => this.#stepAll(stepped))]);
+    const polled = async (): Promise<void> => {
+      const size = isListedRarely && !isLast ? await this.#compareSize(steps) : undefined;
+      if (this.#isListing || !(this.#pace.isDue || isLast)) return;
+      await this.#list(size);
+      if (!isLast) this.#placeTails();
+      await this.#stepAll(stepped);
+    };
+    await Promise.all([steps, polled()]);
+  }
+
+  #placeTails(): void {
+    if (this.isConnected) this.#tailed = placeTails(this.session, this.streams.values(), mostTails - this.#early.size);
+  }
+
+  close(reason: string): void {
+    this.#state = "closed";
+    this.#advisories?.stop();
+    this.#early.close();
+    for (const stream of this.streams.values()) stream.close(reason);
+  }
+
+  #noteConnection(): void {
+    const { session } = this;
+    const server = session.api.connection.info?.server_id;
+    if (server !== this.#server) {
+      this.reconnectedAt = performance.now();
+      this.#pace.want();
+      for (const { feed } of this.streams.values()) feed.doubt();
+    }
+    this.#server = server;
+    // A list in every second needs no trigger, and a server logs each subscription that it refuses.
+    if (this.#advisories?.session === session || this.#pace.quietTicks === 1) return;
+    this.#advisories?.stop();
+    const stop = hearAdvisories(session, (name) => {
+      const stream = this.streams.get(name);
+      stream?.wake();
+      stream?.consumers.wake();
+      if (!stream && this.#options.isWanted(name)) this.#pace.want();
+    });
+    this.#advisories = { session, stop };
+  }
+
+  #wakeRecent(): void {
+    const now = performance.now();
+    const recent = [...this.streams.values()].filter(
+      ({ activity, feed }) => now - activity.at < (feed.tail ? justNowMs : quietMs),
+    );
+    for (const stream of recent.sort(newestFirst).slice(0, mostAskedByName)) stream.wake();
+  }
+
+  /** The size is asked together with the streams that are known to change, so that those can explain it. */
+  async #compareSize(steps: Promise<void>): Promise<Size | undefined> {
+    const [size] = await Promise.all([
+      this.#size.ask(this.session),
+      Promise.race([steps, systemClock.sleep(answersMs)]),
+    ]);
+    if (size && this.#size.hasChanged(size, this.#knownBytes) && !this.#isListing) this.#pace.want();
+    return size;
+  }
+
+  get #knownBytes(): number {
+    let bytes = 0;
+    for (const one of this.#sizes.values()) bytes += one;
+    return bytes;
   }
 
   async #stepAll(stepped: Set<FollowedStream>): Promise<void> {
     const due = [...this.streams.values()].filter((stream) => stream.isDue && !stepped.has(stream));
     for (const stream of due) stepped.add(stream);
-    await inParallel(due, atOnce, async (stream) => {
+    await inParallel(due.sort(newestFirst), atOnce, async (stream) => {
       const { name } = stream.info.config;
-      if (stream.isDue && !this.#options.writer.isFull) this.#options.onTrouble(name, await stream.step(this.session));
+      while (stream.isDue && !this.#options.writer.isFull) {
+        const ticks = this.#ticks;
+        const error = await stream.step(this.session);
+        this.#options.onTrouble(name, error);
+        if (!error) this.#sizes.set(name, sizeOf(stream.info));
+        // A step that has missed its next second does not wait for the one after.
+        if (error || ticks === this.#ticks) return;
+        this.#placeTails();
+      }
     });
   }
 
-  async #list(): Promise<void> {
+  async #list(size: Size | undefined): Promise<void> {
     const { session } = this;
-    [this.#isListing, this.#ticksToList] = [true, this.#listTicks];
+    this.#isListing = true;
+    this.#pace.spend();
     try {
       const askedMs = Date.now();
       const { streams, missing } = await session.api.streams(this.#options.only);
       const infos = new Map(streams.map((info) => [info.config.name, info]));
       for (const [name, stream] of this.streams) stream.notice(session, infos.get(name), askedMs);
-      this.unknown = [...infos.keys()].filter((name) => !this.streams.has(name) && this.#options.isWanted(name));
+      const waiting = streams.filter(({ config: { name } }) => {
+        const known = this.streams.get(name);
+        return known ? known.end !== undefined : this.#options.isWanted(name);
+      });
+      this.unknown = waiting.map(({ config }) => config.name).filter((name) => !this.streams.has(name));
       this.listed = new Set([...infos.keys(), ...missing]);
+      this.#pace.streams = Math.max(this.listed.size, this.streams.size);
+      this.#sizes = new Map(streams.map((info) => [info.config.name, sizeOf(info)]));
+      this.#size.listed(size, this.#knownBytes);
+      if (this.isConnected) this.#early.update(session, waiting, mostTails - this.#tailed.size);
       this.#options.onTrouble(undefined, undefined);
     } catch (error) {
+      this.#pace.want();
       this.#options.onTrouble(undefined, asRelightError(error));
     } finally {
       this.#isListing = false;
@@ -118,33 +246,17 @@ export class FollowedAccount {
 
   async #askConsumers(isLast: boolean): Promise<void> {
     const now = performance.now() + (isLast ? 2_000 : 100);
-    const due = [...this.streams.values()]
-      .filter(({ consumers, info, end }) => !end && consumers.dueAt(info) <= now)
-      .sort((a, b) => a.consumers.dueAt(a.info) - b.consumers.dueAt(b.info));
+    const withConsumers = [...this.streams.values()].filter(
+      ({ consumers, info, end }) => !end && consumers.exist(info),
+    );
+    const dueAt = ({ consumers }: FollowedStream): number => consumers.dueAt(withConsumers.length);
+    const due = withConsumers.filter((one) => dueAt(one) <= now).sort((a, b) => dueAt(a) - dueAt(b));
     await Promise.all(due.slice(0, mostConsumerLists).map(({ consumers, info }) => consumers.ask(this.session, info)));
   }
-
-  /** Busy streams get the consumers first, and then quiet ones in which a value can overwrite another. */
-  placeTails(): void {
-    const { session } = this;
-    const quietBefore = performance.now() - quietMs;
-    const isBusy = ({ activity }: FollowedStream): boolean => activity.at > quietBefore;
-    const overwrites = ({ info }: FollowedStream): boolean => overwritesMessages(info.config);
-    // Among equals, those that have a consumer keep it.
-    const rank = (one: FollowedStream): number => 4 * +isBusy(one) + 2 * +overwrites(one) + +Boolean(one.feed.tail);
-    const all = [...this.streams.values()].filter(({ end }) => !end);
-    const wanting = all.filter((one) => (isBusy(one) || overwrites(one)) && one.feed.mayTail(session, one.info));
-    const chosen = new Set(wanting.sort((a, b) => rank(b) - rank(a)).slice(0, mostTails));
-    let heavy = all.filter(({ feed }) => feed.tail?.isHeavy).length;
-    for (const stream of all) {
-      const { feed, info, activity, isStepping } = stream;
-      if (isStepping || feed.needsProof) continue;
-      const isHeavy = isBusy(stream) && activity.messages >= heavyMessages && heavy < mostHeavyTails;
-      if (!chosen.has(stream)) feed.closeTail();
-      else if (!feed.tail || (isHeavy && !feed.tail.isHeavy)) {
-        feed.openTail(session, info, isHeavy);
-        if (isHeavy) heavy++;
-      }
-    }
-  }
 }
+
+const newestFirst = (a: FollowedStream, b: FollowedStream): number =>
+  a.activity.at === b.activity.at ? 0 : b.activity.at - a.activity.at;
+
+/** A promise is told again when it gets worse, so a long time is rounded up. */
+const promisedMs = (ticks: number): number => 1_000 * (ticks <= 5 ? ticks : 5 * Math.ceil(ticks / 5));

@@ -25,6 +25,10 @@ export interface FollowContext {
   readonly signal: AbortSignal;
 }
 
+/** A step that took longer has left a backlog. After this many, the link is just slow. */
+const promptMs = 1_000;
+const mostSlowSteps = 5;
+
 const countedFields = ["messages", "bytes", "first_seq", "last_seq", "last_ts"] as const;
 
 /** One chain: a stream from a backup on, for as long as its leader confirms that it is the same history. */
@@ -49,7 +53,9 @@ export class FollowedStream {
   /** The server and the leader that answered last. */
   #answerer: string | undefined;
   #hasChanged = false;
+  #slowSteps = 0;
   isStepping = false;
+  hasCaughtUp = false;
   /** When it last got a message, by `performance.now()`, and how many its last state added. */
   activity = { at: Number.NEGATIVE_INFINITY, messages: 0 };
   /** The time of the newest backup that a loss has pinned. */
@@ -83,6 +89,11 @@ export class FollowedStream {
     return { through: this.#live.through, at: newestTime([this.#confirmedAt, this.#at]), changedAt: this.#at };
   }
 
+  /** It may have changed, so the next second has a step. */
+  wake(): void {
+    this.#hasChanged = true;
+  }
+
   /** A later backup has confirmed the stream. */
   absorb(record: StreamRecord): void {
     this.#live.absorb(record);
@@ -93,6 +104,9 @@ export class FollowedStream {
     if (info) this.#noteAnswerer(session, info);
     const [before, config] = [this.#listedConfig, JSON.stringify(info?.config)];
     this.#listedConfig = config;
+    const messages = (info?.state.last_seq ?? 0) - this.#buffer.last;
+    // It gets its consumer before its first step, and that step comes before those of quiet streams.
+    if (messages > 0 && !this.feed.tail) this.activity = { at: performance.now(), messages };
     if (!info || !this.#hasSameCounts(info) || config !== before || this.feed.needsProof) this.#hasChanged = true;
     else if (!this.#hasChanged && !this.isStepping) {
       this.#sameUntil = Math.max(this.#sameUntil ?? 0, earliestTime(info, askedMs));
@@ -108,7 +122,11 @@ export class FollowedStream {
   async step(session: Session): Promise<RelightError | undefined> {
     [this.isStepping, this.#hasChanged] = [true, false];
     try {
+      const began = performance.now();
       await this.#step(session);
+      this.hasCaughtUp ||= performance.now() - began < promptMs || ++this.#slowSteps >= mostSlowSteps;
+      // Nothing else may wake it for another try.
+      this.#hasChanged ||= !this.hasCaughtUp;
       return undefined;
     } catch (error) {
       if (isRelightError(error, "STREAM_NOT_FOUND")) this.close("it is gone");

@@ -9,14 +9,16 @@ import type { StreamEntry } from "../../repository/snapshot.ts";
 import { systemClock } from "../../system/clock.ts";
 import type { RepositoryBackup } from "../repository/backup-to-repository.ts";
 import type { NamedSession } from "../repository/named-accounts.ts";
+import { earlyBytes } from "./early-tails.ts";
 import { FollowedAccount, type StreamPromise } from "./followed-account.ts";
 import { type FollowContext, FollowedStream } from "./followed-stream.ts";
 import { LogWriter } from "./log-writer.ts";
+import { Promises } from "./promises.ts";
 
 type Named = Pick<StreamEntry, "account" | "stream">;
 
 export type FollowEvent =
-  /** A stream is followed from now on. */
+  /** A stream has caught up and is followed from now on, or its promise has changed. */
   | ({ readonly kind: "following" } & Named & StreamPromise)
   /** A stream waits for a snapshot, which finds out what has happened to it. */
   | ({ readonly kind: "interrupted"; readonly reason: string } & Named)
@@ -29,6 +31,8 @@ export interface FollowerOptions {
   /** Only streams of this shard are wanted. */
   readonly shard?: Shard | undefined;
   readonly expectPurges?: readonly string[] | undefined;
+  /** Quiet streams are polled at least this often, as far as that takes at most a second for each thousand. */
+  readonly pollWithinMs?: number | undefined;
   readonly onEvent: (event: FollowEvent) => void;
   /** Gets all streams about every second, as far as they are durable. The next call waits for it. It must not reject. */
   readonly onConfirmed?: ((streams: readonly ConfirmedStream[]) => Promise<void>) | undefined;
@@ -42,6 +46,8 @@ export interface ConfirmedStream extends Confirmation {
 const tickMs = 1_000;
 /** An object waits this long for the streams of its second. Slower ones get another object. */
 const patienceMs = 300;
+/** A backup waits at most this long in each second, so that it ends even if the log never rests. */
+const precedenceMs = 600;
 /** How long the last changes may take to be stored. */
 const endMs = 4_000;
 const atOnce = 16;
@@ -56,6 +62,10 @@ export class Follower {
   /** The record that each chain has seen last, and when an ended chain was durable; by `performance.now()`. */
   readonly #chains = new WeakMap<FollowedStream, { place: StreamEntry["record"]; storedAt?: number }>();
   readonly #troubled = new Set<string>();
+  readonly #promises = new Promises();
+  readonly #earlyRoom = { bytes: earlyBytes };
+  /** Ends when the changes of this second are durable. */
+  #second: Promise<unknown> = Promise.resolve();
   #offsetMs = 0;
   #isConfirming = false;
 
@@ -95,6 +105,15 @@ export class Follower {
     return this.#context.writer.heldBytes;
   }
 
+  /** For a backup that runs beside the follower: it reads only while the log has nothing to store. */
+  readonly giveWay = (): Promise<unknown> => this.#second;
+
+  /** Call it before a backup. Buckets of new accounts then miss no value during that. Never rejects. */
+  async prepare(sessions: readonly NamedSession[]): Promise<void> {
+    const fresh = sessions.filter(({ account }) => !this.#accounts.has(account));
+    await inParallel(fresh, atOnce, ({ account, session }) => this.#accountOf(account, session).prepare());
+  }
+
   /** Starts chains at a backup. `began`: before its run, by `performance.now()`. Throws the store's errors. */
   async learn(
     { snapshot, results }: RepositoryBackup,
@@ -104,7 +123,6 @@ export class Follower {
     const storeTime = await this.#repository.store.now();
     this.#offsetMs = Math.max(storeTime.getTime(), Date.parse(snapshot.finished)) - performance.now();
     for (const { account, session } of sessions) this.#accountOf(account, session).session = session;
-    const started: (readonly [StreamEntry, FollowedAccount, FollowedStream])[] = [];
     const stored = results.filter((one) => one.status === "stored").filter(this.#options.isWanted);
     await inParallel(stored, atOnce, async ({ entry, how, unexpected }) => {
       const account = this.#accounts.get(entry.account);
@@ -124,17 +142,12 @@ export class Follower {
         old.close("a backup has replaced its start");
       } else if (old && known?.storedAt === undefined) return;
       const stream = new FollowedStream(this.#context, entry, record);
+      account.add(stream);
       if (account.reconnectedAt > began) stream.feed.doubt();
-      account.streams.set(entry.stream, stream);
       this.#chains.set(stream, { place: entry.record });
-      started.push([entry, account, stream]);
     });
     this.#dropVanished(snapshot.streams);
-    if (this.#stop.signal.aborted) return;
-    for (const account of new Set(started.map(([, one]) => one))) if (isConnected(account)) account.placeTails();
-    for (const [{ account, stream }, owner, followed] of started.filter(([, one]) => isConnected(one))) {
-      this.#options.onEvent({ kind: "following", account, stream, ...owner.promiseOf(followed) });
-    }
+    for (const { account } of sessions) this.#accounts.get(account)?.start();
   }
 
   /** Follows until the signal is aborted, and then stores the last changes. Resolves whether that succeeded. */
@@ -144,8 +157,9 @@ export class Follower {
       Promise.all([...this.#accounts.values()].map((account) => account.tick({ isLast })));
     while (!signal.aborted) {
       const next = systemClock.sleep(tickMs, signal);
-      await Promise.race([tick(false).then(() => void writer.flush()), systemClock.sleep(patienceMs, signal)]);
-      void writer.flush();
+      const stepped = tick(false);
+      this.#second = Promise.race([this.#store(stepped, signal), systemClock.sleep(precedenceMs, signal)]);
+      await Promise.race([stepped, systemClock.sleep(patienceMs, signal)]);
       this.#noteEnds();
       void this.#confirm();
       await next;
@@ -158,7 +172,7 @@ export class Follower {
     clearTimeout(timer);
     late.abort();
     this.#stop.abort();
-    for (const { streams } of this.#accounts.values()) for (const stream of streams.values()) stream.close("stopped");
+    for (const account of this.#accounts.values()) account.close("stopped");
     return isStored;
   }
 
@@ -172,6 +186,18 @@ export class Follower {
     await this.#context.writer.flush();
     if (!this.#stop.signal.aborted) await onConfirmed(confirmed);
     this.#isConfirming = false;
+  }
+
+  /** Stores the changes of a second. A slow stream holds up no other. */
+  async #store(stepped: Promise<unknown>, signal: AbortSignal): Promise<void> {
+    const done = stepped.then(() => true);
+    let stored: Promise<void> | undefined;
+    for (let isDone = false; !isDone && !signal.aborted; ) {
+      isDone = (await Promise.race([done, systemClock.sleep(patienceMs, signal)])) === true;
+      stored = this.#context.writer.flush();
+      for (const one of this.#promises.news(this.#accounts)) this.#options.onEvent({ kind: "following", ...one });
+    }
+    await stored;
   }
 
   #dropVanished(entries: readonly StreamEntry[]): void {
@@ -203,6 +229,8 @@ export class Follower {
       new FollowedAccount(session, {
         writer: this.#context.writer,
         only: inShard(account, this.#options.shard),
+        earlyRoom: this.#earlyRoom,
+        pollWithinMs: this.#options.pollWithinMs,
         isWanted: (stream) => this.#options.isWanted({ account, stream }),
         onTrouble: (stream, error) => this.#trouble(stream ? keyOf({ account, stream }) : `account ${account}`, error),
       });
@@ -218,6 +246,3 @@ export class Follower {
     this.#options.onEvent(error ? { kind: "trouble", what, error } : { kind: "recovered", what });
   }
 }
-
-const isConnected = ({ session: { api } }: FollowedAccount): boolean =>
-  !api.connection.isClosed() && api.connection.info !== undefined;

@@ -1,4 +1,5 @@
 import { asRelightError, type RelightError } from "../../errors.ts";
+import { compressNow } from "../../repository/compress-now.ts";
 import type { Change } from "../../repository/log/change.ts";
 import { logName } from "../../repository/log/log-names.ts";
 import { type LogSegment, putLog, sealLog } from "../../repository/log/log-object.ts";
@@ -10,6 +11,8 @@ import { freeMemory } from "../../system/free-memory.ts";
 
 /** Above this, nothing more is asked of the servers. */
 const fullBytes = 32 * 1024 * 1024;
+/** Readers pause earlier, so that a stream that catches up leaves room for the others. */
+const readersBytes = 24 * 1024 * 1024;
 /** About what a change and a consumer cost in memory. */
 const entryBytes = 1024;
 const longestPauseMs = 5_000;
@@ -61,14 +64,14 @@ export class LogWriter {
 
   /** Its messages must have been held. */
   add(change: Change<LogSegment>): void {
-    this.#waiting.push(change);
+    this.#waiting.push({ ...change, segments: change.segments.map(compressedEarly) });
     this.heldBytes += overheadOf(change);
     // A follower that catches up must not wait for the next second.
     if (this.heldBytes >= fullBytes / 2) void this.flush();
   }
 
   async room(): Promise<void> {
-    while (this.isFull && !this.#options.signal.aborted) {
+    while (this.heldBytes >= readersBytes && !this.#options.signal.aborted) {
       await Promise.race([this.#room.promise, systemClock.sleep(1_000)]);
     }
   }
@@ -88,7 +91,7 @@ export class LogWriter {
     if (changes.length === 0) return;
     const name = logName(now(), this.#id, this.#number++);
     const contents = changes.flatMap(({ segments }) => segments.map(({ content }) => content));
-    const held = sum(changes.map(overheadOf)) + sum(contents.map(({ length }) => length));
+    const held = sum(changes.map((one) => overheadOf(one) + sum(one.segments.map(({ bytes }) => bytes))));
     let bytes: Uint8Array | undefined;
     for (let pauseMs = 100; !signal.aborted; pauseMs = Math.min(2 * pauseMs, longestPauseMs)) {
       try {
@@ -108,6 +111,18 @@ export class LogWriter {
         await systemClock.sleep(pauseMs, signal);
       }
     }
+  }
+}
+
+/** A busy stream fills segments all through its second. What is compressed by then does not delay the object. */
+function compressedEarly(segment: LogSegment): LogSegment {
+  try {
+    const content = compressNow(segment.content);
+    freeMemory(segment.content);
+    return { ...segment, content, isCompressed: true };
+  } catch {
+    // Sealing tries again, and reports the failure.
+    return segment;
   }
 }
 

@@ -16,6 +16,22 @@ import { placeInBatch } from "../repository/unfinished-writes.ts";
 const areas = new WeakMap<Kernels, BuildArea>();
 let scanner: SegmentReader | undefined;
 
+/** The messages of a batch from a row on, in the form of a segment. */
+export function entriesOf({ kernels, rows, count }: EntryBatch, from: number): Uint8Array {
+  const area = areas.get(kernels) ?? new BuildArea(kernels);
+  areas.set(kernels, area);
+  area.build(rows, from, count);
+  return area.takeCopy();
+}
+
+/** `take` may cut a buffer, which uses the shared reader. */
+let replayer: SegmentReader | undefined;
+
+export function readEntries(entries: Uint8Array, take: (batch: EntryBatch) => void): void {
+  replayer ??= new SegmentReader();
+  replayer.read(entries, take);
+}
+
 export type CutMessages = Pick<Change<LogSegment>, "after" | "came" | "segments" | "marks">;
 
 /** The messages of one stream that were read, and are in no change yet. */
@@ -46,20 +62,24 @@ export class MessageBuffer {
 
   /** Takes the new messages, and compares the others. Returns the size it took. Throws HISTORY_DIVERGED. */
   take(batch: EntryBatch): number {
-    const { kernels, rows, count } = batch;
-    const fresh = firstRowAfter(batch, this.last);
-    for (let row = 0; row < fresh; row++) this.#compare(batch, row);
+    const { rows, count } = batch;
+    const fresh = this.compare(batch);
     if (fresh === count) return 0;
     for (let row = fresh; this.hasBatches && row < count; row++) {
       if (placeInBatch(batch, row).isOpen) this.#open.append(rows.sequence[row] as number);
     }
-    const area = areas.get(kernels) ?? new BuildArea(kernels);
-    areas.set(kernels, area);
-    const bytes = area.build(rows, fresh, count);
-    this.#parts.push(area.takeCopy());
+    const part = entriesOf(batch, fresh);
+    this.#parts.push(part);
     this.last = rows.sequence[count - 1] as number;
-    this.bytes += bytes;
-    return bytes;
+    this.bytes += part.length;
+    return part.length;
+  }
+
+  /** Compares the messages that are not new, and returns how many those are. Throws HISTORY_DIVERGED. */
+  compare(batch: EntryBatch): number {
+    const fresh = firstRowAfter(batch, this.last);
+    for (let row = 0; row < fresh; row++) this.#compare(batch, row);
+    return fresh;
   }
 
   #compare(batch: EntryBatch, row: number): void {

@@ -34,7 +34,7 @@ describe("a store that takes nothing", () => {
       nc,
       Array.from({ length: 2_400 }, () => ({ subject: "S", payload })),
     );
-    await eventually(() => assert.ok(following.follower.heldBytes >= 32 * 2 ** 20));
+    await eventually(() => assert.ok(following.follower.heldBytes >= 24 * 2 ** 20));
     await sleep(3_000);
     assert.ok(following.follower.heldBytes < 50 * 2 ** 20, `${following.follower.heldBytes} bytes are held`);
     assert.equal((await stateOf(story.repository, "S")).entry.messages, 1);

@@ -1,12 +1,12 @@
-import { RelightError } from "../../errors.ts";
+import { isRelightError, RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { chooseMethods, isImported } from "../../jetstream/capture/choose-method.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { systemClock } from "../../system/clock.ts";
 import { type MessageSink, readFromSequence } from "../repository/read-messages.ts";
+import type { EarlyTail } from "./early-tails.ts";
 import type { LogWriter } from "./log-writer.ts";
 import type { MessageBuffer } from "./message-buffer.ts";
-import { Tail } from "./tail.ts";
+import { allowsTail, Tail } from "./tail.ts";
 
 export interface FeedOptions {
   readonly buffer: MessageBuffer;
@@ -40,9 +40,30 @@ export class StreamFeed {
     return this.#tail?.end ? undefined : this.#tail;
   }
 
-  mayTail({ api }: Session, info: Pick<StreamInfo, "config" | "state" | "created">): boolean {
-    const [best] = chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact: true });
-    return best === "consumer" && !this.#isRefused && this.#tail?.end?.outcome !== "unsuitable";
+  /** Also one that has ended. */
+  get hasTail(): boolean {
+    return this.#tail !== undefined;
+  }
+
+  mayTail(session: Session, info: Pick<StreamInfo, "config" | "state" | "created">): boolean {
+    return allowsTail(session, info) && !this.#isRefused && this.#tail?.end?.outcome !== "unsuitable";
+  }
+
+  /** Goes on with a tail from before the backup, if that has read the same history. Otherwise closes it. */
+  adopt(early: EarlyTail, { created }: Pick<StreamInfo, "created">): void {
+    const { buffer } = this.#options;
+    try {
+      early.replay((batch) => buffer.compare(batch));
+      const isSame = buffer.isConfirmed || (buffer.marks.length === 0 && early.from <= buffer.last + 1);
+      if (isSame && early.created === created && early.isWhole) {
+        early.handOver(this.#sink);
+        this.#tail = early.tail;
+      }
+    } catch (error) {
+      if (!isRelightError(error, "HISTORY_DIVERGED", "CANCELLED")) throw error;
+    } finally {
+      if (this.#tail !== early.tail) early.close();
+    }
   }
 
   /** Replaces the tail, unless the server has to confirm the history first. */

@@ -2,8 +2,9 @@ import { isRelightError, type RelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { EntryBatcher } from "../../formats/archive/entry-batcher.ts";
 import { Kernels } from "../../formats/kernels/kernels.ts";
-import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { CaptureEnd } from "../../jetstream/capture/capture-sink.ts";
+import { chooseMethods, isImported } from "../../jetstream/capture/choose-method.ts";
 import { readByConsumer } from "../../jetstream/capture/read-by-consumer.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { systemClock } from "../../system/clock.ts";
@@ -18,6 +19,9 @@ const gatherMs = 20;
 const fewBytes = 8 * 1024;
 /** Three heartbeats. */
 const silenceMs = 15_000;
+
+export const allowsTail = ({ api }: Session, info: Pick<StreamInfo, "config" | "state" | "created">): boolean =>
+  chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact: true })[0] === "consumer";
 
 export interface TailOptions {
   readonly from: number;

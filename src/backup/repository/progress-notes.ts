@@ -18,6 +18,8 @@ export interface ProgressOptions {
   readonly onRead?: ReadListener | undefined;
   /** The minimum time between checkpoints, in milliseconds. Default: 2,000. */
   readonly noteEveryMs?: number | undefined;
+  /** Makes the run a background job: it reads on only when this has resolved, and holds less in memory. */
+  readonly giveWay?: (() => Promise<unknown>) | undefined;
 }
 
 /** Writes checkpoints of a run, so that the next run can resume if this one is killed. */
@@ -29,13 +31,16 @@ export class ProgressNotes {
   #bytes = 0;
   #read = 0;
   readonly #onRead: ReadListener | undefined;
+  readonly #giveWay: ProgressOptions["giveWay"];
   #writing: Promise<void> | undefined;
   readonly #everyMs: number;
   #written = Date.now();
 
-  constructor(run: Run, { onRead, noteEveryMs = leastMs }: ProgressOptions) {
+  constructor(run: Run, { onRead, giveWay, noteEveryMs = leastMs }: ProgressOptions) {
     this.#run = run;
     this.#onRead = onRead;
+    this.#giveWay = giveWay;
+    if (giveWay) for (const writer of [run.messages, run.survivors]) writer.isLean = true;
     this.#everyMs = noteEveryMs;
   }
 
@@ -82,6 +87,7 @@ export class ProgressNotes {
   /** Resolves when the last checkpoint is recent enough to read on. */
   async room(): Promise<void> {
     while (this.#writing && this.#bytes > stepsAhead * this.#stepBytes) await this.#writing;
+    await this.#giveWay?.();
   }
 
   /** Resolves when nothing is being written. */

@@ -45,7 +45,8 @@ export class SegmentStore {
 
   /** Resolves when there is room for more. Throws what the repository's store throws. */
   async room(): Promise<void> {
-    while (this.#waiting.size >= waitingAtMost) await Promise.race(this.#waiting);
+    const most = this.#writer.isLean ? 1 : waitingAtMost;
+    while (this.#waiting.size >= most) await Promise.race(this.#waiting);
     await this.#progress?.room();
   }
 

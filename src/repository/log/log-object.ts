@@ -15,6 +15,8 @@ import type { Change } from "./change.ts";
 /** A segment that has no place yet. */
 export interface LogSegment extends Omit<Segment, "pack" | "offset" | "length"> {
   readonly content: Uint8Array;
+  /** `content` is the output of `compressNow`. */
+  readonly isCompressed?: true;
 }
 
 type Keys = Pick<KeyRing, "keys">;
@@ -34,10 +36,11 @@ export async function sealLog({ keys }: Keys, name: string, changes: readonly Ch
   const stored: object[] = [];
   for (const { segments, came, seen, ...change } of changes) {
     const placed: object[] = [];
-    for (const { content, ...about } of segments) {
+    for (const { content, isCompressed, ...about } of segments) {
       // Buffers that wait for the garbage collector would cost more than compressing them.
-      const compressed = compressNow(content);
+      const compressed = isCompressed ? content : compressNow(content);
       placed.push({ ...about, ...messages.add(compressed) });
+      if (isCompressed) continue;
       freeMemory(compressed);
       if (content.length > largeBytes) await setImmediate();
     }

@@ -1,0 +1,122 @@
+import { RelightError } from "../../errors.ts";
+import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { asideStage } from "../../jetstream/aside.ts";
+import { overwritesMessages } from "../../jetstream/limit-of.ts";
+import type { Session } from "../../jetstream/session.ts";
+import type { MessageSink } from "../repository/read-messages.ts";
+import { entriesOf, readEntries } from "./message-buffer.ts";
+import { allowsTail, Tail } from "./tail.ts";
+
+/** What the early tails of a follower may hold together. */
+export const earlyBytes = 16 * 1024 * 1024;
+/** About what a buffer costs besides its content. */
+const partBytes = 256;
+
+/** What is left of `earlyBytes`. */
+export interface EarlyRoom {
+  bytes: number;
+}
+
+/** Keeps the values of a bucket that waits for its snapshot. They may be overwritten before its chain can start. */
+export class EarlyTail {
+  readonly tail: Tail;
+  readonly created: string;
+  /** The first sequence that it asked for. */
+  readonly from: number;
+  readonly #room: EarlyRoom;
+  #parts: Uint8Array[] = [];
+  #bytes = 0;
+  #isClosed = false;
+  #sink: MessageSink | undefined;
+
+  constructor(session: Session, { config, created, state }: StreamInfo, room: EarlyRoom) {
+    [this.created, this.from, this.#room] = [created, Math.max(1, state.last_seq), room];
+    const sink: MessageSink = {
+      messages: (batch) => (this.#sink ? this.#sink.messages(batch) : this.#keep(batch)),
+      room: async () => await this.#sink?.room(),
+    };
+    this.tail = new Tail(session, config, { from: this.from, sink, isHeavy: false });
+  }
+
+  /** It still reads, and has dropped nothing. */
+  get isWhole(): boolean {
+    return !this.#isClosed && !this.tail.end;
+  }
+
+  #keep(batch: EntryBatch): void {
+    if (this.#room.bytes <= 0) {
+      this.close();
+      throw new RelightError("CANCELLED", "no more messages are wanted now");
+    }
+    const part = entriesOf(batch, 0);
+    this.#parts.push(part);
+    this.#bytes += part.length + partBytes;
+    this.#room.bytes -= part.length + partBytes;
+  }
+
+  /** Passes on the messages so far. */
+  replay(take: (batch: EntryBatch) => void): void {
+    for (let at = 0; at < this.#parts.length; at += 256) {
+      readEntries(Buffer.concat(this.#parts.slice(at, at + 256)), take);
+    }
+  }
+
+  /** The sink gets all messages, so far and from now on. Throws what it throws. */
+  handOver(sink: MessageSink): void {
+    try {
+      this.replay((batch) => sink.messages(batch));
+      this.#sink = sink;
+    } finally {
+      this.#forget();
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.tail.close();
+    this.#forget();
+  }
+
+  #forget(): void {
+    this.#room.bytes += this.#bytes;
+    [this.#parts, this.#bytes] = [[], 0];
+  }
+}
+
+/** The early tails of an account. */
+export class EarlyTails {
+  readonly #room: EarlyRoom;
+  readonly #tails = new Map<string, EarlyTail>();
+
+  constructor(room: EarlyRoom) {
+    this.#room = room;
+  }
+
+  get size(): number {
+    return this.#tails.size;
+  }
+
+  /** `waiting`: all streams that have no chain. A tail that has ended is not opened again. */
+  update(session: Session, waiting: readonly StreamInfo[], most: number): void {
+    const wanted = waiting.filter(
+      (info) => overwritesMessages(info.config) && !asideStage(info.config) && allowsTail(session, info),
+    );
+    const created = new Map(wanted.map((info) => [info.config.name, info.created]));
+    for (const [name, early] of this.#tails) if (created.get(name) !== early.created) this.take(name)?.close();
+    for (const info of wanted) {
+      if (this.size >= most || this.#tails.has(info.config.name)) continue;
+      this.#tails.set(info.config.name, new EarlyTail(session, info, this.#room));
+    }
+  }
+
+  take(stream: string): EarlyTail | undefined {
+    const early = this.#tails.get(stream);
+    this.#tails.delete(stream);
+    return early;
+  }
+
+  close(): void {
+    for (const name of [...this.#tails.keys()]) this.take(name)?.close();
+  }
+}

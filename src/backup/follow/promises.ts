@@ -1,0 +1,35 @@
+import type { FollowedAccount, StreamPromise } from "./followed-account.ts";
+import type { FollowedStream } from "./followed-stream.ts";
+
+/** Working out the promises of thousands of streams in every second would show in the idle cost. */
+const checkEveryMs = 10_000;
+
+/** Says what is promised for a stream: when it has caught up, and again when that is no longer true. */
+export class Promises {
+  readonly #told = new WeakMap<FollowedStream, StreamPromise>();
+  #checkedAt = performance.now();
+
+  *news(
+    accounts: ReadonlyMap<string, FollowedAccount>,
+  ): Generator<{ account: string; stream: string } & StreamPromise> {
+    const isCheckDue = performance.now() >= this.#checkedAt + checkEveryMs;
+    if (isCheckDue) this.#checkedAt = performance.now();
+    for (const [account, owner] of accounts) {
+      if (!owner.isConnected) continue;
+      for (const [stream, followed] of owner.streams) {
+        const told = this.#told.get(followed);
+        if (followed.end || !followed.hasCaughtUp || (told && !isCheckDue)) continue;
+        const promise = owner.promiseOf(followed);
+        if (told && !differs(told, promise)) continue;
+        this.#told.set(followed, promise);
+        yield { account, stream, ...promise };
+      }
+    }
+  }
+}
+
+const differs = (told: StreamPromise, now: StreamPromise): boolean =>
+  told.by !== now.by ||
+  told.mayGetConsumer !== now.mayGetConsumer ||
+  told.withinMs < now.withinMs ||
+  told.sizeWithinMs < now.sizeWithinMs;
