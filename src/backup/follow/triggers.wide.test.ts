@@ -1,0 +1,86 @@
+import assert from "node:assert/strict";
+import { describe, it, type TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { RawBucket } from "../../../test/support/bucket-clients.ts";
+import { eventually } from "../../../test/support/eventually.ts";
+import { Following, momentOf, stateOf, valuesIn } from "../../../test/support/following.ts";
+import { RepositoryStory } from "../../../test/support/repository-story.ts";
+import { createStream, deleteMessage } from "../../../test/support/stream-setup.ts";
+import { testedVersions } from "../../../test/support/tested-versions.ts";
+import { watchedStore } from "../../../test/support/watched-store.ts";
+import { ListPace } from "./list-pace.ts";
+
+/** As in an account of very many streams: no list comes by itself while the test runs. */
+const listRarely = (test: TestContext): unknown => test.mock.getter(ListPace.prototype, "quietTicks", () => 3_600);
+
+describe("following an account that is listed rarely", () => {
+  for (const version of testedVersions(["2.10", "2.15"])) {
+    it(`FO-20: ${version}: the account's size and advisories lead to each change`, async (test) => {
+      listRarely(test);
+      await using story = await RepositoryStory.start(version);
+      const { repository, server } = story;
+      const { nc, session } = server;
+      const { api } = session;
+      for (const name of ["A", "B", "C", "D"]) {
+        await createStream(nc, { name, subjects: [`${name}.>`] });
+        await story.publish(name, 50);
+      }
+      await using following = await Following.start(repository, session);
+      await eventually(() => assert.equal(following.events.length, 4));
+      const lists = test.mock.method(api, "streams");
+      await eventually(async () => {
+        lists.mock.resetCalls();
+        await sleep(2_200);
+        assert.equal(lists.mock.callCount(), 0);
+      });
+
+      const recordOf = async (name: string) =>
+        await repository.readRecord((await stateOf(repository, name)).entry.record);
+      await api.updateStream({ ...(await api.streamInfo("C")).config, description: "changed" });
+      const config = { durable_name: "NEW", ack_policy: "explicit" };
+      await api.request("CONSUMER.DURABLE.CREATE.D.NEW", { stream_name: "D", config });
+      await eventually(async () => {
+        assert.equal((await recordOf("C")).config.description, "changed");
+        assert.equal((await recordOf("D")).consumers.length, 1);
+      }, 200);
+      assert.equal(lists.mock.callCount(), 0);
+
+      await story.publish("A", 1);
+      await following.caughtUp("A");
+      await deleteMessage(nc, "B", 7, false);
+      await following.caughtUp("B");
+      await api.request("STREAM.PURGE.C");
+      assert.match(await following.interrupted("C"), /lost messages/);
+      await createStream(nc, { name: "E", subjects: ["E"] });
+      await eventually(() => assert.ok(following.follower.waiting.some(({ key }) => key.endsWith("/E"))));
+    });
+  }
+});
+
+describe("the first snapshot", () => {
+  it("FO-21: misses no value that is overwritten while it is stored", async () => {
+    await using story = await RepositoryStory.start("2.15");
+    const bucket = await RawBucket.create(story.server.nc, "B");
+    await bucket.put("k", "first");
+    const moments: Date[] = [];
+    let packs = 0;
+    const store = watchedStore(story.store, async ({ kind, name }, work) => {
+      // The bucket has been read by the time of the first pack.
+      const isFirstPack = kind === "put" && name.startsWith("packs/") && packs++ === 0;
+      for (let value = 0; isFirstPack && value < 4; value++) {
+        await bucket.put("k", `v${value}`);
+        moments.push(new Date(await story.moment()));
+        // A server skips a value that is overwritten before it is sent.
+        await sleep(200);
+      }
+      return await work();
+    });
+    await using following = await Following.start(story.repository.through(store), story.server.session);
+    await following.caughtUp("KV_B");
+    const values = await Array.fromAsync(
+      moments,
+      async (at) => valuesIn(await momentOf(story.repository, "KV_B", at)).k,
+    );
+    assert.deepEqual(values, ["v0", "v1", "v2", "v3"]);
+  });
+});
