@@ -15,7 +15,7 @@ const listRarely = (test: TestContext): unknown => test.mock.getter(ListPace.pro
 
 describe("following an account that is listed rarely", () => {
   for (const version of testedVersions(["2.10", "2.15"])) {
-    it(`FO-20: ${version}: the account's size and advisories lead to each change`, async (test) => {
+    it(`FO-14: ${version}: the account's size and advisories lead to each change`, async (test) => {
       listRarely(test);
       await using story = await RepositoryStory.start(version);
       const { repository, server } = story;
@@ -58,7 +58,7 @@ describe("following an account that is listed rarely", () => {
 });
 
 describe("the first snapshot", () => {
-  it("FO-21: misses no value that is overwritten while it is stored", async () => {
+  it("FO-15: misses no value that is overwritten while it is stored", async () => {
     await using story = await RepositoryStory.start("2.15");
     const bucket = await RawBucket.create(story.server.nc, "B");
     await bucket.put("k", "first");
