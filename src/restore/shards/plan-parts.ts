@@ -1,0 +1,67 @@
+import { inParallel } from "../../in-parallel.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { isOutOfReach, keyOf } from "../../repository/latest-entries.ts";
+import { byPlace } from "../../repository/pack-writer.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { decodeRecord } from "../../repository/stream-record.ts";
+import type { StreamState } from "../../source/choose-state.ts";
+import { originNames } from "../plan/schedule.ts";
+import { type SizedStream, splitStreams } from "./split-streams.ts";
+
+/** One stream in the plan of a restore in shards. */
+export interface PlannedPart extends SizedStream {
+  readonly state: StreamState;
+  /** Its origins that other shards restore. */
+  readonly awaits: readonly { readonly key: string; readonly index: number }[];
+  /** A copy in another shard waits for it. */
+  readonly isAwaited: boolean;
+}
+
+export type SizedState = Pick<PlannedPart, "key" | "bytes" | "origins" | "state">;
+
+/** The streams of each shard. Pure. */
+export function planParts(streams: readonly SizedState[], count: number, keepsTogether: boolean): PlannedPart[][] {
+  const indexes = splitStreams(streams, count, { keepsTogether });
+  const awaitsOf = ({ key: own, origins }: SizedState): PlannedPart["awaits"] =>
+    origins.flatMap((key) => {
+      const index = indexes.get(key);
+      return index === undefined || index === indexes.get(own) ? [] : [{ key, index }];
+    });
+  const awaited = new Set(streams.flatMap(awaitsOf).map(({ key }) => key));
+  const byIndex = Map.groupBy(streams, ({ key }) => indexes.get(key));
+  return Array.from({ length: count }, (_, index) =>
+    (byIndex.get(index) ?? []).map((one) => ({ ...one, awaits: awaitsOf(one), isAwaited: awaited.has(one.key) })),
+  );
+}
+
+/**
+ * Reads the size of each stream, and its origins in the same account. A stream whose record cannot be read counts as
+ * empty: its shard reports that. Throws the store's errors.
+ */
+export async function sizeStates(repository: Repository, states: readonly StreamState[]): Promise<SizedState[]> {
+  const found = new Map<StreamState, Pick<SizedState, "bytes" | "origins">>();
+  const take = (state: StreamState, content: Uint8Array): void => {
+    const { config, state: { bytes, messages } } = decodeRecord(content);
+    // A followed state has the record of the backup that it continues.
+    const size = (bytes / Math.max(1, messages) || 100) * state.entry.messages;
+    found.set(state, { bytes: Math.round(size), origins: originKeys(state.entry.account, config) });
+  };
+  const passOver = (error: unknown): void => {
+    if (!isOutOfReach(error)) throw error;
+  };
+  const places = states.map((state) => {
+    const { pack, offset, length } = state.entry.record;
+    return { pack, offset, length, state };
+  });
+  try {
+    for await (const [{ state }, content] of repository.readPieces(places.sort(byPlace))) take(state, content);
+  } catch (error) {
+    passOver(error);
+    const unread = places.filter(({ state }) => !found.has(state));
+    await inParallel(unread, 16, (one) => repository.readPiece(one).then((bytes) => take(one.state, bytes), passOver));
+  }
+  return states.map((state) => ({ key: keyOf(state.entry), state, bytes: 0, origins: [], ...found.get(state) }));
+}
+
+const originKeys = (account: string, config: StreamConfig): string[] =>
+  originNames(config).map((stream) => keyOf({ account, stream }));

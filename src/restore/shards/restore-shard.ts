@@ -1,0 +1,146 @@
+import { ExitCode, isRelightError, RelightError } from "../../errors.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
+import { listOwn } from "../../repository/object-names.ts";
+import type { Repository } from "../../repository/repository.ts";
+import type { Shard } from "../../repository/shard.ts";
+import { isRefusal } from "../../repository/store/store.ts";
+import type { StreamRestoreResult } from "../restore-run.ts";
+import { AwaitedOrigins, type WaitOptions } from "./awaited-origins.ts";
+import type { PlannedPart } from "./plan-parts.ts";
+import { ShardJournal } from "./shard-journal.ts";
+import { listProgress, type ProgressNote, ProgressWriter, progressNames, readProgress } from "./shard-progress.ts";
+import { agreeOnPlan, newestPlan, type PlanRequest, type SharedPlan } from "./shared-plan.ts";
+
+export interface JoinOptions<Facts> extends Omit<PlanRequest<Facts>, "count">, WaitOptions {
+  readonly shard: Shard;
+  /** Streams that the last restore with the same words has made count as finished, and do not refuse this one. */
+  readonly inherits: boolean;
+  readonly dryRun?: boolean | undefined;
+}
+
+interface Joined<Facts> {
+  readonly plan: SharedPlan<Facts>;
+  readonly part: readonly PlannedPart[];
+  readonly lines: ProgressNote["lines"];
+  readonly writer: ProgressWriter | undefined;
+  readonly continues: boolean;
+}
+
+/** One shard's share in a restore: its streams, its progress, and its wait for the origins of its copies. */
+export class RestoreShard<Facts> implements AsyncDisposable {
+  readonly plan: SharedPlan<Facts>;
+  readonly part: readonly PlannedPart[];
+  /** This shard has run before. */
+  readonly continues: boolean;
+  readonly origins: AwaitedOrigins;
+  readonly #repository: Repository;
+  readonly #request: PlanRequest<Facts>;
+  readonly #lines: ProgressNote["lines"];
+  readonly #awaited: ReadonlySet<string>;
+  #writer: ProgressWriter | undefined;
+
+  private constructor(repository: Repository, request: PlanRequest<Facts> & WaitOptions, joined: Joined<Facts>) {
+    [this.plan, this.part, this.continues] = [joined.plan, joined.part, joined.continues];
+    this.origins = new AwaitedOrigins(repository, joined.plan.name, request.count, request);
+    this.#repository = repository;
+    this.#request = request;
+    this.#lines = joined.lines;
+    this.#writer = joined.writer;
+    this.#awaited = new Set(joined.part.flatMap(({ key, isAwaited }) => (isAwaited ? key : [])));
+  }
+
+  /** Throws USAGE for a repository that cannot be written, CANCELLED, the store's errors, and what `select` throws. */
+  static async join<Facts>(repository: Repository, options: JoinOptions<Facts>): Promise<RestoreShard<Facts>> {
+    const { shard: { index, count }, dryRun } = options;
+    const request = { ...options, count };
+    if (repository.store.asOf && !dryRun) throw readOnly(repository);
+    for (;;) {
+      const { plan, part } = await agreeOnPlan(repository, request, { index, dryRun }).catch((error: unknown) => {
+        throw isRelightError(error, "FILE_SYSTEM") && isUnwritable(error) ? readOnly(repository, error) : error;
+      });
+      const names = await listProgress(repository, plan.name, index);
+      const before = options.inherits && plan.follows ? await listOwn(repository.store, `${plan.follows}-shard-`) : [];
+      const keys = new Set(part.map(({ key }) => key));
+      const inherited = (await readProgress(repository, progressNames(before))).lines.filter(
+        (line) => line.state === "finished" && keys.has(keyOf(line)),
+      );
+      const lines = [...inherited, ...(await readProgress(repository, names)).lines];
+      const writer = dryRun ? undefined : new ProgressWriter(repository, plan.name, index, names.at(-1)?.number);
+      const joined = new RestoreShard(repository, request, { plan, part, lines, writer, continues: names.length > 0 });
+      writer?.add({ lines: inherited });
+      await writer?.flush();
+      // Another shard may have judged the plan before it saw this one's sign of life.
+      if (dryRun || (await joined.#others()) !== undefined) return joined;
+      await joined[Symbol.asyncDispose]();
+    }
+  }
+
+  /** For `restoreStreams`. `account`: as the backup calls it. */
+  journalFor(api: JetStreamApi, account: string): Promise<ShardJournal> {
+    const lines = this.#lines.filter((line) => line.account === account);
+    return ShardJournal.open(api, { account, lines, since: this.plan.since, writer: this.#writer });
+  }
+
+  /** Tells the other shards a stream's result. `key`: its name in the backup. */
+  report(key: string, result: StreamRestoreResult): void {
+    const { plan } = result;
+    const isThere = result.status === "refused" && plan?.refusals.every(({ code }) => code === "exists");
+    const isAwaited = this.#awaited.has(key);
+    if (result.status === "restored") {
+      const made = { name: result.stream, created: result.done.info.created };
+      this.#writer?.add({ ready: [{ key, made, lastSequence: result.plan.expected.streamLastSequence }] });
+    } else if (isAwaited && (result.status === "skipped" || isThere)) {
+      const isOurs = result.status === "skipped" && result.isEarlier;
+      this.#writer?.add({ ready: [{ key, lastSequence: isOurs ? plan?.expected.streamLastSequence : undefined }] });
+    }
+    if (isAwaited) this.#writer?.flushSoon(0);
+  }
+
+  /**
+   * Records the end, and returns the exit code and the indexes of the shards that have not ended well yet. Throws LOCKED
+   * if the others have gone over to another plan, and the store's errors.
+   */
+  async end(errors: readonly RelightError[]): Promise<{ readonly exitCode: ExitCode; readonly open: readonly number[] }> {
+    const passing = errors.find(({ code }) => code === "CANCELLED") ?? errors.find((error) => !isFinal(error));
+    const exitCode = passing?.exitCode ?? (errors.length > 0 ? ExitCode.incomplete : ExitCode.ok);
+    if (this.#writer === undefined) return { exitCode, open: [] };
+    using writer = this.#writer;
+    await writer.flush(passing ? "stopped" : errors.length > 0 ? "failed" : "done");
+    this.#writer = undefined;
+    const open = await this.#others();
+    if (open) return { exitCode, open };
+    throw new RelightError("LOCKED", "the other shards have begun this restore anew, and share the streams differently", {
+      hint: "Run this shard again with the same command.",
+    });
+  }
+
+  /** Undefined if a newer plan has taken the place of this one before it had ended. */
+  async #others(): Promise<readonly number[] | undefined> {
+    const { plan, objects } = await newestPlan(this.#repository, this.#request);
+    if (plan?.id !== this.plan.id) return !this.#writer && plan?.follows === this.plan.name ? [] : undefined;
+    const states = new Map(progressNames(objects).map(({ index, state }) => [index, state]));
+    return [...Array(this.#request.count).keys()].filter((index) => states.get(index) !== "done");
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    using writer = this.#writer;
+    // Best effort: it saves the next try some questions.
+    await writer?.flush("stopped").catch(() => {});
+  }
+}
+
+const lasting: readonly ExitCode[] = [ExitCode.usage, ExitCode.wrongKey, ExitCode.damaged];
+
+/** Whether the same command would fail in the same way. */
+const isFinal = (error: RelightError): boolean =>
+  isRelightError(error, "RESTORE_REFUSED", "STREAM_EXISTS", "ORIGIN_NOT_RESTORED") || lasting.includes(error.exitCode);
+
+const isUnwritable = (error: RelightError): boolean =>
+  (error.cause as NodeJS.ErrnoException | undefined)?.code === "EROFS" || isRefusal(error);
+
+const readOnly = ({ store }: Repository, cause?: RelightError): RelightError =>
+  new RelightError("USAGE", `shards keep their plan in ${store.address}, which cannot be written`, {
+    cause,
+    hint: "Allow writing to its folder restores/, or restore without --shard.",
+  });

@@ -1,0 +1,154 @@
+import { createHash, randomBytes } from "node:crypto";
+import { dayMs, hourMs } from "../../duration.ts";
+import { ignoring } from "../../errors.ts";
+import { inParallel } from "../../in-parallel.ts";
+import { isOtherSite } from "../../jetstream/site-of.ts";
+import { claimName, openClaims, winClaim, withdrawClaim } from "../../repository/claims.ts";
+import { listOwn } from "../../repository/object-names.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { restorePrefix } from "../../repository/restore-objects.ts";
+import type { StoredObject } from "../../repository/store/store.ts";
+import { systemClock } from "../../system/clock.ts";
+import { type PlannedPart, planParts, type SizedState } from "./plan-parts.ts";
+import { progressNames, type ReadyStream, readProgress } from "./shard-progress.ts";
+
+/** What tells one restore from another, and how its plan is made. */
+export interface PlanRequest<Facts> {
+  readonly count: number;
+  /** What selects the streams, as it was typed. */
+  readonly words: readonly unknown[];
+  /** The name that the user gave this restore. Without one, the servers and the time tell which plan is meant. */
+  readonly id?: string | undefined;
+  /** See `siteOf`. */
+  readonly site: readonly string[];
+  /** No copy is parted from its origins. */
+  readonly keepsTogether: boolean;
+  /** Only one shard calls it. `facts`: what all shards must agree on besides the streams, as JSON. */
+  readonly select: () => Promise<{ readonly streams: readonly SizedState[]; readonly facts: Facts }>;
+  /** Whether the servers still have a stream that an earlier run has made. */
+  readonly stands: (key: string, made: NonNullable<ReadyStream["made"]>) => Promise<boolean>;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface SharedPlan<Facts> {
+  /** The start of the names of its objects. */
+  readonly name: string;
+  /** Random. */
+  readonly id: string;
+  /** When it was made, by the store's clock; RFC 3339. */
+  readonly since: string;
+  readonly site: readonly string[];
+  /** Of all shards together. */
+  readonly streams: number;
+  readonly bytes: number;
+  readonly facts: Facts;
+  /** The plan before it, if all its shards had ended well. What that has restored counts as restored. */
+  readonly follows?: string | undefined;
+}
+
+/** A shard that has not made its plan in this time is taken for dead. */
+const claimMs = 30_000;
+/** How many of the last progress objects show whether the restored streams are still there, and how many streams. */
+const sampled = { objects: 8, streams: 24 };
+
+const prefixOf = ({ count, words, id }: PlanRequest<unknown>): string =>
+  `${restorePrefix}${createHash("sha256").update(JSON.stringify([count, words, id])).digest("hex").slice(0, 16)}-`;
+
+/** The newest plan for the same words and servers, with its objects. Throws the store's errors. */
+export async function newestPlan<Facts>(repository: Repository, request: PlanRequest<Facts>) {
+  const prefix = prefixOf(request);
+  const all = await listOwn(repository.store, prefix);
+  const heads = all.filter(({ name }) => name.endsWith("-plan")).reverse();
+  const number = Number.parseInt(heads[0]?.name.slice(prefix.length) ?? "0", 10);
+  const next = `${prefix}${String(number + 1).padStart(6, "0")}`;
+  for (const head of heads) {
+    const plan = (await repository.readNote(head.name)) as SharedPlan<Facts>;
+    if (request.id === undefined && isOtherSite(plan.site, request.site)) continue;
+    return { next, plan, objects: all.filter(({ name }) => name.startsWith(`${plan.name}-`)) };
+  }
+  return { next, plan: undefined, objects: [] };
+}
+
+/**
+ * Finds the plan that the other shards of this restore follow, or makes it. See SH-10 and SH-11 in
+ * docs/design/shards.md. A dry run stores no plan. Throws CANCELLED, the store's errors, and what `request` throws.
+ */
+export async function agreeOnPlan<Facts>(
+  repository: Repository,
+  request: PlanRequest<Facts>,
+  { index, dryRun }: { readonly index: number; readonly dryRun?: boolean | undefined },
+): Promise<{ readonly plan: SharedPlan<Facts>; readonly part: readonly PlannedPart[] }> {
+  const { store } = repository;
+  for (let pauseMs = 100; ; pauseMs = Math.min(2 * pauseMs, 2_000)) {
+    request.signal?.throwIfAborted();
+    const { next, plan, objects } = await newestPlan(repository, request);
+    const verdict = plan && (request.id === undefined ? await judge(repository, request, objects) : "open");
+    if (plan && verdict === "open") return { plan, part: await readPart(repository, plan, index) };
+    const follows = verdict === "ended" ? plan?.name : undefined;
+    if (dryRun) {
+      const { made, parts } = await makePlan(repository, request, next, follows);
+      return { plan: made, part: parts[index] ?? [] };
+    }
+    const claim = claimName(`${next}-claim-`, randomBytes(16));
+    const rivals = async (): Promise<readonly StoredObject[] | undefined> => {
+      const listed = await listOwn(store, `${next}-`);
+      if (listed.some(({ name }) => name === `${next}-plan`)) return undefined;
+      const claims = openClaims(listed.filter(({ name }) => name.includes("-claim-") && name !== claim));
+      const now = claims.length > 0 ? Number(await store.now()) : 0;
+      return claims.filter(({ modified }) => now - Number(modified) < claimMs);
+    };
+    const isFree = (await rivals())?.length === 0;
+    if (!isFree || !(await winClaim(store, { name: claim, content: new Uint8Array(), rivals }, systemClock))) {
+      await systemClock.sleep(pauseMs, request.signal);
+      continue;
+    }
+    try {
+      const { made, parts } = await makePlan(repository, request, next, follows);
+      await inParallel([...parts.entries()], 8, ([at, part]) => repository.writeNote(partName(made, at), { part }));
+      // Another shard may have taken this one for dead. Whichever plan is stored first counts.
+      await repository.writeNote(`${next}-plan`, made).catch(ignoring("OBJECT_EXISTS"));
+    } finally {
+      await withdrawClaim(store, claim).catch(() => {});
+    }
+  }
+}
+
+const partName = ({ name, id }: SharedPlan<unknown>, index: number): string => `${name}-part-${id}-${index}`;
+
+/** The streams of one shard. Throws the repository's read errors. */
+export async function readPart(repository: Repository, plan: SharedPlan<unknown>, index: number): Promise<PlannedPart[]> {
+  const { part } = (await repository.readNote(partName(plan, index))) as { readonly part: readonly PlannedPart[] };
+  return part.map(({ state, ...one }) => ({ ...one, state: { ...state, until: state.until && new Date(state.until) } }));
+}
+
+async function makePlan<Facts>(repository: Repository, request: PlanRequest<Facts>, name: string, follows?: string) {
+  const { streams, facts } = await request.select();
+  const made: SharedPlan<Facts> = {
+    ...{ name, follows, facts, id: randomBytes(4).toString("hex"), site: request.site },
+    since: (await repository.store.now()).toISOString(),
+    streams: streams.length,
+    bytes: streams.reduce((sum, { bytes }) => sum + bytes, 0),
+  };
+  return { made, parts: planParts(streams, request.count, request.keepsTogether) };
+}
+
+/** "over": the same command means a new restore, although not all shards have ended this one. */
+async function judge(
+  repository: Repository,
+  { count, stands }: PlanRequest<unknown>,
+  objects: readonly StoredObject[],
+): Promise<"open" | "ended" | "over"> {
+  const names = progressNames(objects);
+  const states = new Map(names.map(({ index, state }) => [index, state]));
+  if (states.size === count && [...states.values()].every((state) => state === "done")) return "ended";
+  const last = objects.reduce((newest, { modified }) => Math.max(newest, Number(modified)), 0);
+  const idleMs = Number(await repository.store.now()) - last;
+  if (idleMs > dayMs) return "over";
+  const largest = names.sort((a, b) => b.bytes - a.bytes).slice(0, sampled.objects);
+  const made = (await readProgress(repository, largest)).ready.filter((one) => one.made);
+  // "latest" must not keep its meaning for long where nothing depends on that.
+  if (made.length === 0) return idleMs > hourMs ? "over" : "open";
+  const step = Math.ceil(made.length / sampled.streams);
+  for (const one of made.filter((_, at) => at % step === 0)) if (one.made && (await stands(one.key, one.made))) return "open";
+  return "over";
+}
