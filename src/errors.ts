@@ -308,6 +308,16 @@ export const catalogue = {
     meaning: "This restore would fail or lose data, so nothing was changed.",
     hint: "Follow the hint that is listed with each reason.",
   },
+  SHARD_SILENT: {
+    exit: ExitCode.locked,
+    meaning: "A mirror or source was not restored, because the shard that restores its origin is not running.",
+    hint: "Start that shard with the same command, and run this one again. --wait-for-shards sets how long it waits.",
+  },
+  ORIGIN_NOT_RESTORED: {
+    exit: ExitCode.incomplete,
+    meaning: "A mirror or source was not restored, because another shard has failed to restore its origin.",
+    hint: "Correct what that shard has reported. Then run it again, and this one too.",
+  },
   RESTORE_FAILED: {
     exit: ExitCode.failed,
     meaning: "The server refused the restore. What this run had created was removed.",

@@ -61,18 +61,22 @@ export async function openJournal(
 export interface RunRestore extends Omit<RestoreStreamsOptions, "tool" | "ifExists"> {
   /** What `--first` calls the account of the streams. */
   readonly account?: string | undefined;
+  /** What --until-time meant in an earlier run, or to another shard. RFC 3339. */
+  readonly untilTime?: string | undefined;
+  /** Other shards have further streams, which `--first` may mean. */
+  readonly isPart?: boolean | undefined;
 }
 
 /** Restores as the flags say, and prints the progress and each stream's result. Throws USAGE. */
 export async function runRestore(
   { command, session, signal, pending }: SessionContext,
   flags: RestoreFlags,
-  { account = "", priority = () => 0, ...options }: RunRestore,
+  { account = "", priority = () => 0, untilTime: pinned, isPart, ...options }: RunRestore,
 ): Promise<StreamRestoreResult[]> {
   const { json = false, dryRun, parallel, first = [] } = flags;
   const matchers = first.map((pattern) => {
     const fits = streamMatcher([pattern]);
-    if (options.sources.some(({ stream }) => fits({ account, stream }))) return fits;
+    if (isPart || options.sources.some(({ stream }) => fits({ account, stream }))) return fits;
     throw new RelightError(
       "USAGE",
       `--first ${pattern} fits none of the streams to restore${didYouMean(pattern, options.sources)}`,
@@ -81,7 +85,7 @@ export async function runRestore(
       },
     );
   });
-  const untilTime = parseRfc3339(options.journal?.times.untilTime ?? "") ?? flags.untilTime;
+  const untilTime = parseRfc3339(pinned ?? "") ?? flags.untilTime;
   using progress = showProgress(flags);
   const isJob = new Set(options.sources.map(({ stream }) => stream)).size > 1 && !dryRun;
   const printed: StreamRestoreResult[] = [];
@@ -116,6 +120,7 @@ export async function runRestore(
       if (json) printJson({ type: "result", ...restoreResultJson(result) });
       else printRestoreResult(result, { isPlanShown: true });
       if (!json) printed.push(result);
+      options.onResult?.(result);
     },
   }).finally(() => {
     progress.clear();

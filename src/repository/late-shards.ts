@@ -21,12 +21,12 @@ export interface LateShard {
 type Snapshots = Pick<Catalogue, "snapshots" | "readSnapshot">;
 
 /**
- * Finds the shards that did not run, as of `now`. The newest snapshot says how many there are. It reads no snapshot
+ * Finds the shards that did not run, as of `now`, by the snapshots up to `until`. The newest snapshot says how many there are. It reads no snapshot
  * while the shards run close together. Throws the store's errors.
  */
 export async function lateShards(catalogue: Snapshots, now = new Date(), until?: Date): Promise<readonly LateShard[]> {
   const upTo = (names: readonly SnapshotName[]) => names.filter(({ time }) => !(until && time > until));
-  const short = await catalogue.snapshots({ newest: until === undefined });
+  const short = await catalogue.snapshots({ newest: true });
   if (!short.some(({ shard }) => shard)) return [];
   const names = upTo(
     await listBack(catalogue, short, (some) => newestCover(ofLayout(upTo(some)), undefined, 2).isComplete),
@@ -61,7 +61,7 @@ export async function lateShards(catalogue: Snapshots, now = new Date(), until?:
   for (let index = 0; index < count; index++) {
     const [shard, last] = [{ index, count }, runs.get(index)?.at(-1)];
     if (last && (await isInRound(last, index))) continue;
-    const isOverdue = !last || Number(until ?? now) - Number(last.time) > 1.5 * periodMs;
+    const isOverdue = !last || Number(now) - Number(last.time) > 1.5 * periodMs;
     late.push({ shard, lastAt: last?.time, isOverdue, lacksBackup: !newestCover(names, shard).isComplete });
   }
   return late;

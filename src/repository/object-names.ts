@@ -17,6 +17,7 @@ const ownNames = new RegExp(
     `reports/${snapshot}-[a-z][a-z0-9-]*`,
     String.raw`logs/${time}-[0-9a-f]{8}(?:\d\d)?-\d{10}(?:-\d{10}-${snapshot})?`,
     `confirmations/${snapshot}`,
+    String.raw`restores/[0-9a-f]{16}-\d{6}-(?:plan|claim-${claimSuffix}|part-[0-9a-f]{8}-\d+|shard-\d+-\d{8}-[0-9a-f]{8}-[a-z]+)`,
     String.raw`leases/\d{12}`,
     String.raw`claims/\d{12}-${claimSuffix}`,
     String.raw`shards/\d+-of-\d+-(?:lease-\d{12}|claim-\d{12}-${claimSuffix})`,

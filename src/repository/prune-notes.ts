@@ -5,6 +5,7 @@ import type { Catalogue } from "./catalogue.ts";
 import { isUnreadable } from "./latest-entries.ts";
 import { claimPrefix, leasePrefix } from "./lease-objects.ts";
 import { listOwn } from "./object-names.ts";
+import { restorePrefix } from "./restore-objects.ts";
 import { randomPart, type Shard, shardOfId } from "./shard.ts";
 import { overlaps } from "./shard-cover.ts";
 import { shardLeasePrefix } from "./shard-lease.ts";
@@ -31,9 +32,11 @@ export const pendingPrefix = "snapshots/pending-";
  */
 export const pendingMs = 30 * 24 * 3_600_000;
 
-/** True for the temporary objects of runs, prunes and agents. */
+/** True for the temporary objects of runs, prunes, agents and restores. */
 export const isNote = (name: string): boolean =>
-  [prefix, pendingPrefix, leasePrefix, claimPrefix, shardLeasePrefix].some((one) => name.startsWith(one));
+  [prefix, pendingPrefix, leasePrefix, claimPrefix, restorePrefix, shardLeasePrefix].some((one) =>
+    name.startsWith(one),
+  );
 
 export async function readPruneNotes(
   catalogue: Catalogue,

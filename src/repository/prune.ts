@@ -3,6 +3,7 @@ import { inParallel } from "../in-parallel.ts";
 import type { Catalogue, PackObject } from "./catalogue.ts";
 import { deleteLeftLeases } from "./lease-objects.ts";
 import { isNote, pendingPacks, readPruneNotes, writePruneNote } from "./prune-notes.ts";
+import { deleteOldRestores } from "./restore-objects.ts";
 import { packsOf } from "./snapshot.ts";
 import type { StoredObject } from "./store/store.ts";
 import { isInFuture } from "./times.ts";
@@ -79,6 +80,7 @@ export async function pruneRepository(
   }
   // Best effort: they only take a little space.
   await deleteLeftLeases(repository.store).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
+  await deleteOldRestores(repository.store, now).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
   const spareNames = new Set(spare.map(({ name }) => name));
   const isLasting = ({ name }: StoredObject): boolean => !spareNames.has(name) && !isNote(name);
   const pruned = { ...result, deleted: total(due.filter(({ id }) => !there.has(id))), locked: total(locked) };

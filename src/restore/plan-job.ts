@@ -4,8 +4,8 @@ import type { StreamConfig } from "../jetstream/api-types.ts";
 import type { JetStreamApi } from "../jetstream/jetstream-api.ts";
 import type { BackupSource } from "../source/backup-source.ts";
 import { GarbageNudge } from "../system/files/garbage-nudge.ts";
+import type { Journal } from "./pending/journal-lines.ts";
 import type { PendingRestores } from "./pending/pending-restores.ts";
-import type { RestoreJournal } from "./pending/restore-journal.ts";
 import { withStream } from "./plan/account-limits.ts";
 import { liveCopies } from "./plan/live-copies.ts";
 import { withLiveContent } from "./plan/observe-live.ts";
@@ -18,7 +18,7 @@ import { targetStreams } from "./plan/target-streams.ts";
 export interface PlanJobOptions extends RestoreOptions, Pick<VerifyOptions, "signal" | "onEvent"> {
   readonly pending: PendingRestores;
   readonly dryRun?: boolean | undefined;
-  readonly journal?: RestoreJournal | undefined;
+  readonly journal?: Journal | undefined;
   /** Called for a backup that cannot be planned. The others are planned unless this throws. */
   readonly onFailure: (stream: string, error: unknown) => void;
 }

@@ -7,8 +7,8 @@ import { type ExecutedRestore, type ExecuteOptions, executeRestore } from "./exe
 import { JobMeter, type JobProgress } from "./job-meter.ts";
 import type { KeysOptions } from "./keys/prepare-keys.ts";
 import type { MergeSafety } from "./merge/merge-safety.ts";
+import type { Journal } from "./pending/journal-lines.ts";
 import type { PendingRestores } from "./pending/pending-restores.ts";
-import type { RestoreJournal } from "./pending/restore-journal.ts";
 import { type PreparedRestore, refusal } from "./plan/prepare-restore.ts";
 import { verifyRestore } from "./plan/read-content.ts";
 import { replicaWait } from "./plan/replicas-behind.ts";
@@ -32,7 +32,7 @@ export interface RunOptions extends RestoreOptions, LogOptions, SafetyPlaceOptio
   /** Streams with a higher priority are back before the others begin. Default: 0 for all. */
   readonly priority?: ((source: BackupSource) => number) | undefined;
   /** Lets the same run continue after a kill. */
-  readonly journal?: RestoreJournal | undefined;
+  readonly journal?: Journal | undefined;
   /** One shared place for safety backups, for several calls that belong to one restore. */
   readonly safety?: SafetyPlace | undefined;
   /**
@@ -139,7 +139,7 @@ export class RestoreRun {
       ({ plan: { action } }) => action === "replace" || (action === "create" && !this.#options.sharedLog),
     );
     await this.#options.log.announce(changed.map(({ plan }) => plan.stream));
-    if (this.#ordered.length > 1 || journal?.hasRelativeTime) await journal?.begin();
+    if (this.#ordered.length > 1 || journal?.hasRelativeTime) await journal?.begin(this.#ordered);
     this.#replaced = await replaceCopies(this.#session, this.#ordered, target, {
       ...this.#options,
       verify: (prepared) => this.#verify(prepared),
@@ -187,7 +187,7 @@ export class RestoreRun {
     if (plan.action === "refuse") return { stream, status: "refused", plan, error: refusal(prepared) };
     if (dryRun) return { stream, status: "planned", plan, isVerified: content.basis === "verified" };
     origins.willRestore({ plan });
-    journal?.starts(prepared);
+    await journal?.starts(prepared);
     try {
       const done = await executeRestore(this.#session, prepared, { ...this.#options, replaced });
       origins.willRestore(done);

@@ -42,7 +42,11 @@ interface Summaries {
     readonly manifest: Manifest;
   };
   "stream restore": { readonly streams: readonly RestoreResultJson[] };
-  restore: LateShardsJson & { readonly streams: readonly RestoreResultJson[]; readonly lost?: LostJson };
+  restore: LateShardsJson & {
+    readonly shard?: ShardJson;
+    readonly streams: readonly RestoreResultJson[];
+    readonly lost?: LostJson;
+  };
   undo: {
     /** Of all streams, or of the named one. Each stream's last one is first, and that is the one that is undone. */
     readonly accidents: readonly Accident[];
@@ -194,6 +198,16 @@ export type PastDrillJson = Restored & {
   readonly server_version: string;
   readonly messages: number;
 };
+
+/** With --shard. */
+export interface ShardJson {
+  readonly index: number;
+  readonly count: number;
+  /** When the backups were chosen, for all shards. */
+  readonly planned_at: string;
+  /** The indexes of the shards that had not ended well when this one ended. */
+  readonly unfinished: readonly number[];
+}
 
 /** Messages that --salvage left out, because they are damaged in the repository. */
 export type LostJson = readonly (Pick<LostMessages, "stream" | "first" | "last" | "messages"> & {

@@ -80,7 +80,12 @@ async function restoreDirectories(context: SessionContext, path: string, flags: 
   const updated = await updateExisting(context, () => updateSources(streams), flags);
   const sources = directorySources(streams.filter(({ stream }) => !updated.some((result) => result.stream === stream)));
   const journal = await openJournal(context, [resolve(path)], flags);
-  const results = await runRestore(context, flags, { sources, journal, from: path });
+  const results = await runRestore(context, flags, {
+    sources,
+    journal,
+    untilTime: journal.times.untilTime,
+    from: path,
+  });
   const errors = [
     ...failures.map((failure) => failure.error),
     ...updated.flatMap((result) => (result.error ? [result.error] : [])),

@@ -1,30 +1,25 @@
 import { dirname, join, resolve } from "node:path";
 import { type Command, Option } from "commander";
-import { ExitCode } from "../../errors.ts";
-import type { SnapshotName } from "../../repository/catalogue.ts";
-import type { Repository } from "../../repository/repository.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
-import { timeIn } from "../../repository/times.ts";
-import { exitCodeOf } from "../../results/exit-code-of.ts";
-import { restoreResultJson } from "../../results/restore-result-json.ts";
-import type { LostJson, StreamWarning } from "../../results/summary-json.ts";
-import type { StreamState } from "../../source/choose-state.ts";
+import { RelightError } from "../../errors.ts";
+import type { StreamWarning } from "../../results/summary-json.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 
-import { countText, nameList } from "../../text.ts";
+import { countText } from "../../text.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { salvageHelp } from "../options/edit-options.ts";
 import { parseMoment, snapshotName } from "../options/moments.ts";
-import { addOneStreamOptions, type OneStreamFlags, oneStreamOptions } from "../options/one-stream-options.ts";
+import { addOneStreamOptions, type OneStreamFlags } from "../options/one-stream-options.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags } from "../options/restore-options.ts";
+import { addRestoreShardOptions, type RestoreShardFlags } from "../options/shard-option.ts";
 import { streamInRepository } from "../options/values.ts";
-import { printMessage, printSummary, printText, printWarnings, warningsOf } from "../output/print-text.ts";
+import { exitCodeOfSalvage, lostJson, printGone, printLost } from "../output/left-out.ts";
+import { printSummary, printText, printWarnings, warningsOf } from "../output/print-text.ts";
 import { runCommand, runWithSession, showProgress } from "../run-command.ts";
 
-interface Flags extends RestoreFlags, OneStreamFlags, RepositoryFlags {
+interface Flags extends RestoreFlags, OneStreamFlags, RepositoryFlags, RestoreShardFlags {
   readonly at?: Date;
   readonly force?: boolean;
   readonly salvage?: boolean;
@@ -65,63 +60,38 @@ export function registerRepositoryRestore(parent: Command): void {
         "  relight restore '10m ago' ORDERS --as ORDERS_BEFORE\n" +
         "  relight restore latest ORDERS --at 2026-12-18T03:10:00Z --as ORDERS_CHECK\n" +
         "  relight restore latest ORDERS --until-seq 4711 --subject 'eu.>' --as EU\n" +
-        "\nExit codes: as relight stream restore, and 10 no repository, 12 wrong password.\n",
+        "  relight restore latest --shard 0/4\n" +
+        "\nExit codes: as relight stream restore, and 10 no repository, 12 wrong password. After 1, 11, 14 and 130,\n" +
+        "run a shard again. After 3, it has restored all that it can.\n",
     );
-  addConnectionOptions(command).action(async (snapshot: string, streams: readonly string[], flags: Flags) => {
-    keepHeapSmall();
-    // The key from a password takes as long as connecting. A question for it waits until the server has answered.
-    const opening = flags.passwordFile || process.env.RELIGHT_PASSWORD ? openRepository(flags) : undefined;
-    opening?.catch(() => {});
-    const safetyDirectory = flags.safetyDir ?? besideRepository(flags);
-    const [typed = snapshot] = command.args;
-    const repeated = restoreCommand(command, undefined, undefined, [typed, ...streams]);
-    await runWithSession(command, { pending: { near: [safetyDirectory], command: repeated } }, async (context) => {
-      const { selectStreams } = await import("../../source/select-streams.ts");
-      const { repositorySources } = await import("../../source/repository-source.ts");
-      const { accountName } = await import("../../backup/repository/account-name.ts");
-      const { withLosses } = await import("../../restore/undo/find-accidents.ts");
-      const { readPriorities } = await import("../../repository/targets.ts");
-      const { openJournal, runRestore } = await import("../run-restore.ts");
-      const { json = false } = flags;
-      const [repository, account] = await Promise.all([
-        opening ?? openRepository(flags),
-        accountName(context.session.api),
-      ]);
-      const journal = await openJournal(context, [repository.config.id, typed, ...streams], flags, typed);
-      // Backups go on meanwhile, and take the streams that are not back yet for deleted.
-      const { times } = journal;
-      times.at ??= (flags.at ?? timeIn(snapshot))?.toISOString();
-      times.latestAt ??= (await latestTime(repository, flags.ifExists === "merge"))?.toISOString();
-      const [at, latestAt] = [times.at, times.latestAt].map((time) => (time ? new Date(time) : undefined));
-      const selection = { snapshot, at, latestAt, streams, account };
-      const isLatestMerge = flags.ifExists === "merge" && snapshot === "latest" && !at;
-      const states = await selectStreams(repository, { ...selection, onGone: printGone, withGone: isLatestMerge });
-      const merged = isLatestMerge ? await withLosses(repository, context.session, states) : states;
-      if (snapshot === "latest" && !at && !isLatestMerge) await printMergedSince(repository, states);
-      const lost: LostMessages[] = [];
-      const sources = repositorySources(repository, merged, flags.salvage ? (one) => lost.push(one) : undefined);
-      const priorityOf = states.length > 1 ? await readPriorities(repository) : () => 0;
-      const entries = new Map(states.map(({ entry }) => [entry.stream, entry]));
-      const results = await runRestore(context, flags, {
-        ...(await oneStreamOptions(flags, states.length)),
-        ...{
-          sources,
-          repository,
-          journal,
-          safetyDirectory,
-          safetySnapshot: flags.safetySnapshot,
-          account: states[0]?.entry.account,
+  addConnectionOptions(addRestoreShardOptions(command)).action(
+    async (snapshot: string, streams: readonly string[], flags: Flags) => {
+      keepHeapSmall();
+      // The key from a password takes as long as connecting. A question for it waits until the server has answered.
+      const opening = flags.passwordFile || process.env.RELIGHT_PASSWORD ? openRepository(flags) : undefined;
+      opening?.catch(() => {});
+      const safetyDirectory = flags.safetyDir ?? besideRepository(flags);
+      const [typed = snapshot] = command.args;
+      const words = restoreCommand(command, undefined, undefined, [typed, ...streams]);
+      // A shard continues with the same command.
+      const repeated: typeof words = (from, mode, isAll) =>
+        words(from, isAll && flags.shard ? flags.ifExists : mode, isAll);
+      const validate = (): void => {
+        if (flags.shard || ["restoreId", "waitForShards"].every((name) => command.getOptionValueSource(name) !== "cli"))
+          return;
+        throw new RelightError("USAGE", "--restore-id and --wait-for-shards need --shard");
+      };
+      await runWithSession(
+        command,
+        { validate, pending: { near: [safetyDirectory], command: repeated } },
+        async (context) => {
+          const { restoreFromRepository } = await import("../restore-from-repository.ts");
+          const request = { snapshot, typed, streams, safetyDirectory };
+          return await restoreFromRepository(context, opening ?? openRepository(flags), flags, request);
         },
-        priority: ({ stream }) => priorityOf(entries.get(stream) ?? { account, stream }),
-      });
-      const errors = results.flatMap((result) => ("error" in result && result.error ? [result.error] : []));
-      const exitCode = exitCodeOf(errors, results.length) || exitCodeOfSalvage(lost);
-      if (json)
-        printSummary("restore", exitCode, { streams: results.map(restoreResultJson), lost: lost.map(lostJson) });
-      else printLost(lost);
-      return exitCode;
-    });
-  });
+      );
+    },
+  );
 }
 
 export function registerExportDirectory(parent: Command): void {
@@ -182,49 +152,6 @@ export function registerExportDirectory(parent: Command): void {
       return exitCode;
     });
   });
-}
-
-/** "latest" must not mean the state that a replacement took away: the same command is run again after a kill. */
-async function latestTime(repository: Repository, withSafety: boolean): Promise<Date | undefined> {
-  let names: readonly SnapshotName[] = [];
-  for (const newest of [true, false]) {
-    names = (await repository.snapshots({ newest })).toReversed();
-    for (const name of names) {
-      // The restore itself reports a snapshot that cannot be read.
-      if (withSafety || !(await repository.readSnapshot(name).catch(() => undefined))?.beforeReplacing)
-        return name.time;
-    }
-  }
-  return names[0]?.time;
-}
-
-const exitCodeOfSalvage = (lost: readonly LostMessages[]): ExitCode =>
-  lost.length > 0 ? ExitCode.incomplete : ExitCode.ok;
-
-const lostJson = ({ error, ...range }: LostMessages): LostJson[number] => ({ ...range, text: error.message });
-
-/** The last backup of such a stream is the safety snapshot, which lacks what the merge has brought back. */
-async function printMergedSince(repository: Repository, states: readonly StreamState[]): Promise<void> {
-  const { readRestores, restoresSince } = await import("../../repository/restore-records.ts");
-  const entries = states.map(({ entry }) => entry);
-  const since = restoresSince(await readRestores(repository, { after: entries }));
-  const merged = entries.filter((entry) => since(entry).some(({ action, safety }) => action === "merge" && safety));
-  if (merged.length === 0) return;
-  const names = nameList(merged.map(({ stream }) => stream));
-  printMessage(
-    `The last backup of ${names} lacks what a merge has brought back since. To get that too, pass --if-exists merge.\n`,
-  );
-}
-
-function printGone(entries: readonly StreamEntry[]): void {
-  const names = nameList(entries.map(({ stream }) => stream));
-  printMessage(`Left out, because the account no longer had them: ${names}. Name them to get their last backups.\n`);
-}
-
-function printLost(lost: readonly LostMessages[]): void {
-  for (const { stream, first, last, messages, error } of lost) {
-    printText(`LOST    ${stream}: ${countText(messages, "message")} from ${first} to ${last}: ${error.message}\n`);
-  }
 }
 
 /** The current directory, unless that is inside the repository: a safety backup is not encrypted. */

@@ -49,7 +49,13 @@ export function registerStreamRestore(parent: Command): void {
       const sources = directorySources(stored);
       const own = await oneStreamOptions(flags, sources.length);
       const journal = await openJournal(context, [resolve(path)], flags);
-      const results = await runRestore(context, flags, { ...own, sources, journal, from: path });
+      const results = await runRestore(context, flags, {
+        ...own,
+        sources,
+        journal,
+        untilTime: journal.times.untilTime,
+        from: path,
+      });
       const errors = results.flatMap((result) => ("error" in result ? [result.error] : []));
       const code = exitCodeOf(errors, results.length);
       if (json) printSummary("stream restore", code, { streams: results.map(restoreResultJson) });

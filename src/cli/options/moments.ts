@@ -49,10 +49,10 @@ export function fixedTime(word: string): string {
  * Gives a word such as "2h" the meaning that it had in an interrupted run, if there was one. Returns what it means in
  * this run, in RFC 3339. Undefined for a word whose meaning does not move.
  */
-export function keepMoment(word: string, earlier: string | undefined): string | undefined {
+export function keepMoment(word: string, earlier: string | undefined, by?: "another shard"): string | undefined {
   if (!typedMoments.get(word)?.isRelative) return undefined;
   const doubt = "That is what it meant in the run that was interrupted. For another time, give its date.";
-  if (earlier) typedMoments.set(word, { ...requireMoment(earlier), isRelative: true, doubt });
+  if (earlier) typedMoments.set(word, { ...requireMoment(earlier), isRelative: true, ...(!by && { doubt }) });
   return fixedTime(word);
 }
 

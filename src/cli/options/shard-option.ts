@@ -1,5 +1,6 @@
-import { InvalidArgumentError, Option } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { mostShards, parseShard, type Shard } from "../../repository/shard.ts";
+import { durationOption } from "./values.ts";
 
 export interface ShardFlags {
   readonly shard?: Shard;
@@ -16,4 +17,26 @@ export function shardOption(verb: string): Option {
         `Write it like 0/4. Four shards are 0/4, 1/4, 2/4 and 3/4, and there can be ${mostShards}.`,
       );
     });
+}
+
+export interface RestoreShardFlags extends ShardFlags {
+  readonly restoreId?: string;
+  readonly waitForShards: number;
+}
+
+export function addRestoreShardOptions(command: Command): Command {
+  return command
+    .addOption(shardOption("restore"))
+    .addOption(
+      new Option("--restore-id <name>", "with --shard: shards with the same name belong to one restore").env(
+        "RELIGHT_RESTORE_ID",
+      ),
+    )
+    .addOption(
+      durationOption(
+        "--wait-for-shards <time>",
+        "with --shard: how long a copy waits while the shard of its origin is not running",
+        "10m",
+      ),
+    );
 }

@@ -57,7 +57,9 @@ export class AwaitedOrigins {
       const silentMs = performance.now() - watched.heardAt;
       const hasEnded = watched.state === "failed" || watched.state === "done";
       if (hasEnded && (watched.hasSpoken || silentMs >= Math.min(restartMs, waitMs))) {
-        throw new RelightError("ORIGIN_NOT_RESTORED", `shard ${shard} could not restore its origin ${key}`, { context });
+        throw new RelightError("ORIGIN_NOT_RESTORED", `shard ${shard} could not restore its origin ${key}`, {
+          context,
+        });
       }
       if (silentMs >= waitMs) {
         const what = watched.state ? "has given no sign of life" : "has not begun";
@@ -73,12 +75,23 @@ export class AwaitedOrigins {
 
   async #look(index: number): Promise<Watched> {
     const known = this.#shards.get(index);
-    const watched = known ?? { after: "", state: undefined, heardAt: performance.now(), hasSpoken: false, isTold: false };
+    const watched = known ?? {
+      after: "",
+      state: undefined,
+      heardAt: performance.now(),
+      hasSpoken: false,
+      isTold: false,
+    };
     this.#shards.set(index, watched);
     const names = await listProgress(this.#repository, this.#restore, index, watched.after);
     const last = names.at(-1);
     if (last === undefined) return watched;
     for (const one of (await readProgress(this.#repository, names)).ready) this.#ready.set(one.key, one);
-    return Object.assign(watched, { after: last.name, state: last.state, heardAt: performance.now(), hasSpoken: !!known });
+    return Object.assign(watched, {
+      after: last.name,
+      state: last.state,
+      heardAt: performance.now(),
+      hasSpoken: !!known,
+    });
   }
 }

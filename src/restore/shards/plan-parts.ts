@@ -41,7 +41,10 @@ export function planParts(streams: readonly SizedState[], count: number, keepsTo
 export async function sizeStates(repository: Repository, states: readonly StreamState[]): Promise<SizedState[]> {
   const found = new Map<StreamState, Pick<SizedState, "bytes" | "origins">>();
   const take = (state: StreamState, content: Uint8Array): void => {
-    const { config, state: { bytes, messages } } = decodeRecord(content);
+    const {
+      config,
+      state: { bytes, messages },
+    } = decodeRecord(content);
     // A followed state has the record of the backup that it continues.
     const size = (bytes / Math.max(1, messages) || 100) * state.entry.messages;
     found.set(state, { bytes: Math.round(size), origins: originKeys(state.entry.account, config) });

@@ -9,7 +9,7 @@ import type { StreamRestoreResult } from "../restore-run.ts";
 import { AwaitedOrigins, type WaitOptions } from "./awaited-origins.ts";
 import type { PlannedPart } from "./plan-parts.ts";
 import { ShardJournal } from "./shard-journal.ts";
-import { listProgress, type ProgressNote, ProgressWriter, progressNames, readProgress } from "./shard-progress.ts";
+import { listProgress, type ProgressNote, ProgressWriter, progressNames, type ReadyStream, readProgress } from "./shard-progress.ts";
 import { agreeOnPlan, newestPlan, type PlanRequest, type SharedPlan } from "./shared-plan.ts";
 
 export interface JoinOptions<Facts> extends Omit<PlanRequest<Facts>, "count">, WaitOptions {
@@ -52,7 +52,10 @@ export class RestoreShard<Facts> implements AsyncDisposable {
 
   /** Throws USAGE for a repository that cannot be written, CANCELLED, the store's errors, and what `select` throws. */
   static async join<Facts>(repository: Repository, options: JoinOptions<Facts>): Promise<RestoreShard<Facts>> {
-    const { shard: { index, count }, dryRun } = options;
+    const {
+      shard: { index, count },
+      dryRun,
+    } = options;
     const request = { ...options, count };
     if (repository.store.asOf && !dryRun) throw readOnly(repository);
     for (;;) {
@@ -84,16 +87,14 @@ export class RestoreShard<Facts> implements AsyncDisposable {
 
   /** Tells the other shards a stream's result. `key`: its name in the backup. */
   report(key: string, result: StreamRestoreResult): void {
-    const { plan } = result;
-    const isThere = result.status === "refused" && plan?.refusals.every(({ code }) => code === "exists");
+    const { plan, stream: name } = result;
+    const lastSequence = plan?.expected.streamLastSequence;
     const isAwaited = this.#awaited.has(key);
-    if (result.status === "restored") {
-      const made = { name: result.stream, created: result.done.info.created };
-      this.#writer?.add({ ready: [{ key, made, lastSequence: result.plan.expected.streamLastSequence }] });
-    } else if (isAwaited && (result.status === "skipped" || isThere)) {
-      const isOurs = result.status === "skipped" && result.isEarlier;
-      this.#writer?.add({ ready: [{ key, lastSequence: isOurs ? plan?.expected.streamLastSequence : undefined }] });
-    }
+    const add = (ready: ReadyStream): void => this.#writer?.add({ ready: [ready] });
+    if (result.status === "restored") add({ key, lastSequence, onServer: { name, created: result.done.info.created } });
+    else if (result.status === "skipped" && (result.isEarlier || plan?.merge)) add({ key, lastSequence, onServer: { name } });
+    else if (isAwaited && result.status === "skipped") add({ key });
+    else if (isAwaited && result.status === "refused" && plan?.refusals.every(({ code }) => code === "exists")) add({ key });
     if (isAwaited) this.#writer?.flushSoon(0);
   }
 
@@ -101,7 +102,9 @@ export class RestoreShard<Facts> implements AsyncDisposable {
    * Records the end, and returns the exit code and the indexes of the shards that have not ended well yet. Throws LOCKED
    * if the others have gone over to another plan, and the store's errors.
    */
-  async end(errors: readonly RelightError[]): Promise<{ readonly exitCode: ExitCode; readonly open: readonly number[] }> {
+  async end(
+    errors: readonly RelightError[],
+  ): Promise<{ readonly exitCode: ExitCode; readonly open: readonly number[] }> {
     const passing = errors.find(({ code }) => code === "CANCELLED") ?? errors.find((error) => !isFinal(error));
     const exitCode = passing?.exitCode ?? (errors.length > 0 ? ExitCode.incomplete : ExitCode.ok);
     if (this.#writer === undefined) return { exitCode, open: [] };
@@ -110,9 +113,13 @@ export class RestoreShard<Facts> implements AsyncDisposable {
     this.#writer = undefined;
     const open = await this.#others();
     if (open) return { exitCode, open };
-    throw new RelightError("LOCKED", "the other shards have begun this restore anew, and share the streams differently", {
-      hint: "Run this shard again with the same command.",
-    });
+    throw new RelightError(
+      "LOCKED",
+      "the other shards have begun this restore anew, and share the streams differently",
+      {
+        hint: "Run this shard again with the same command.",
+      },
+    );
   }
 
   /** Undefined if a newer plan has taken the place of this one before it had ended. */
@@ -133,8 +140,8 @@ export class RestoreShard<Facts> implements AsyncDisposable {
 const lasting: readonly ExitCode[] = [ExitCode.usage, ExitCode.wrongKey, ExitCode.damaged];
 
 /** Whether the same command would fail in the same way. */
-const isFinal = (error: RelightError): boolean =>
-  isRelightError(error, "RESTORE_REFUSED", "STREAM_EXISTS", "ORIGIN_NOT_RESTORED") || lasting.includes(error.exitCode);
+const isFinal = ({ code, exitCode }: RelightError): boolean =>
+  ["RESTORE_REFUSED", "STREAM_EXISTS", "ORIGIN_NOT_RESTORED"].includes(code) || lasting.includes(exitCode);
 
 const isUnwritable = (error: RelightError): boolean =>
   (error.cause as NodeJS.ErrnoException | undefined)?.code === "EROFS" || isRefusal(error);

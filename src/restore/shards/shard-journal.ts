@@ -2,6 +2,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
 import {
+  awaitTransfers,
   finishedLine,
   finishedOf,
   type Journal,
@@ -19,6 +20,7 @@ const notedAhead = 32;
 /** The journal of one shard in one account. It lies in the repository, so another host can continue it. */
 export class ShardJournal implements Journal {
   readonly finished: ReadonlyMap<string, string>;
+  /** As with such a time, even a single stream needs the journal. */
   readonly hasRelativeTime = true;
   readonly #account: string;
   readonly #writer: ProgressWriter | undefined;
@@ -38,6 +40,8 @@ export class ShardJournal implements Journal {
   /** Asks the server which streams of earlier runs are complete. It changes nothing. */
   static async open(api: JetStreamApi, start: JournalStart): Promise<ShardJournal> {
     const lines = [...new Map(start.lines.map((line) => [line.stream, line])).values()];
+    // A transfer that was complete when its process was killed may still become a stream.
+    if (start.writer) await awaitTransfers({ lines, isNoted: () => true });
     return new ShardJournal({ ...start, lines }, await finishedOf(api, lines, start.since));
   }
 
@@ -45,7 +49,12 @@ export class ShardJournal implements Journal {
     const lines = this.#earlier;
     this.#earlier = [];
     // The notes of the killed run were on its own host, so each stream that it had begun may be half-made.
-    await removeUnfinished(session, pending, { lines, since: this.#since, finished: this.finished, isNoted: () => true });
+    await removeUnfinished(session, pending, {
+      lines,
+      since: this.#since,
+      finished: this.finished,
+      isNoted: () => true,
+    });
   }
 
   async begin(ordered: readonly PreparedRestore[]): Promise<void> {
@@ -56,7 +65,9 @@ export class ShardJournal implements Journal {
   async starts(prepared: PreparedRestore): Promise<void> {
     const { stream } = prepared.source;
     if (!this.#noted.has(stream)) {
-      const others = this.#coming.splice(0, notedAhead).filter(({ source }) => source.stream !== stream && !this.#noted.has(source.stream));
+      const others = this.#coming
+        .splice(0, notedAhead)
+        .filter(({ source }) => source.stream !== stream && !this.#noted.has(source.stream));
       const some = [prepared, ...others];
       this.#add(some.map(startLine));
       const written = this.#writer?.flush() ?? Promise.resolve();

@@ -15,8 +15,15 @@ export interface ReadyStream {
   readonly key: string;
   /** The last sequence that its backup gave it. Undefined: it was there already. */
   readonly lastSequence?: number | undefined;
-  /** Its name and creation time on the server, if this restore has made it. */
-  readonly made?: { readonly name: string; readonly created: string } | undefined;
+  /** Undefined for a stream that was left alone, whatever it has. */
+  readonly onServer?: OnServer | undefined;
+}
+
+/** How a later run recognises a stream that has all of its backup. */
+export interface OnServer {
+  readonly name: string;
+  /** Set if this restore has made it. */
+  readonly created?: string | undefined;
 }
 
 /** What a shard has done since its last object. */

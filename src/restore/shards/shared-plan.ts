@@ -2,6 +2,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { dayMs, hourMs } from "../../duration.ts";
 import { ignoring } from "../../errors.ts";
 import { inParallel } from "../../in-parallel.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isOtherSite } from "../../jetstream/site-of.ts";
 import { claimName, openClaims, winClaim, withdrawClaim } from "../../repository/claims.ts";
 import { listOwn } from "../../repository/object-names.ts";
@@ -10,7 +11,7 @@ import { restorePrefix } from "../../repository/restore-objects.ts";
 import type { StoredObject } from "../../repository/store/store.ts";
 import { systemClock } from "../../system/clock.ts";
 import { type PlannedPart, planParts, type SizedState } from "./plan-parts.ts";
-import { progressNames, type ReadyStream, readProgress } from "./shard-progress.ts";
+import { type OnServer, progressNames, readProgress } from "./shard-progress.ts";
 
 /** What tells one restore from another, and how its plan is made. */
 export interface PlanRequest<Facts> {
@@ -25,8 +26,8 @@ export interface PlanRequest<Facts> {
   readonly keepsTogether: boolean;
   /** Only one shard calls it. `facts`: what all shards must agree on besides the streams, as JSON. */
   readonly select: () => Promise<{ readonly streams: readonly SizedState[]; readonly facts: Facts }>;
-  /** Whether the servers still have a stream that an earlier run has made. */
-  readonly stands: (key: string, made: NonNullable<ReadyStream["made"]>) => Promise<boolean>;
+  /** Looks for a stream on the servers. `key`: its name in the backup, which tells the account. */
+  readonly findStream: (key: string, name: string) => Promise<StreamInfo | undefined>;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -52,7 +53,10 @@ const claimMs = 30_000;
 const sampled = { objects: 8, streams: 24 };
 
 const prefixOf = ({ count, words, id }: PlanRequest<unknown>): string =>
-  `${restorePrefix}${createHash("sha256").update(JSON.stringify([count, words, id])).digest("hex").slice(0, 16)}-`;
+  `${restorePrefix}${createHash("sha256")
+    .update(JSON.stringify([count, words, id]))
+    .digest("hex")
+    .slice(0, 16)}-`;
 
 /** The newest plan for the same words and servers, with its objects. Throws the store's errors. */
 export async function newestPlan<Facts>(repository: Repository, request: PlanRequest<Facts>) {
@@ -116,9 +120,16 @@ export async function agreeOnPlan<Facts>(
 const partName = ({ name, id }: SharedPlan<unknown>, index: number): string => `${name}-part-${id}-${index}`;
 
 /** The streams of one shard. Throws the repository's read errors. */
-export async function readPart(repository: Repository, plan: SharedPlan<unknown>, index: number): Promise<PlannedPart[]> {
+export async function readPart(
+  repository: Repository,
+  plan: SharedPlan<unknown>,
+  index: number,
+): Promise<PlannedPart[]> {
   const { part } = (await repository.readNote(partName(plan, index))) as { readonly part: readonly PlannedPart[] };
-  return part.map(({ state, ...one }) => ({ ...one, state: { ...state, until: state.until && new Date(state.until) } }));
+  return part.map(({ state, ...one }) => ({
+    ...one,
+    state: { ...state, until: state.until && new Date(state.until) },
+  }));
 }
 
 async function makePlan<Facts>(repository: Repository, request: PlanRequest<Facts>, name: string, follows?: string) {
@@ -135,7 +146,7 @@ async function makePlan<Facts>(repository: Repository, request: PlanRequest<Fact
 /** "over": the same command means a new restore, although not all shards have ended this one. */
 async function judge(
   repository: Repository,
-  { count, stands }: PlanRequest<unknown>,
+  { count, findStream }: PlanRequest<unknown>,
   objects: readonly StoredObject[],
 ): Promise<"open" | "ended" | "over"> {
   const names = progressNames(objects);
@@ -145,10 +156,15 @@ async function judge(
   const idleMs = Number(await repository.store.now()) - last;
   if (idleMs > dayMs) return "over";
   const largest = names.sort((a, b) => b.bytes - a.bytes).slice(0, sampled.objects);
-  const made = (await readProgress(repository, largest)).ready.filter((one) => one.made);
-  // "latest" must not keep its meaning for long where nothing depends on that.
-  if (made.length === 0) return idleMs > hourMs ? "over" : "open";
-  const step = Math.ceil(made.length / sampled.streams);
-  for (const one of made.filter((_, at) => at % step === 0)) if (one.made && (await stands(one.key, one.made))) return "open";
-  return "over";
+  const { ready } = await readProgress(repository, largest);
+  // "latest" must not keep its meaning for long where nothing has been restored.
+  if (idleMs > hourMs && !ready.some(({ onServer }) => onServer?.created)) return "over";
+  const known = ready.filter(({ onServer, lastSequence }) => onServer && (onServer.created || lastSequence));
+  const step = Math.ceil(known.length / sampled.streams);
+  for (const { key, onServer, lastSequence = 0 } of known.filter((_, at) => at % step === 0)) {
+    const { name, created } = onServer as OnServer;
+    const info = await findStream(key, name);
+    if (info && (created ? info.created === created : info.state.last_seq >= lastSequence)) return "open";
+  }
+  return known.length === 0 ? "open" : "over";
 }

@@ -1,0 +1,22 @@
+import { ExitCode } from "../../errors.ts";
+import type { StreamEntry } from "../../repository/snapshot.ts";
+import type { LostJson } from "../../results/summary-json.ts";
+import type { LostMessages } from "../../source/stream-reader.ts";
+import { countText, nameList } from "../../text.ts";
+import { printMessage, printText } from "./print-text.ts";
+
+export const exitCodeOfSalvage = (lost: readonly LostMessages[]): ExitCode =>
+  lost.length > 0 ? ExitCode.incomplete : ExitCode.ok;
+
+export const lostJson = ({ error, ...range }: LostMessages): LostJson[number] => ({ ...range, text: error.message });
+
+export function printGone(entries: readonly Pick<StreamEntry, "stream">[]): void {
+  const names = nameList(entries.map(({ stream }) => stream));
+  printMessage(`Left out, because the account no longer had them: ${names}. Name them to get their last backups.\n`);
+}
+
+export function printLost(lost: readonly LostMessages[]): void {
+  for (const { stream, first, last, messages, error } of lost) {
+    printText(`LOST    ${stream}: ${countText(messages, "message")} from ${first} to ${last}: ${error.message}\n`);
+  }
+}
