@@ -3,7 +3,15 @@ import { describe, it } from "node:test";
 import { eventually } from "../../test/support/eventually.ts";
 import { startRelight, summaryOf } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
-import { addStreams, backUpShards, commandOf, exits, loseStreams, newHost, shardsOf } from "../../test/support/shard-story.ts";
+import {
+  addStreams,
+  backUpShards,
+  commandOf,
+  exits,
+  loseStreams,
+  newHost,
+  shardsOf,
+} from "../../test/support/shard-story.ts";
 import { createConsumer, createStream } from "../../test/support/stream-setup.ts";
 import { latestEntries } from "../repository/latest-entries.ts";
 
@@ -38,7 +46,10 @@ describe("restores in shards", () => {
     assert.match((await exits(story, 0, "restore latest --dry-run --shard 0/4")).stdout, /would be created/);
     assert.deepEqual(await story.store.list("restores/"), []);
     const runs = await together(story, 4, "restore latest --json --first S1");
-    assert.deepEqual(runs.map((run) => (summaryOf(run).streams as unknown[]).length), [1, 1, 1, 0]);
+    assert.deepEqual(
+      runs.map((run) => (summaryOf(run).streams as unknown[]).length),
+      [1, 1, 1, 0],
+    );
     assert.equal((await story.store.list("restores/")).filter(({ name }) => name.includes("-part-")).length, 4);
     await areBack();
     assert.match((await exits(story, 0, "restore latest --shard 2/4")).stdout, /is restored already/);
@@ -65,7 +76,11 @@ describe("restores in shards", () => {
     }
   });
 
-  for (const [version, mode] of [["2.15", "fail"], ["2.10", "fail"], ["2.15", "merge --yes"]] as const) {
+  for (const [version, mode] of [
+    ["2.15", "fail"],
+    ["2.10", "fail"],
+    ["2.15", "merge --yes"],
+  ] as const) {
     it(`SH-12: a killed shard continues on another host (${version}, ${mode})`, async () => {
       await using story = await start(version);
       const names = ["A", "B", "C", "D"];

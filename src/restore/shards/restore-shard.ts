@@ -9,7 +9,14 @@ import type { StreamRestoreResult } from "../restore-run.ts";
 import { AwaitedOrigins, type WaitOptions } from "./awaited-origins.ts";
 import type { PlannedPart } from "./plan-parts.ts";
 import { ShardJournal } from "./shard-journal.ts";
-import { listProgress, type ProgressNote, ProgressWriter, progressNames, type ReadyStream, readProgress } from "./shard-progress.ts";
+import {
+  listProgress,
+  type ProgressNote,
+  ProgressWriter,
+  progressNames,
+  type ReadyStream,
+  readProgress,
+} from "./shard-progress.ts";
 import { agreeOnPlan, newestPlan, type PlanRequest, type SharedPlan } from "./shared-plan.ts";
 
 export interface JoinOptions<Facts> extends Omit<PlanRequest<Facts>, "count">, WaitOptions {
@@ -92,9 +99,11 @@ export class RestoreShard<Facts> implements AsyncDisposable {
     const isAwaited = this.#awaited.has(key);
     const add = (ready: ReadyStream): void => this.#writer?.add({ ready: [ready] });
     if (result.status === "restored") add({ key, lastSequence, onServer: { name, created: result.done.info.created } });
-    else if (result.status === "skipped" && (result.isEarlier || plan?.merge)) add({ key, lastSequence, onServer: { name } });
+    else if (result.status === "skipped" && (result.isEarlier || plan?.merge))
+      add({ key, lastSequence, onServer: { name } });
     else if (isAwaited && result.status === "skipped") add({ key });
-    else if (isAwaited && result.status === "refused" && plan?.refusals.every(({ code }) => code === "exists")) add({ key });
+    else if (isAwaited && result.status === "refused" && plan?.refusals.every(({ code }) => code === "exists"))
+      add({ key });
     if (isAwaited) this.#writer?.flushSoon(0);
   }
 
