@@ -50,7 +50,10 @@ export const isSeen = (change: Change): change is SeenChange => change.seen !== 
 /** The times of a follower and of a backup may be in the wrong order by less than this. */
 export const marginMs = 5_000;
 
-/** Whether the last backups are newer than all changes of an object, so that `latest` does not need it. Pure. */
+/**
+ * Whether the last backups are newer than all changes of an object, so that `latest` does not need it. A stream that
+ * `last` lacks counts as released. Pure.
+ */
 export const isOutrun = (
   { until }: { readonly until: number },
   changes: readonly Change[],

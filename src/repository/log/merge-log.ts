@@ -52,7 +52,9 @@ export async function mergeLog(
       ),
     );
     const ready = read.filter(
-      (one): one is ReadObject => one.changes !== undefined && isOutrun(one.object, one.changes, entries),
+      (one): one is ReadObject => 
+        // Another process may have stored a stream's first backup while the snapshot was made.
+        one.changes?.every((change) => entries.has(keyOf(change))) === true && isOutrun(one.object, one.changes, entries),
     );
     const held = await heldChains(repository, ready, entries);
     for (const group of groupsOf(ready, held)) {

@@ -20,7 +20,8 @@ import { earlierStreams, statesAt } from "../../source/choose-state.ts";
 import { findLed, reportedConsumers } from "../merge/live-history.ts";
 import { stateOfNote } from "../merge/snapshot-safety.ts";
 import type { LaterStream, LossKind } from "./loss-between.ts";
-import { lossBetween } from "./loss-between.ts";
+import { laterIn, lossBetween } from "./loss-between.ts";
+import { LossesInLog, type Span } from "./losses-in-log.ts";
 
 /** A loss that a merge can undo. */
 export interface Accident {
@@ -51,6 +52,7 @@ export class Accidents {
   readonly #restores: readonly RestoreRecord[];
   readonly #since: ReturnType<typeof restoresSince>;
   readonly #unfinished: ReadonlyMap<string, MergeNote>;
+  readonly #log: LossesInLog;
 
   private constructor(
     repository: Repository,
@@ -60,6 +62,7 @@ export class Accidents {
   ) {
     this.#repository = repository;
     this.#session = session;
+    this.#log = new LossesInLog(repository);
     // What counts is where this command runs, whichever servers are backed up.
     const here = restores.filter(({ site }) => !isOtherSite(site, siteOf(session.api)));
     this.#restores = here.map((one) => ({ ...one, isElsewhere: false }));
@@ -114,7 +117,10 @@ export class Accidents {
   /** No backup reports the purge of a work queue or an interest stream. */
   async #beforeQueuePurge(last: StreamEntry): Promise<readonly StreamState[]> {
     const { retention = "limits" } = (await this.#repository.readRecord(last.record)).config;
-    const found = retention === "limits" ? undefined : await this.#search(last, searchedForMany);
+    if (retention === "limits") return [];
+    const info = last.record.followed && (await findLed(this.#session, last.stream));
+    const recent = info && (await this.#sinceBackup(last, info, false));
+    const found = isBetweenBackups(recent, last) ? recent : await this.#search(last, searchedForMany);
     return found?.kind === "purged" ? found.states : [];
   }
 
@@ -141,7 +147,38 @@ export class Accidents {
     const isRestored = Date.parse(restored?.after.created ?? "") === Date.parse(info.created);
     const later = { info: exact?.info ?? info, live: exact?.live, consumers, at: now(), isRestored };
     const kind = lossBetween(known, later, evenSmall) ?? (restored && lossSince(restored, last, later));
-    return kind && accident(kind, last, await this.#lastStates(last));
+    if (kind) return accident(kind, last, await this.#lastStates(last));
+    if (!last.record.followed || !(isQueue || evenSmall) || (restored?.at ?? "") > last.record.followed.since)
+      return undefined;
+    // The follower has gone on after such a loss, so its last state does not show it.
+    return await this.#within({ ...(await this.#snapshotOf(last)), later }, true);
+  }
+
+  /** The backup that a followed state builds on. */
+  async #snapshotOf(last: StreamEntry): Promise<Pick<Span, "entry" | "record">> {
+    const { followed, ...place } = last.record;
+    const record = await this.#repository.readRecord(place);
+    const own = { record: place, messages: record.live.count, lastSequence: record.through };
+    return { record, entry: followed ? { ...last, ...own, takenAt: followed.since } : last };
+  }
+
+  /** The loss in a span, with the followed states just before it. `isLast`: its log is searched at any age. */
+  async #within(span: Span, isLast = false): Promise<FoundAccident | undefined> {
+    const { entry, record, later } = span;
+    const kind = lossBetween(record, later, true);
+    const followed = kind && kind !== "purged" ? [] : await this.#log.statesBefore(span, isLast || kind !== undefined);
+    // An older state of a queue would bring back what was consumed since.
+    const isQueue = (record.config.retention ?? "limits") !== "limits";
+    const entries = [...(kind && !(isQueue && followed.length > 0) ? [entry] : []), ...followed];
+    const newest = entries.at(-1);
+    return (
+      newest &&
+      accident(
+        kind ?? "purged",
+        newest,
+        entries.map((one) => ({ entry: one })),
+      )
+    );
   }
 
   /** Until a backup follows a merge, the last backup has only what the stream had before it. */
@@ -157,7 +194,8 @@ export class Accidents {
   /** The losses that backups have found. */
   async #reported(last: StreamEntry): Promise<FoundAccident[]> {
     if (!last.beforeLosses?.length) return [];
-    const { before, created } = await this.#repository.readRecord(last.record);
+    const record = await this.#repository.readRecord(last.record);
+    const { before, created, segments } = record;
     const entries = (await earlierStreams(this.#repository, last)).toReversed();
     const open = backupsBeforeLosses(last, { before }).map(({ record }) => record);
     const found: FoundAccident[] = [];
@@ -166,7 +204,12 @@ export class Accidents {
       const known = await this.#repository.readRecord(entry.record);
       const kind = before[at]?.isContinued ? "purged" : known.created === laterCreated ? "went-back" : "created-anew";
       const isOpen = open.some((place) => isDeepStrictEqual(place, entry.record));
-      if (isOpen && !isUndone(this.#since(last), entry)) found.push(accident(kind, entry, [{ entry }]));
+      if (isOpen && !isUndone(this.#since(last), entry)) {
+        // Many small deletions end no chain, but add up to a loss between two backups.
+        const span = { entry, record: known, later: laterIn(record), segments };
+        const followed = kind === "purged" && at === 0 ? await this.#log.statesBefore(span) : [];
+        found.push(accident(kind, entry, [entry, ...followed].map((one) => ({ entry: one }))));
+      }
       laterCreated = known.created;
     }
     return found;
@@ -175,7 +218,7 @@ export class Accidents {
   /** A backup does not report the purge of a work queue, a small loss, or one that it was told to expect. */
   async #search(last: StreamEntry, snapshots = searched): Promise<FoundAccident | undefined> {
     const restored = this.#restores.findLast((one) => keyOf(one) === keyOf(last))?.at ?? "";
-    let later = { entry: last, record: await this.#repository.readRecord(last.record) };
+    let later = await this.#snapshotOf(last);
     const names = (await this.#repository.snapshots()).filter(({ shard }) => isInShard(last, shard));
     for (const name of names.slice(-snapshots).reverse()) {
       const entry = (await readUndamaged(this.#repository, name))?.streams.find((one) => keyOf(one) === keyOf(last));
@@ -183,13 +226,13 @@ export class Accidents {
         continue;
       if (entry.takenAt < restored) break;
       const record = await this.#repository.readRecord(entry.record);
-      const { config, created, state, live, consumers, takenAt: at } = later.record;
-      const kind = lossBetween(
+      const found = await this.#within({
+        entry,
         record,
-        { info: { config, created, state }, live, consumers, isEarly: true, at, isRestored: false },
-        true,
-      );
-      if (kind) return accident(kind, entry, [{ entry }]);
+        later: laterIn(later.record),
+        segments: later.record.segments,
+      });
+      if (found) return found;
       later = { entry, record };
     }
     return undefined;

@@ -25,6 +25,12 @@ export interface LaterStream {
   readonly isRestored: boolean;
 }
 
+/** A stream as a backup has it. Pure. */
+export const laterIn = ({ config, created, state, live, consumers, takenAt }: StreamRecord): LaterStream => ({
+  ...{ info: { config, created, state }, live, consumers },
+  ...{ isEarly: true, at: takenAt, isRestored: false },
+});
+
 /**
  * What a stream has lost since a backup, as far as states show it. `evenSmall`: also a few messages, which a backup
  * takes for the work of a program. Pure.
