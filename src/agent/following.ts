@@ -8,7 +8,6 @@ import { newestTime } from "../newest-time.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import { ConfirmationWriter } from "../repository/log/confirmations.ts";
 import { mergeLog } from "../repository/log/merge-log.ts";
-import { isInShard } from "../repository/shard.ts";
 import { coverage, followedBelowMs, strictestLossMs, targetFinder } from "../repository/targets.ts";
 import type { JobContext } from "./job-context.ts";
 
@@ -43,8 +42,8 @@ export class Following {
     if (strictestLossMs(settings.targets) >= followedBelowMs) return;
     const [isCovered, targetOf] = [coverage(settings.targets), targetFinder({ ...settings.targets, accounts: [] })];
     this.#follower = new Follower(repository, {
-      isWanted: (stream) =>
-        isInShard(stream, settings.shard) && isCovered(stream) && targetOf(stream).loseAtMostMs < followedBelowMs,
+      shard: settings.shard,
+      isWanted: (stream) => isCovered(stream) && targetOf(stream).loseAtMostMs < followedBelowMs,
       // A quiet stream counts as safe only up to its last poll.
       pollWithinMs: strictestLossMs(settings.targets) / 2 - 500,
       expectPurges: settings.targets.expectPurges,

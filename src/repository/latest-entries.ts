@@ -103,6 +103,12 @@ export const isOutOfReach = (error: unknown): error is RelightError =>
 /** Whether the error means that an object is missing, corrupt, or not for this user to read. */
 export const isUnreadable = (error: unknown): error is RelightError => isDamage(error) || isWithheld(error);
 
+/** For `catch`. */
+export function unlessUnreadable(error: unknown): undefined {
+  if (!isUnreadable(error)) throw error;
+  return undefined;
+}
+
 /** Returns undefined for a damaged snapshot. Throws OBJECT_MISSING for one that was forgotten since it was listed. */
 export function readUndamaged(catalogue: Catalogue, name: SnapshotName): Promise<Snapshot | undefined> {
   return catalogue.readSnapshot(name).catch(ignoring("REPOSITORY_DAMAGED"));

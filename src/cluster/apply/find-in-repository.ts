@@ -2,7 +2,7 @@ import { splitAccountName } from "../../backup/repository/account-name.ts";
 import { inParallel } from "../../in-parallel.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 import { isDamage, keyOf } from "../../repository/latest-entries.ts";
-import { newestEntries } from "../../repository/log/latest-followed.ts";
+import { followedBeforeLosses, newestEntries } from "../../repository/log/latest-followed.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
@@ -40,7 +40,10 @@ export async function findInRepository(
         const record = await repository.readRecord(place);
         // Only a server or a restore makes a stream begin again under the same creation time.
         const role = restoredAt === undefined && isAmong(record.created, [last.created]) ? "single" : "superseded";
-        add({ ...entry, record: place, packs, takenAt: record.takenAt, beforeLosses: undefined }, record, role);
+        const later = followed.get(keyOf(entry));
+        if (later?.record.pack === place.pack && later.record.offset === place.offset)
+          add(later, await repository.readRecord(later.record), role);
+        else add({ ...entry, record: place, packs, takenAt: record.takenAt, beforeLosses: undefined }, record, role);
       }
     } catch (error) {
       if (!isDamage(error)) throw error;
@@ -48,6 +51,7 @@ export async function findInRepository(
     }
   };
   const entries = [...(await newestEntries(repository)).values()];
+  const followed = await followedBeforeLosses(repository, entries);
   await inParallel(entries, atOnce, read);
   return { backups, refused };
 }

@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { isUnreadable } from "../latest-entries.ts";
+import { unlessUnreadable } from "../latest-entries.ts";
 import { listOwn } from "../object-names.ts";
 import type { Repository } from "../repository.ts";
 import type { StreamEntry } from "../snapshot.ts";
@@ -72,9 +72,4 @@ export async function readConfirmations(
     }
   }
   return times;
-}
-
-function unlessUnreadable(error: unknown): undefined {
-  if (!isUnreadable(error)) throw error;
-  return undefined;
 }

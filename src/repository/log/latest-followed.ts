@@ -1,10 +1,11 @@
 import { inParallel } from "../../in-parallel.ts";
 import { shortNameList } from "../../text.ts";
-import { isUnreadable, keyOf, latestEntries } from "../latest-entries.ts";
+import { isUnreadable, keyOf, latestEntries, unlessUnreadable } from "../latest-entries.ts";
 import type { Repository } from "../repository.ts";
 import type { Shard } from "../shard.ts";
 import { overlaps } from "../shard-cover.ts";
 import type { StreamEntry } from "../snapshot.ts";
+import { backupsBeforeLosses } from "../stream-record.ts";
 import { type Continuation, continuation } from "./chains.ts";
 import { marginMs } from "./change.ts";
 import type { LogName } from "./log-names.ts";
@@ -70,6 +71,14 @@ export async function latestStates(
     (one) => isWanted(one) && overlaps(one.shard, shard),
     areLast ? start : undefined,
   );
+  return await statesIn(repository, log, entries);
+}
+
+async function statesIn(
+  repository: Repository,
+  log: LogPart,
+  entries: ReadonlyMap<string, StreamEntry>,
+): Promise<ReadonlyMap<string, LatestState>> {
   const damage = damageWarnings(log);
   const states = new Map<string, LatestState>([...entries].map(([key, entry]) => [key, { entry, warnings: damage }]));
   await inParallel([...log.chains.keys()], atOnce, async (key) => {
@@ -98,3 +107,34 @@ export async function withFollowed(
 /** The last followed state or backup of each stream. Throws the store's errors. */
 export const newestEntries = async (repository: Repository): Promise<Map<string, StreamEntry>> =>
   await withFollowed(repository, await latestEntries(repository));
+
+/** A chain is searched for this long after the backup before a loss. Snapshots come more often than that. */
+const lossWithinMs = 2 * 3_600_000;
+
+/**
+ * The last followed state before the newest loss of each stream, if the backup that found the loss has not kept it. A
+ * write-only key cannot do that. `last`: the last backups. Throws the store's errors.
+ */
+export async function followedBeforeLosses(
+  repository: Repository,
+  last: Iterable<StreamEntry>,
+): Promise<ReadonlyMap<string, StreamEntry>> {
+  const lost = [...last].filter(({ beforeLosses }) => beforeLosses?.length);
+  const begins = lost.length > 0 ? await repository.log.begins() : undefined;
+  if (begins === undefined) return new Map();
+  const pinned = new Map<string, StreamEntry>();
+  await inParallel(lost, atOnce, async ({ record: { followed: _followed, ...place }, ...entry }) => {
+    const record = await repository.readRecord(place).catch(unlessUnreadable);
+    const [before] = record ? backupsBeforeLosses(entry, record) : [];
+    if (!before || Date.parse(before.takenAt) + lossWithinMs < begins) return;
+    const { record: older, packs, takenAt } = before;
+    pinned.set(keyOf(entry), { ...entry, record: older, packs, takenAt, vanishedAt: null, beforeLosses: undefined });
+  });
+  if (pinned.size === 0) return pinned;
+  const times = [...new Set([...pinned.values()].map(({ takenAt }) => Date.parse(takenAt)))];
+  const log = await repository.log.read(({ from, until }) =>
+    times.some((time) => until >= time - marginMs && from <= time + lossWithinMs),
+  );
+  const states = [...(await statesIn(repository, log, pinned))];
+  return new Map(states.flatMap(([key, { entry }]) => (entry.record.followed ? [[key, entry]] : [])));
+}

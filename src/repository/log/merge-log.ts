@@ -1,11 +1,10 @@
 import { readAhead } from "../../in-parallel.ts";
-import { markOf } from "../keyed-hash.ts";
-import { isUnreadable, keyOf } from "../latest-entries.ts";
+import { keyOf, unlessUnreadable } from "../latest-entries.ts";
 import type { Repository } from "../repository.ts";
-import { SegmentReader } from "../segment-reader.ts";
 import { isWithin, overlaps } from "../shard-cover.ts";
-import { type Snapshot, type StreamEntry, timeOf } from "../snapshot.ts";
+import { type Snapshot, timeOf } from "../snapshot.ts";
 import { type Change, isOutrun } from "./change.ts";
+import { heldChains } from "./held-chains.ts";
 import { type LogName, listLog, mergedName } from "./log-names.ts";
 import { loadChanges, putLog, sealLog } from "./log-object.ts";
 
@@ -15,6 +14,9 @@ const graceMs = 60_000;
 const mostBytes = 16 * 1024 * 1024;
 const mostChanges = 20_000;
 const atOnce = 8;
+
+/** A write-only key leaves the objects whose messages it would have to move. It need not read them again each time. */
+const triedUntil = new WeakMap<Repository, number>();
 
 interface ReadObject {
   readonly object: LogName;
@@ -40,7 +42,13 @@ export async function mergeLog(
   for await (const _deleted of readAhead(replaced, atOnce, ({ object }) => store.delete(object.name)))
     signal?.throwIfAborted();
   const entries = new Map(snapshot.streams.map((entry) => [keyOf(entry), entry]));
-  const small = objects.filter(({ isMerged, until }) => !isMerged && until < Date.parse(snapshot.finished));
+  // Another process may have stored a stream's first backup while the snapshot was made.
+  const isReady = (object: LogName, changes: readonly Change[] | undefined): boolean =>
+    changes?.every((change) => entries.has(keyOf(change))) === true && isOutrun(object, changes, entries);
+  const tried = triedUntil.get(repository) ?? 0;
+  const small = objects.filter(
+    ({ isMerged, until }) => !isMerged && tried < until && until < Date.parse(snapshot.finished),
+  );
   for (const own of Map.groupBy(small, ({ writer }) => writer).values()) {
     const read = await Array.fromAsync(
       readAhead(
@@ -51,13 +59,15 @@ export async function mergeLog(
         },
       ),
     );
-    const ready = read.filter(
-      (one): one is ReadObject => 
-        // Another process may have stored a stream's first backup while the snapshot was made.
-        one.changes?.every((change) => entries.has(keyOf(change))) === true && isOutrun(one.object, one.changes, entries),
+    const ready = read.filter((one): one is ReadObject => isReady(one.object, one.changes));
+    const held = await heldChains(
+      repository,
+      ready.flatMap(({ changes }) => changes),
+      { snapshot, signal },
     );
-    const held = await heldChains(repository, ready, entries);
-    for (const group of groupsOf(ready, held)) {
+    const mayMove = ({ changes }: ReadObject): boolean =>
+      repository.readsMessages || changes.every(({ chain, segments }) => segments.length === 0 || held.has(chain));
+    for (const group of groupsOf(ready.filter(mayMove), held)) {
       signal?.throwIfAborted();
       const changes = group
         .flatMap((one) => one.changes)
@@ -70,42 +80,7 @@ export async function mergeLog(
       if (loaded) await putLog(store, name, await sealLog(repository.keyRing, name, loaded));
     }
   }
-}
-
-function unlessUnreadable(error: unknown): undefined {
-  if (!isUnreadable(error)) throw error;
-  return undefined;
-}
-
-/** The chains whose messages the snapshot has. A marked message that is unchanged vouches for all before it. */
-async function heldChains(
-  repository: Repository,
-  objects: readonly ReadObject[],
-  entries: ReadonlyMap<string, StreamEntry>,
-): Promise<ReadonlySet<string>> {
-  const all = objects.flatMap(({ changes }) => changes).filter(({ came }) => came.count > 0);
-  const reader = new SegmentReader();
-  const isHeld = async (changes: readonly Change[]): Promise<boolean> => {
-    const last = changes.at(-1) as Change;
-    const [entry, { sequence = 0, mark } = {}] = [entries.get(keyOf(last)), last.marks.at(-1)];
-    if (!entry || sequence !== last.came.last) return false;
-    const { live, segments } = await repository.readRecord(entry.record);
-    const hasAll = ([first, end]: readonly [number, number]): boolean =>
-      live.countUpTo(end) - live.countUpTo(first - 1) === end - first + 1;
-    const segment = segments.find((one) => one.first <= sequence && sequence <= one.last);
-    if (!segment || !changes.every(({ came }) => [...came].every(hasAll))) return false;
-    let isSame = false;
-    reader.read(await repository.readPiece(segment), (batch) => {
-      const row = batch.rows.sequence.subarray(0, batch.count).indexOf(sequence);
-      isSame ||= row >= 0 && markOf(batch, row, repository.hash) === mark;
-    });
-    return isSame;
-  };
-  const held = new Set<string>();
-  for (const [chain, changes] of Map.groupBy(all, ({ chain }) => chain)) {
-    if (await isHeld(changes).catch(unlessUnreadable)) held.add(chain);
-  }
-  return held;
+  if (!repository.readsMessages) triedUntil.set(repository, Date.parse(snapshot.started) - graceMs);
 }
 
 /** Runs of objects with consecutive numbers. Pure. */

@@ -6,7 +6,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { isOtherSite, siteOf } from "../../jetstream/site-of.ts";
 import { exactEntries, keyOf, readUndamaged } from "../../repository/latest-entries.ts";
-import { withFollowed } from "../../repository/log/latest-followed.ts";
+import { followedBeforeLosses, withFollowed } from "../../repository/log/latest-followed.ts";
 import type { MergeNote, MergeReport } from "../../repository/merge-notes.ts";
 import { readMergeReports, unfinishedMerges } from "../../repository/merge-notes.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -39,6 +39,9 @@ export interface Accident {
 export interface FoundAccident extends Accident {
   readonly states: readonly StreamState[];
 }
+
+/** The result of `followedBeforeLosses`. */
+type Followed = ReadonlyMap<string, StreamEntry>;
 
 /** How many snapshots are searched for a loss that no backup has reported. */
 const searched = 300;
@@ -85,7 +88,8 @@ export class Accidents {
     ]);
     const infos = new Map(streams.map((info) => [info.config.name, info]));
     const own = [...entries.values()].filter((one) => one.account === account && !missing.includes(one.stream));
-    const found = readAhead(own, 8, (entry) => this.#of(entry, infos.get(entry.stream)));
+    const followed = await followedBeforeLosses(this.#repository, own);
+    const found = readAhead(own, 8, (entry) => this.#of(entry, infos.get(entry.stream), followed));
     return (await Array.fromAsync(found)).flat();
   }
 
@@ -124,11 +128,11 @@ export class Accidents {
     return found?.kind === "purged" ? found.states : [];
   }
 
-  async #of(last: StreamEntry, info: StreamInfo | undefined): Promise<FoundAccident[]> {
+  async #of(last: StreamEntry, info: StreamInfo | undefined, followed?: Followed): Promise<FoundAccident[]> {
     const note = this.#unfinished.get(keyOf(last));
     if (note) return [accident("unfinished", last, note.backups.map(stateOfNote))];
     const latest = await this.#sinceBackup(last, info, false);
-    return [...(latest ? [latest] : []), ...(await this.#reported(last))];
+    return [...(latest ? [latest] : []), ...(await this.#reported(last, followed))];
   }
 
   async #sinceBackup(
@@ -192,8 +196,9 @@ export class Accidents {
   }
 
   /** The losses that backups have found. */
-  async #reported(last: StreamEntry): Promise<FoundAccident[]> {
+  async #reported(last: StreamEntry, followed?: Followed): Promise<FoundAccident[]> {
     if (!last.beforeLosses?.length) return [];
+    const end = (followed ?? (await followedBeforeLosses(this.#repository, [last]))).get(keyOf(last));
     const record = await this.#repository.readRecord(last.record);
     const { before, created, segments } = record;
     const entries = (await earlierStreams(this.#repository, last)).toReversed();
@@ -207,8 +212,16 @@ export class Accidents {
       if (isOpen && !isUndone(this.#since(last), entry)) {
         // Many small deletions end no chain, but add up to a loss between two backups.
         const span = { entry, record: known, later: laterIn(record), segments };
-        const followed = kind === "purged" && at === 0 ? await this.#log.statesBefore(span) : [];
-        found.push(accident(kind, entry, [entry, ...followed].map((one) => ({ entry: one }))));
+        const small = kind === "purged" && at === 0 ? await this.#log.statesBefore(span) : [];
+        const isEnd = end?.record.pack === entry.record.pack && end.record.offset === entry.record.offset;
+        const states = [entry, ...small.filter((one) => one.takenAt !== end?.takenAt), ...(isEnd ? [end] : [])];
+        found.push(
+          accident(
+            kind,
+            states.at(-1) ?? entry,
+            states.map((one) => ({ entry: one })),
+          ),
+        );
       }
       laterCreated = known.created;
     }

@@ -40,7 +40,7 @@ export class HistoryFollower implements AsyncDisposable {
   async confirmed(): Promise<void> {
     for (const began = Date.now(); this.#confirmedAt < began + settledMs; await sleep(50)) {
       if (this.#failure) throw this.#failure;
-      assert.ok(Date.now() < began + patienceMs, `the follower does not catch up: ${this.said()}`);
+      if (Date.now() > began + patienceMs) assert.fail(`the follower does not catch up: ${this.said()}`);
     }
   }
 

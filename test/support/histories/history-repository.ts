@@ -65,6 +65,13 @@ export class HistoryRepository {
     }
   }
 
+  /** What a restore of that snapshot or time warns of. */
+  async warnings(snapshot: string): Promise<readonly string[]> {
+    const repository = await this.#open();
+    const [source] = repositorySources(repository, await selectStreams(repository, { snapshot, streams: [] }));
+    return (await source?.describe())?.warnings ?? [];
+  }
+
   /** Reads all data, and returns the damage that it finds. */
   async verify(): Promise<readonly unknown[]> {
     return (await verifyAndReport(await this.#open(), { share: 1 })).damages;

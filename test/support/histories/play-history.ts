@@ -221,7 +221,16 @@ class Player {
       .catch(blame("the backup does not restore"));
     const faults = judgeBackup(evidence, seen(await askLeader(target, app.stream)));
     this.#played.judged++;
-    if (faults.length > 0) throw new Fault(faults.map((fault) => `in the restored backup, ${fault}`).join("\n"));
+    const warnings = faults.length > 0 ? await repository.warnings(snapshot) : [];
+    // A follower misses values that are overwritten while it has no consumer. Then it must say so, and invent nothing.
+    const isAdmitted =
+      this.#follower !== undefined &&
+      evidence.written.length > 0 &&
+      warnings.some((one) => one.includes("may be missing")) &&
+      faults.every((one) => /^(subjects lack|it ends at)/.test(one));
+    if (warnings.length > 0) this.#note(`warned: ${warnings.join("; ")}`);
+    if (faults.length > 0 && !isAdmitted)
+      throw new Fault(faults.map((fault) => `in the restored backup, ${fault}`).join("\n"));
     await jsRequest(target, `STREAM.DELETE.${app.stream}`);
   }
 
