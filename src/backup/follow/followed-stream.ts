@@ -52,6 +52,7 @@ export class FollowedStream {
   #confirmedAt = "";
   /** The server and the leader that answered last. */
   #answerer: string | undefined;
+  #group: unknown;
   #hasChanged = false;
   #slowSteps = 0;
   isStepping = false;
@@ -148,6 +149,7 @@ export class FollowedStream {
     const asked = await session.api.streamInfo(this.info.config.name);
     if (!isLed(asked)) throw silentStream(asked.config.name, "it has no leader");
     this.#check(session, asked, read);
+    if (this.feed.needsProof) this.#live.doubt();
     const look: Look = await this.#live.list(session, { info: asked, takenAt }, now);
     const { info } = look;
     const [from, to] = [earliestTime(info, askedMs), latestTime(info)];
@@ -207,6 +209,10 @@ export class FollowedStream {
     const answerer = `${api.connection.info?.server_id} ${cluster?.name && cluster.leader}`;
     if (answerer !== (this.#answerer ?? answerer)) this.feed.doubt();
     this.#answerer = answerer;
+    // A restore keeps the creation time, but makes a new group.
+    const group = cluster?.raft_group ?? this.#group;
+    if (group !== (this.#group ?? group)) this.feed.doubt();
+    this.#group = group;
   }
 
   #hasSameCounts(info: StreamInfo): boolean {

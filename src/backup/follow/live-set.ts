@@ -28,6 +28,8 @@ export class LiveSet {
   /** What was read after that state. */
   #came = new SequenceRanges();
   #listedAt = Number.NEGATIVE_INFINITY;
+  /** After a rollback, the same counts can mean other messages. */
+  #isDoubted = false;
   /** The last sequence of the last state. */
   through: number;
   /** The last state has deletions that nobody has listed, and that another try may list. */
@@ -43,6 +45,11 @@ export class LiveSet {
     for (const [first, last] of came) this.#came.appendRun(first, last);
     for (const { content: _content, ...about } of segments)
       this.#segments.push({ ...about, pack: "", offset: 0, length: 0 });
+  }
+
+  /** The next look takes no shortcut. */
+  doubt(): void {
+    this.#isDoubted = true;
   }
 
   /** Takes the outlines of a later backup, which are fewer. */
@@ -62,8 +69,10 @@ export class LiveSet {
     if (this.isBehind) return seen;
     this.#listedAt = performance.now();
     const expected = this.#exact.live.union(range(this.#exact.through + 1, state.last_seq)).above(state.first_seq - 1);
-    if (expected.count === state.messages) return { ...seen, live: expected };
-    return (await listedState(session, seen, now)) ?? seen;
+    if (expected.count === state.messages && !this.#isDoubted) return { ...seen, live: expected };
+    const listed = await listedState(session, seen, now);
+    this.#isDoubted = false;
+    return listed ?? seen;
   }
 
   /**

@@ -74,7 +74,7 @@ describe("following with a key that cannot read messages", () => {
         backups.map(({ backup }) => backup.messages),
         kind === "purged" ? [5] : [5, 100],
       );
-      await story.restore({ at: new Date(accidents[0]?.backup ?? "") }, { ifExists: "merge" });
+      await story.restore({ at: new Date(accidents[0]?.backup ?? "") }, { ifExists: "merge", repository });
       assert.equal((await server.session.api.streamInfo("S")).state.messages, 105);
       assert.deepEqual(await (await Accidents.open(repository, server.session)).all(), []);
     });
