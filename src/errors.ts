@@ -87,6 +87,11 @@ export const catalogue = {
     meaning: "The system account sees an account, but Relight has no user for it.",
     hint: "Put a signing key of the account below --signing-keys, or use --credentials-command or --account-creds.",
   },
+  SITE_INCOMPLETE: {
+    exit: ExitCode.incomplete,
+    meaning: "A server does not answer the system account, or an account does not list one of its streams.",
+    hint: "Bring the server back, or remove it from its cluster. See what is wrong with: relight cluster status",
+  },
   JETSTREAM_UNAVAILABLE: {
     exit: ExitCode.unreachable,
     meaning: "JetStream does not answer, or is disabled for this account.",

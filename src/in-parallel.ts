@@ -11,6 +11,26 @@ export async function inParallel<Item>(
   await Promise.all(Array.from({ length: Math.min(atOnce, items.length) }, worker));
 }
 
+/** Does the work when it is its turn. */
+export type Turns = <Result>(work: () => Promise<Result>) => Promise<Result>;
+
+/** A limit that several callers share: never more than `atOnce` of their works run at a time. */
+export function inTurns(atOnce: number): Turns {
+  const waiting: (() => void)[] = [];
+  let free = atOnce;
+  return async (work) => {
+    if (free > 0) free--;
+    else await new Promise<void>((resolve) => waiting.push(resolve));
+    try {
+      return await work();
+    } finally {
+      const next = waiting.shift();
+      if (next) next();
+      else free++;
+    }
+  };
+}
+
 /** The results of `work` in the order of the items. While the caller uses one, the next `atOnce - 1` are under way. */
 export async function* readAhead<Item, Result>(
   items: readonly Item[],

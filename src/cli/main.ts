@@ -1,6 +1,7 @@
 import { writeSync } from "node:fs";
 import { type Command, CommanderError } from "commander";
 import { asRelightError, ExitCode, RelightError } from "../errors.ts";
+import { AccountNames } from "../jetstream/accounts/account-names.ts";
 import { unfinished, unfinishedText } from "../restore/pending/pending-restore.ts";
 import { failureJson } from "../results/summary-json.ts";
 import { buildProgram, everyCommand } from "./build-program.ts";
@@ -8,6 +9,7 @@ import { commandPath, subcommand } from "./command-path.ts";
 import { askedHelp, correctCommand } from "./correction/correct-command.ts";
 import { forgetMoments } from "./options/moments.ts";
 import { printJson, printMessage, reportError, terminalText } from "./output/print-text.ts";
+import { showNames } from "./output/shown-names.ts";
 import { lastCommand } from "./run-command.ts";
 
 /** Runs the command line; returns the exit code. */
@@ -30,6 +32,7 @@ export async function main(typed: readonly string[]): Promise<ExitCode> {
   for (const command of everyCommand(program)) command.exitOverride().configureOutput({ writeErr });
   program.hook("preAction", (_program, command) => useConfiguration(command));
   forgetMoments();
+  showNames(AccountNames.none);
   try {
     await program.parseAsync([...args], { from: "user" });
     return lastCommand.exitCode;

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import type { AccountNames } from "../jetstream/accounts/account-names.ts";
 import { SiteAccess } from "../jetstream/accounts/site-access.ts";
 import type { ConnectionSettings } from "../jetstream/connection/connection-settings.ts";
 import { resolveConnectionSettings } from "../jetstream/connection/resolve-connection-settings.ts";
@@ -6,6 +7,7 @@ import { resolveAccountSettings, resolveSystemSettings } from "../jetstream/conn
 import { accountFlags, connectionFlags, systemFlags } from "./options/connection-options.ts";
 import { checkSiteFlags, siteFlags } from "./options/site-options.ts";
 import { printMessage } from "./output/print-text.ts";
+import { showNames, shownNames } from "./output/shown-names.ts";
 
 /**
  * Connects to the system account of a command for which `usesSite` holds. Throws USAGE, CONTEXT_INVALID, and what
@@ -28,8 +30,9 @@ export async function openSite(command: Command, signal: AbortSignal, told?: rea
   // Without any other way in, the servers may have an account for users without credentials.
   const isOnlyWay = signingKeys === undefined && credentialsCommand === undefined && further.length === 0;
   const own = hasUser || isOnlyWay ? [{ ...base, credentials, token }] : [];
+  const onNames = (names: AccountNames): void => showNames(shownNames().with(names));
   return await SiteAccess.connect(
-    { system, base, users: [...own, ...further], signingKeys, credentialsCommand, told },
+    { system, base, users: [...own, ...further], signingKeys, credentialsCommand, told, onNames },
     signal,
   );
 }

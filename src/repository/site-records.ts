@@ -1,23 +1,19 @@
 import { ignoring } from "../errors.ts";
 import { readAhead } from "../in-parallel.ts";
-import { isOlderJwt } from "../jetstream/accounts/account-jwt.ts";
 import { AccountNames } from "../jetstream/accounts/account-names.ts";
 import type { Site, SiteAccount, SiteServer, SiteSurvey } from "../jetstream/accounts/site.ts";
 import type { Catalogue } from "./catalogue.ts";
+import { continueSite, type RecordedAccount, type RecordedSite } from "./continue-site.ts";
 import { isUnreadable } from "./latest-entries.ts";
 import { listOwn } from "./object-names.ts";
 import { snapshotId, timeOf } from "./snapshot.ts";
 
+export type { RecordedAccount, RecordedSite } from "./continue-site.ts";
+
 /** The site as the system account saw it, from `time` until the next record. See docs/design/site-records.md. */
-export interface SiteRecord extends Omit<Site, "accounts"> {
+export interface SiteRecord extends RecordedSite {
   readonly id: string;
   readonly time: Date;
-  readonly accounts: readonly RecordedAccount[];
-}
-
-export interface RecordedAccount extends SiteAccount {
-  /** Since when the servers no longer have it; RFC 3339. It keeps its last JWT. */
-  readonly vanishedAt?: string | undefined;
 }
 
 export const sitePrefix = "sites/";
@@ -59,6 +55,18 @@ export async function readAccountNames(repository: Sites): Promise<AccountNames>
   return record ? new AccountNames(record.accounts) : AccountNames.none;
 }
 
+/** Puts keys in the place of the accounts' names in "APP/ORDERS". Throws USAGE for a name of several accounts. */
+export async function withAccountKeys(repository: Sites, streams: readonly string[]): Promise<readonly string[]> {
+  return streams.some((name) => name.includes("/")) ? (await readAccountNames(repository)).streamsOf(streams) : streams;
+}
+
+/** What {@link writeSiteRecord} would record. */
+export async function nextSite(repository: Sites, survey: SiteSurvey): Promise<RecordedSite> {
+  const layers = await newestReadable(repository, await listSiteRecords(repository));
+  const newest = layers.at(-1)?.id;
+  return continueSite(survey, newest === undefined ? undefined : recordOf(newest, partsOf(layers)), new Date());
+}
+
 /** A record with more objects than this is written as the first of them and one more. */
 const mostLayers = 16;
 
@@ -68,7 +76,7 @@ export async function writeSiteRecord(repository: Sites, survey: SiteSurvey, now
   const layers = await newestReadable(repository, ids);
   const newest = layers.at(-1)?.id;
   const before = partsOf(layers);
-  const parts = partsIn(continued(survey, newest === undefined ? undefined : recordOf(newest, before), now));
+  const parts = partsIn(continueSite(survey, newest === undefined ? undefined : recordOf(newest, before), now));
   const isSame = Object.keys(changes(before, parts)).length === 0;
   if (isSame && newest !== undefined && newest === ids.at(-1)) return recordOf(newest, before);
   const bases = layers.length < mostLayers ? layers : layers.slice(0, 1);
@@ -122,7 +130,7 @@ function changes(before: Parts, after: Parts): StoredSite["parts"] {
 }
 
 /** Streams have a part of their own, so that a new stream does not store the JWT again. */
-function partsIn({ operators, systemAccount, servers, accounts }: Omit<SiteRecord, "id" | "time">): Parts {
+function partsIn({ operators, systemAccount, servers, accounts }: RecordedSite): Parts {
   return new Map<string, unknown>([
     ["site", { operators, systemAccount }],
     ...servers.map((server) => [`server/${server.name}`, server] as const),
@@ -142,40 +150,5 @@ function recordOf(id: string, parts: Parts): SiteRecord {
     accounts: all<Omit<RecordedAccount, "domains">>("account").map((account) => {
       return { ...account, domains: parts.get(`streams/${account.id}`) as SiteAccount["domains"] };
     }),
-  };
-}
-
-/** Adds to a survey what it could not see, or what is gone, from the record before. Pure. */
-function continued(survey: SiteSurvey, last: SiteRecord | undefined, now: Date): Omit<SiteRecord, "id" | "time"> {
-  if (last === undefined) return survey;
-  const isWhole = survey.gaps.length === 0;
-  const known = new Map(last.accounts.map((account) => [account.id, account]));
-  const seenDomains = new Set(survey.servers.map(({ domain }) => domain));
-  const accounts = survey.accounts.map((account): RecordedAccount => {
-    const old = known.get(account.id);
-    known.delete(account.id);
-    if (old === undefined) return account;
-    // A resolver that is behind must not bring revoked users back.
-    const { name, jwt } =
-      old.jwt !== null && (account.jwt === null || isOlderJwt(account.jwt, old.jwt)) ? old : account;
-    const domains = new Map(account.domains.map(({ domain, streams }) => [domain, streams]));
-    for (const { domain, streams } of old.domains.filter((one) => !isWhole || !seenDomains.has(one.domain))) {
-      if (streams.length > 0) domains.set(domain, [...new Set([...streams, ...(domains.get(domain) ?? [])])].sort());
-    }
-    const sorted = [...domains].sort(([a], [b]) => ((a ?? "") < (b ?? "") ? -1 : 1));
-    return { id: account.id, name, jwt, domains: sorted.map(([domain, streams]) => ({ domain, streams })) };
-  });
-  const vanishedAt = isWhole && survey.listsAll ? now.toISOString() : undefined;
-  const gone = [...known.values()].map((account) => ({ ...account, vanishedAt: account.vanishedAt ?? vanishedAt }));
-  const answered = new Set(survey.servers.map(({ name }) => name));
-  // A leaf node that has lost its connection leaves no trace at the hub.
-  const silent = last.servers.filter(
-    ({ name, domain }) => !answered.has(name) && !(isWhole && seenDomains.has(domain)),
-  );
-  return {
-    operators: survey.servers.length > 0 ? survey.operators : last.operators,
-    systemAccount: survey.systemAccount ?? last.systemAccount,
-    servers: [...survey.servers, ...silent],
-    accounts: [...accounts, ...gone],
   };
 }

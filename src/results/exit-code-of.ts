@@ -21,13 +21,15 @@ interface BackupRun {
   readonly unexpected: readonly Unexpected[];
   /** An earlier loss counts like one that this run has found. */
   readonly hasLoss?: boolean;
+  /** A backup of all accounts has their JWTs, even if every stream has failed. */
+  readonly isSite?: boolean | undefined;
 }
 
 /** The same for a backup into a repository, and 16 if all succeeded and a stream is not what it was. */
-export function exitCodeOfRun({ results, failedAccounts, unexpected, hasLoss }: BackupRun): ExitCode {
+export function exitCodeOfRun({ results, failedAccounts, unexpected, hasLoss, isSite }: BackupRun): ExitCode {
   const failed = results.flatMap((result) => (result.status === "failed" ? [result.error] : []));
   const errors = [...failedAccounts.map(({ error }) => error), ...failed];
-  const code = exitCodeOf(errors, results.length + failedAccounts.length);
+  const code = exitCodeOf(errors, results.length + failedAccounts.length + (isSite ? 1 : 0));
   if (code !== ExitCode.ok) return code;
   if (hasLoss || unexpected.some((one) => one.code !== "failed" && one.code !== "incomplete")) return ExitCode.diverged;
   return unexpected.some((one) => one.code === "incomplete") ? ExitCode.incomplete : code;

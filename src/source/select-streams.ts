@@ -2,6 +2,7 @@ import { RelightError } from "../errors.ts";
 import { didYouMean } from "../nearest-name.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
+import { withAccountKeys } from "../repository/site-records.ts";
 import type { StreamEntry } from "../repository/snapshot.ts";
 import { streamMatcher } from "../repository/targets.ts";
 import type { Moment } from "./choose-state.ts";
@@ -23,8 +24,9 @@ export interface StreamSelection extends Moment {
  */
 export async function findStreams(
   repository: Repository,
-  { streams, onGone, withGone, ...moment }: StreamSelection,
+  { streams: typed, onGone, withGone, ...moment }: StreamSelection,
 ): Promise<readonly StreamState[]> {
+  const streams = await withAccountKeys(repository, typed);
   const states = [...(await statesOf(repository, moment)).values()];
   for (const name of streams) {
     if (states.some(({ entry }) => isNamed(entry, name))) continue;

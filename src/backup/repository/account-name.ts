@@ -12,9 +12,3 @@ export async function accountName(api: JetStreamApi): Promise<string> {
   // The prefix of an imported API counts as a domain.
   return `${account}@${/^\$JS\.([^.]+)\.API$/.exec(server.api)?.[1] ?? server.api}`;
 }
-
-/** The parts of what {@link accountName} returns. */
-export function splitAccountName(name: string): { readonly account: string; readonly domain: string | null } {
-  const at = name.lastIndexOf("@");
-  return at < 0 ? { account: name, domain: null } : { account: name.slice(0, at), domain: name.slice(at + 1) };
-}

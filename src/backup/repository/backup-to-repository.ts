@@ -1,9 +1,8 @@
 import { tmpdir } from "node:os";
 import { asRelightError } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
+import { inParallel, inTurns, type Turns } from "../../in-parallel.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { serverTime } from "../../jetstream/server-times.ts";
-import type { Session } from "../../jetstream/session.ts";
+import { parseServerVersion } from "../../jetstream/server-version.ts";
 import { siteOf } from "../../jetstream/site-of.ts";
 import { readSuspects } from "../../repository/differences.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
@@ -21,10 +20,11 @@ import {
   type FailedStream,
   selectedLosses,
 } from "./account-streams.ts";
+import { type AccountSource, accountsOfRun } from "./accounts-of-run.ts";
 import { defaultCompareWithinMs } from "./due-slice.ts";
 import { FollowedLosses } from "./followed-losses.ts";
 import { MergeBudget } from "./merge-levels.ts";
-import { type FailedAccount, inEachAccount, missingStreams, nameAccounts, vanishedSince } from "./named-accounts.ts";
+import { type AccountsOfRun, type FailedAccount, missingStreams, vanishedSince } from "./named-accounts.ts";
 import { PackUsage } from "./pack-usage.ts";
 import { ProgressNotes, type ProgressOptions } from "./progress-notes.ts";
 import { RestoreWatch } from "./restore-watch.ts";
@@ -52,7 +52,7 @@ export interface RepositoryBackupOptions extends BackupSelection, ProgressOption
 export interface RepositoryBackup {
   readonly snapshot: Snapshot;
   readonly results: readonly StreamInRun[];
-  /** Accounts in which no stream could be backed up. */
+  /** Accounts in which no stream could be backed up, and servers that did not answer the system account. */
   readonly failedAccounts: readonly FailedAccount[];
   /** The losses of the selected streams that are neither undone nor released, whichever run found them. */
   readonly losses: readonly UnreleasedLoss[];
@@ -62,6 +62,8 @@ export interface RepositoryBackup {
   readonly postponed: readonly Pick<StreamEntry, "account" | "stream">[];
   /** All streams of the accounts, selected or not. */
   readonly present: AccountStreams["present"];
+  /** They have turned the names in the selection into keys. */
+  readonly names: AccountsOfRun["names"];
   /** What is wrong with the clocks, for people. */
   readonly clockWarning?: string | undefined;
   /** Set if the last backups had packs in an archive tier. */
@@ -69,7 +71,7 @@ export interface RepositoryBackup {
 }
 
 /**
- * Backs up the streams of one or more accounts into a repository. If a stream or an account fails, the others continue.
+ * Backs up the streams of some accounts, or of a site, into a repository. If a stream or an account fails, the others continue.
  * The snapshot then keeps the entry of its last successful backup.
  *
  * Throws NO_STREAMS, CANCELLED, the repository's errors, and USAGE if two sessions belong to the same account. With a
@@ -77,8 +79,8 @@ export interface RepositoryBackup {
  */
 export async function backupToRepository(
   repository: Repository,
-  sessions: Session | readonly Session[],
-  options: RepositoryBackupOptions,
+  source: AccountSource,
+  given: RepositoryBackupOptions,
 ): Promise<RepositoryBackup> {
   const { signal, onResult, tool } = options;
   const accounts = await nameAccounts([sessions].flat());
@@ -89,7 +91,8 @@ export async function backupToRepository(
   );
   const began = Date.now();
   const now = (): string => new Date(run.started.getTime() + Date.now() - began).toISOString();
-  const site = accounts[0] && siteOf(accounts[0].session.api);
+  const { connection } = ofRun;
+  const site = connection && siteOf({ connection });
   const restores = new RestoreWatch(repository, {
     known: run.known,
     site,
@@ -108,21 +111,22 @@ export async function backupToRepository(
   const packUsage = new PackUsage(repository, run);
   // A restore waits for its safety backup.
   const mergeBudget = options.listed ? undefined : new MergeBudget();
-  const { done, failedAccounts } = await inEachAccount(accounts, options, (one) => {
+  const turns = { large: inTurns(atOnce), small: inTurns(smallAtOnce) };
+  const visited = await ofRun.visit(run.known, options, (one) => {
     const context = {
       ...{ ...one, repository, signal, started: run.started.toISOString(), now, restores },
       ...{ run, progress, damaged: outOfReach, packUsage, mergeBudget, expectPurges: options.expectPurges ?? [] },
       ...{ isSuspect, compareWithinMs: options.compareWithinMs ?? defaultCompareWithinMs },
       scratch: options.scratch ?? tmpdir(),
     };
-    return storeAccount(context, run.known, { ...options, followed });
+    return storeAccount(context, run.known, { ...options, followed, turns });
   });
+  const { done, failedAccounts, accounts, present } = visited;
   await progress.settled();
-  const gone = await restores.reallyGone(done.flatMap((one) => one.vanished));
+  const gone = await restores.reallyGone([...done.flatMap((one) => one.vanished), ...visited.vanished]);
   const vanished = await Array.fromAsync(gone, (last) => followed.ofVanished({ repository, run, now, signal }, last));
   if (done.some(({ blocked }) => blocked.length > 0)) await restores.refresh();
   const postponed = [...restores.postponed.values()];
-  const present = done.flatMap((one) => one.present);
   const nowhere = missingStreams(
     (options.streams ?? []).filter((name) => !postponed.some((one) => isNamed(one, name))),
     accounts,
@@ -132,9 +136,9 @@ export async function backupToRepository(
   // A stream that the repository knows is no slip: the snapshot has to say that it is gone.
   const isSlip = ({ stream }: FailedStream): boolean => ![...run.known.values()].some((one) => isNamed(one, stream));
   const isAllSlips = nowhere.length === options.streams?.length && nowhere.every(isSlip) && failedAccounts.length === 0;
-  for (const result of nowhere) onResult?.(result);
+  for (const result of [...visited.failed, ...nowhere]) onResult?.(result);
   if (options.refuseUnknown && isAllSlips && nowhere[0]) throw nowhere[0].error;
-  const results = [...done.flatMap((one) => one.results), ...nowhere];
+  const results = [...done.flatMap((one) => one.results), ...visited.failed, ...nowhere];
   const content = contentOf({
     results,
     known: run.known,
@@ -144,12 +148,21 @@ export async function backupToRepository(
   });
   const blocked = options.listed ? undefined : done.flatMap((one) => one.blocked);
   const stored = new Set(results.map(keyOf));
-  const server = accounts[0]?.session.api.serverVersion.text ?? "";
+  const server = parseServerVersion(connection?.info?.version ?? "")?.text ?? "";
   return {
-    snapshot: await run.commit({ tool, server, site, blocked, beforeReplacing: options.beforeReplacing, ...content }),
+    snapshot: await run.commit({
+      tool,
+      server,
+      site,
+      siteRecord,
+      blocked,
+      beforeReplacing: options.beforeReplacing,
+      ...content,
+    }),
     results,
     failedAccounts,
     postponed,
+    names: ofRun.names,
     present,
     blocked: (blocked ?? []).filter((one) => stored.has(keyOf(one)) && !restores.isBusy(one)),
     clockWarning: run.clockWarning,
@@ -198,6 +211,8 @@ interface AccountInRun extends Pick<AccountStreams, "present" | "vanished" | "bl
 
 interface AccountOptions extends BackupSelection {
   readonly followed: FollowedLosses;
+  /** Shared by all accounts, so that memory does not grow with their number. */
+  readonly turns: { readonly large: Turns; readonly small: Turns };
   readonly onResult?: ((result: StreamInRun) => void) | undefined;
 }
 
@@ -243,7 +258,11 @@ async function storeAccount(
     }
   };
   const large = streams.filter(({ state }) => state.bytes > smallBytes);
-  await Promise.all([inParallel(large, atOnce, store), inParallel(streams.slice(large.length), smallAtOnce, store)]);
+  const { turns } = options;
+  await Promise.all([
+    inParallel(large, atOnce, (info) => turns.large(() => store(info))),
+    inParallel(streams.slice(large.length), smallAtOnce, (info) => turns.small(() => store(info))),
+  ]);
   return { results, present, vanished, blocked };
 }
 

@@ -1,11 +1,14 @@
+import type { NatsConnection } from "@nats-io/nats-core";
 import { asRelightError, RelightError } from "../../errors.ts";
+import type { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { didYouMean } from "../../nearest-name.ts";
+import type { Repository } from "../../repository/repository.ts";
 import { isInShard, type Shard } from "../../repository/shard.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshot.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { accountName } from "./account-name.ts";
-import type { AccountStreams, FailedStream } from "./account-streams.ts";
+import type { AccountStreams, BackupSelection, FailedStream } from "./account-streams.ts";
 
 export interface NamedSession {
   readonly session: Session;
@@ -17,6 +20,34 @@ export interface FailedAccount {
   /** The account's name, or the name of the context or file used to connect to it. */
   readonly account: string;
   readonly error: RelightError;
+}
+
+/** The accounts that a run reads. */
+export interface AccountsOfRun {
+  /** One that tells of the servers. */
+  readonly connection: NatsConnection | undefined;
+  readonly names: AccountNames;
+  serverTime(): Promise<Date | undefined>;
+  /** Stores the site record, if the run has one, and returns its id. */
+  record(repository: Repository, now: Date): Promise<string | undefined>;
+  /** Does the work in each account. `known`: the last backups. If one of several accounts fails, the others continue. */
+  visit<Result extends AccountWork>(
+    known: ReadonlyMap<string, StreamEntry>,
+    selection: BackupSelection,
+    work: (account: NamedSession) => Promise<Result>,
+  ): Promise<Visited<Result>>;
+}
+
+export type AccountWork = Pick<AccountStreams, "present">;
+
+export interface Visited<Result> extends Pick<AccountStreams, "present"> {
+  readonly done: readonly Result[];
+  readonly accounts: readonly Pick<NamedSession, "account">[];
+  readonly failedAccounts: readonly FailedAccount[];
+  /** Streams that only the system account sees. */
+  readonly failed: readonly FailedStream[];
+  /** The last backups of accounts that no longer exist. */
+  readonly vanished: readonly StreamEntry[];
 }
 
 /** Throws USAGE if two sessions are of the same account. */
@@ -68,7 +99,7 @@ export async function inEachAccount<Result>(
 /** Reports the names that match no stream in any account. `present`: the streams of all accounts. */
 export function missingStreams(
   wanted: readonly string[],
-  accounts: readonly NamedSession[],
+  accounts: readonly Pick<NamedSession, "account">[],
   present: AccountStreams["present"],
   shard?: Shard,
 ): readonly FailedStream[] {

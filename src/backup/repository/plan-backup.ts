@@ -2,7 +2,6 @@ import { asRelightError } from "../../errors.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { inParallel } from "../../in-parallel.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import type { Session } from "../../jetstream/session.ts";
 import { siteOf } from "../../jetstream/site-of.ts";
 import { keyOf, latestEntries } from "../../repository/latest-entries.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -16,20 +15,14 @@ import {
   type FailedStream,
   selectedLosses,
 } from "./account-streams.ts";
+import { type AccountSource, accountsOfRun } from "./accounts-of-run.ts";
 import { compareWithBackup } from "./compare-with-backup.ts";
 import { otherStream } from "./continue-stream.ts";
 import type { Loss } from "./find-loss.ts";
 import { readIntact } from "./intact-record.ts";
 import { judgeHistory } from "./judge-history.ts";
 import { exactState } from "./live-messages.ts";
-import {
-  type FailedAccount,
-  inEachAccount,
-  missingStreams,
-  type NamedSession,
-  nameAccounts,
-  vanishedSince,
-} from "./named-accounts.ts";
+import { type FailedAccount, missingStreams, type NamedSession, vanishedSince } from "./named-accounts.ts";
 import { RestoreWatch } from "./restore-watch.ts";
 import type { StoreContext } from "./store-context.ts";
 
@@ -67,17 +60,18 @@ const atOnce = 8;
  */
 export async function planBackup(
   repository: Repository,
-  sessions: readonly Session[],
-  options: PlanOptions,
+  source: AccountSource,
+  given: PlanOptions,
 ): Promise<BackupPlan> {
-  const accounts = await nameAccounts(sessions);
+  const [ofRun, options] = await accountsOfRun(repository, source, given);
+  const { connection } = ofRun;
   const known = await latestEntries(repository, undefined, options.shard);
   const now = (): string => new Date().toISOString();
-  const restores = new RestoreWatch(repository, { known, now, site: accounts[0] && siteOf(accounts[0].session.api) });
+  const restores = new RestoreWatch(repository, { known, now, site: connection && siteOf({ connection }) });
   const [damaged] = await Promise.all([damagedPacks(repository), restores.refresh()]);
   const context = { repository, damaged, restores, now, expectPurges: options.expectPurges ?? [] };
   const unexpected: Unexpected[] = [];
-  const { done, failedAccounts } = await inEachAccount(accounts, options, async (one) => {
+  const visited = await ofRun.visit(known, options, async (one) => {
     const { streams, silent, present, vanished } = await accountStreams(one, known, options);
     unexpected.push(...vanishedSince(await restores.reallyGone(vanished)));
     const planned: (PlannedStream | FailedStream)[] = [...silent];
@@ -94,11 +88,12 @@ export async function planBackup(
     });
     return { planned, present };
   });
-  const present = done.flatMap((one) => one.present);
+  const { done, failedAccounts, accounts, present } = visited;
+  unexpected.push(...vanishedSince(await restores.reallyGone(visited.vanished)));
   const nowhere = missingStreams(options.streams ?? [], accounts, present, options.shard);
   const losses = selectedLosses([...known.values()], accounts, { ...options, restores: restores.records });
   return {
-    results: [...done.flatMap(({ planned }) => planned), ...nowhere],
+    results: [...done.flatMap(({ planned }) => planned), ...visited.failed, ...nowhere],
     unexpected,
     failedAccounts,
     losses,

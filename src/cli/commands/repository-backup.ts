@@ -3,6 +3,7 @@ import type { StreamInRun } from "../../backup/repository/backup-to-repository.t
 import type { BackupPlan } from "../../backup/repository/plan-backup.ts";
 import { formatSeconds } from "../../duration.ts";
 import { type ExitCode, RelightError } from "../../errors.ts";
+import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import { isLoss } from "../../repository/snapshot.ts";
 import { exitCodeOfRun } from "../../results/exit-code-of.ts";
@@ -10,17 +11,19 @@ import { runResultJson, unreleasedLossJson } from "../../results/repository-json
 import { countText, formatBytes, groupDigits } from "../../text.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import type { AccountSessions } from "../open-session.ts";
-import { addAccountOptions, addConnectionOptions } from "../options/connection-options.ts";
+import { addConnectionOptions } from "../options/connection-options.ts";
 import { addRepositoryOptions, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { type ShardFlags, shardOption } from "../options/shard-option.ts";
+import { addSiteOptions, checkSiteFlags, type SiteFlags, usesSite } from "../options/site-options.ts";
 import { durationOption, streamNames, streamToBackUp } from "../options/values.ts";
 import { type ConnectionOf, printUndoCommands, printUnreleasedLosses } from "../output/losses.ts";
 import { printJson, printMessage, printSummary, printText } from "../output/print-text.ts";
+import { shownNames } from "../output/shown-names.ts";
 import { suggest } from "../output/suggest.ts";
 import { type DryRunFlags, type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
 import { tool } from "../version.ts";
 
-interface Flags extends RepositoryFlags, ProgressFlags, DryRunFlags, ShardFlags {
+interface Flags extends RepositoryFlags, ProgressFlags, DryRunFlags, ShardFlags, SiteFlags {
   readonly exclude?: readonly string[];
   readonly expectPurges?: readonly string[];
   readonly compareWithin: number;
@@ -70,12 +73,14 @@ export function registerRepositoryBackup(parent: Command): void {
         "  relight backup ORDERS INVOICES -r /backups/nats --json\n" +
         "  relight backup --follow -r /backups/nats\n" +
         "  relight backup --context app --account-context billing audit -r /backups/nats\n" +
+        "  relight backup --all-accounts --system-creds sys.creds --signing-keys ./keys\n" +
         "\nExit codes: 0 all backed up, 3 some failed, 1 all failed, 16 a stream has lost data, 14 server\n" +
         "unreachable, 12 wrong password, 10 no repository, 130 cancelled.\n",
     );
-  addAccountOptions(addConnectionOptions(command)).action(async (streams: readonly string[], flags: Flags) => {
+  addSiteOptions(addConnectionOptions(command)).action(async (streams: readonly string[], flags: Flags) => {
     keepHeapSmall();
     const validate = (): void => {
+      checkSiteFlags(command, { isWhole: streams.length === 0 });
       if (command.getOptionValueSource("snapshotEvery") !== "cli") return;
       if (!flags.follow) throw new RelightError("USAGE", "--snapshot-every needs --follow");
       if (flags.snapshotEvery < 1_000) throw new RelightError("USAGE", "--snapshot-every cannot be less than 1s");
@@ -92,9 +97,13 @@ export function registerRepositoryBackup(parent: Command): void {
       const [{ openAccountSessions }, { backupToRepository }] = await load();
       const { json = false } = flags;
       const began = Date.now();
-      await using accounts = await openAccountSessions(command, signal);
-      const { sessions, unreachable } = accounts;
-      const several = sessions.length + unreachable.length > 1;
+      await using site = usesSite(command)
+        ? await (await import("../open-site.ts")).openSite(command, signal)
+        : undefined;
+      await using accounts = site ? undefined : await openAccountSessions(command, signal);
+      const { sessions = [], unreachable = [] } = accounts ?? {};
+      const isSite = site !== undefined;
+      const several = isSite || sessions.length + unreachable.length > 1;
       const nameOf = (one: Pick<StreamInRun, "account" | "stream">): string =>
         several ? `${one.account}/${one.stream}` : one.stream;
       const selection = {
@@ -103,12 +112,12 @@ export function registerRepositoryBackup(parent: Command): void {
       };
       if (flags.dryRun) {
         const { planBackup } = await import("../../backup/repository/plan-backup.ts");
-        const plan = await planBackup(repository, sessions, selection);
+        const plan = await planBackup(repository, site ?? sessions, selection);
         await warnOfSlips(flags, plan);
-        return printBackupPlan(plan, nameOf, { ...flags, connectionOf: await connectionsOf(accounts) });
+        return printBackupPlan(plan, nameOf, { ...flags, isSite, connectionOf: await connectionsOf(accounts) });
       }
       using progress = showProgress(flags);
-      const backup = await backupToRepository(repository, sessions, {
+      const backup = await backupToRepository(repository, site ?? sessions, {
         ...{ ...selection, tool, refuseUnknown: true, compareWithinMs: flags.compareWithin },
         onRead: (done, total) => progress.update({ label: "streams", phase: "reading", done, total }),
         onResult: (result) => {
@@ -124,12 +133,12 @@ export function registerRepositoryBackup(parent: Command): void {
       progress.clear();
       const { snapshot, results, failedAccounts, clockWarning, archiveWarning, losses, postponed, blocked } = backup;
       await warnOfSlips(flags, backup);
-      for (const { account, error } of json ? [] : failedAccounts) printText(`FAILED  ${account}: ${error.message}\n`);
+      if (!json) printFailedAccounts(failedAccounts, isSite);
       if (clockWarning !== undefined) printMessage(`warning: ${clockWarning}\n`);
       if (archiveWarning !== undefined) printMessage(`warning: ${suggest(archiveWarning)}\n`);
       const { id, addedBytes, unexpected } = snapshot;
       const hasLoss = blocked.length > 0 || (Boolean(flags.failUntilReleased) && losses.length > 0);
-      const exitCode = exitCodeOfRun({ results, failedAccounts, unexpected, hasLoss });
+      const exitCode = exitCodeOfRun({ results, failedAccounts, unexpected, hasLoss, isSite });
       if (json) {
         const documents = results.map(runResultJson);
         printSummary("backup", exitCode, {
@@ -158,7 +167,10 @@ export function registerRepositoryBackup(parent: Command): void {
       );
       const stored = results.filter((one) => one.status === "stored");
       const unchanged = stored.filter(({ how }) => how === "unchanged").length;
-      const covered = countText(stored.length, "stream") + (unchanged > 0 ? `, ${unchanged} unchanged` : "");
+      const where = isSite
+        ? ` in ${countText(new Set(stored.map((one) => splitIdentity(one.account).account)).size, "account")}`
+        : "";
+      const covered = countText(stored.length, "stream") + where + (unchanged > 0 ? `, ${unchanged} unchanged` : "");
       const seconds = formatSeconds((Date.now() - began) / 1000);
       printText(`Snapshot ${id}: ${covered}, ${formatBytes(addedBytes)} added in ${seconds}\n`);
       return exitCode;
@@ -171,15 +183,25 @@ async function warnOfSlips(
   { present }: Pick<BackupPlan, "present">,
 ): Promise<void> {
   const { nearMisses } = await import("../../source/select-streams.ts");
-  for (const text of nearMisses(exclude, present)) printMessage(`warning: --exclude: ${text}\n`);
-  for (const text of nearMisses(expectPurges, present)) printMessage(`warning: --expect-purges: ${text}\n`);
+  for (const text of nearMisses(shownNames().streamsOf(exclude), present))
+    printMessage(`warning: --exclude: ${text}\n`);
+  for (const text of nearMisses(shownNames().streamsOf(expectPurges), present))
+    printMessage(`warning: --expect-purges: ${text}\n`);
+}
+
+/** `withHints`: each cure is printed once, after all failures. */
+function printFailedAccounts(failed: BackupPlan["failedAccounts"], withHints: boolean): void {
+  for (const { account, error } of failed) printText(`FAILED  ${account}: ${error.message}\n`);
+  for (const hint of new Set(withHints ? failed.map(({ error }) => error.hint) : [])) {
+    if (hint) printText(`        ${suggest(hint)}\n`);
+  }
 }
 
 /** The flags of each further account, by its name. */
-async function connectionsOf({ further }: AccountSessions): Promise<ConnectionOf> {
+async function connectionsOf(accounts: AccountSessions | undefined): Promise<ConnectionOf> {
   const { accountName } = await import("../../backup/repository/account-name.ts");
   const words = new Map<string, readonly string[]>();
-  for (const [{ api }, flags] of further) words.set(await accountName(api).catch(() => "*"), flags);
+  for (const [{ api }, flags] of accounts?.further ?? []) words.set(await accountName(api).catch(() => "*"), flags);
   return (account) => words.get(account);
 }
 
@@ -187,10 +209,15 @@ async function connectionsOf({ further }: AccountSessions): Promise<ConnectionOf
 function printBackupPlan(
   plan: BackupPlan,
   nameOf: (stream: Pick<StreamInRun, "account" | "stream">) => string,
-  { json, failUntilReleased, connectionOf }: Flags & { readonly connectionOf: ConnectionOf },
+  {
+    json,
+    failUntilReleased,
+    connectionOf,
+    isSite,
+  }: Flags & { readonly connectionOf: ConnectionOf; readonly isSite: boolean },
 ): ExitCode {
   const { results, unexpected, failedAccounts, losses } = plan;
-  const exitCode = exitCodeOfRun({ ...plan, hasLoss: Boolean(failUntilReleased) && losses.length > 0 });
+  const exitCode = exitCodeOfRun({ ...plan, isSite, hasLoss: Boolean(failUntilReleased) && losses.length > 0 });
   if (json) {
     for (const one of results) printJson({ type: "result", ...runResultJson(one) });
     printSummary("backup", exitCode, { dry_run: true, streams: results.map(runResultJson), unexpected });
@@ -204,7 +231,7 @@ function printBackupPlan(
       printText(`new     ${nameOf(one)}: ${messages}\n`);
     }
   }
-  for (const { account, error } of failedAccounts) printText(`FAILED  ${account}: ${error.message}\n`);
+  printFailedAccounts(failedAccounts, isSite);
   for (const one of unexpected) printText(`NOTE    ${nameOf(one)}: ${one.text}\n`);
   printUnreleasedLosses(losses, connectionOf);
   const planned = results.filter(({ status }) => status === "planned");

@@ -12,6 +12,7 @@ import { readSecretText } from "../../system/files/read-limited.ts";
 import { askSecret } from "../ask-secret.ts";
 import { commandPath } from "../command-path.ts";
 import { printMessage } from "../output/print-text.ts";
+import { showNames, shownNames } from "../output/shown-names.ts";
 import { parseMoment } from "./moments.ts";
 import { addStoreOptions, storeSettingsIn } from "./store-options.ts";
 import { collect, parseRate } from "./values.ts";
@@ -84,9 +85,16 @@ interface Opening extends Pick<Unlock, "meanwhile"> {
 }
 
 /** Throws REPOSITORY_NOT_FOUND, WRONG_KEY. */
-export async function openRepository(
+export async function openRepository(flags: RepositoryFlags, opening: Opening = {}): Promise<Repository> {
+  const repository = await unlockRepository(flags, opening);
+  const { readAccountNames } = await import("../../repository/site-records.ts");
+  showNames(shownNames().with(await readAccountNames(repository)));
+  return repository;
+}
+
+async function unlockRepository(
   flags: RepositoryFlags,
-  { source = ownPassword, wrap = (store) => store, meanwhile }: Opening = {},
+  { source = ownPassword, wrap = (store) => store, meanwhile }: Opening,
 ): Promise<Repository> {
   const { Repository } = await import("../../repository/repository.ts");
   const store = wrap(await storeOf(flags));

@@ -8,17 +8,18 @@ import { type StreamWarning, type SummaryCommand, summaryJson } from "../../resu
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { visibleJson, visibleLines, visibleText } from "../../visible-text.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
+import { shownNames } from "./shown-names.ts";
 import { suggest } from "./suggest.ts";
 import { wrapText } from "./wrap-text.ts";
 
 /** Writes text to stdout, wrapped at words on a terminal. */
 export function printText(text: string): void {
-  process.stdout.write(terminalText(text, terminalWidth()));
+  process.stdout.write(terminalText(shownNames().inText(text), terminalWidth()));
 }
 
 /** Writes text to stderr, wrapped at words on a terminal. */
 export function printMessage(text: string): void {
-  process.stderr.write(terminalText(text, terminalWidth(process.stderr)));
+  process.stderr.write(terminalText(shownNames().inText(text), terminalWidth(process.stderr)));
 }
 
 export function printNotice({ text, hint }: Notice): void {

@@ -1,6 +1,7 @@
 import stringWidth from "fast-string-width";
 import { type Column, fitColumns, gap, measureColumns, type SizedColumn } from "./fit-columns.ts";
 import { cellText, terminalWidth } from "./print-text.ts";
+import { shownNames } from "./shown-names.ts";
 import { wrapWords } from "./wrap-text.ts";
 
 /**
@@ -12,7 +13,8 @@ export function renderTable(
   rows: readonly (readonly string[])[],
   width = terminalWidth(),
 ): string {
-  return [...renderPages(columns, [rows], width)].join("");
+  const named = rows.map((row) => row.map((cell) => shownNames().inText(cell)));
+  return [...renderPages(columns, [named], width)].join("");
 }
 
 /** Renders a long table page by page, without holding all its rows. A page with wider cells makes the columns wider. */

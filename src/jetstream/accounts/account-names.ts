@@ -2,7 +2,10 @@ import { RelightError } from "../../errors.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { accountIdentity, type SiteAccount, splitIdentity } from "./site.ts";
 
-const publicKey = /\bA[A-Z2-7]{55}\b/g;
+/** A key that stands for its account. One in a path, in a stream's name or after the word "key" does not. */
+const publicKey = /(?<=^|[\s"'(])(?<!\bkeys? |--map-account )A[A-Z2-7]{55}(?![\w=-]|\.\w)/g;
+type NamedAccount = Pick<SiteAccount, "id" | "name"> & Partial<Pick<SiteAccount, "domains">>;
+
 /** Letters of a key that tell namesakes apart. */
 const shortKey = 8;
 
@@ -12,10 +15,15 @@ const shortKey = 8;
  */
 export class AccountNames {
   static readonly none = new AccountNames([]);
+  readonly #accounts: readonly NamedAccount[];
   readonly #labels = new Map<string, string>();
   readonly #ids = new Map<string, readonly string[]>();
 
-  constructor(accounts: readonly Pick<SiteAccount, "id" | "name">[]) {
+  readonly #domains = new Map<string, SiteAccount["domains"]>();
+
+  constructor(accounts: readonly NamedAccount[]) {
+    this.#accounts = [...new Map(accounts.map(({ id, name, domains = [] }) => [id, { id, name, domains }])).values()];
+    for (const { id, domains = [] } of accounts) this.#domains.set(id, domains);
     const byId = new Map(accounts.map(({ id, name }) => [id, name === id ? id : plainName(name) || id]));
     for (const [name, namesakes] of Map.groupBy(byId.keys(), (id) => byId.get(id) as string)) {
       this.#ids.set(name, namesakes);
@@ -29,6 +37,11 @@ export class AccountNames {
       }
     }
     for (const id of byId.keys()) this.#ids.set(id, [id]);
+  }
+
+  /** These names and those of `newer`, which count where both know an account. */
+  with(newer: AccountNames): AccountNames {
+    return new AccountNames([...this.#accounts, ...newer.#accounts]);
   }
 
   /** "APP" or "APP@hub" for an {@link accountIdentity}. */
@@ -48,10 +61,35 @@ export class AccountNames {
     });
   }
 
-  /** Applies {@link identityOf} to the account in "APP/ORDERS" or "APP/*". */
+  /** Applies {@link identityOf} to the account in "APP/ORDERS" or "APP/*", and adds the domain if that is left out. */
   streamOf(typed: string): string {
     const slash = typed.lastIndexOf("/");
-    return slash < 0 ? typed : `${this.identityOf(typed.slice(0, slash))}${typed.slice(slash)}`;
+    if (slash < 0) return typed;
+    const [identity, stream] = [this.identityOf(typed.slice(0, slash)), typed.slice(slash + 1)];
+    const domains = this.#domains.get(identity) ?? [];
+    if (domains.length === 0 || domains.some(({ domain }) => domain === null)) return `${identity}/${stream}`;
+    const fitting = domains.length === 1 ? domains : domains.filter(({ streams }) => streams.includes(stream));
+    return `${accountIdentity(identity, fitting.length === 1 ? (fitting[0]?.domain ?? null) : "*")}/${stream}`;
+  }
+
+  /** {@link streamOf} for each. A pattern of accounts, as in "SHOP*" before the slash, becomes the accounts that fit. */
+  streamsOf(typed: readonly string[]): readonly string[] {
+    return typed.flatMap((name) => {
+      const slash = name.lastIndexOf("/");
+      const { account, domain } = splitIdentity(name.slice(0, Math.max(0, slash)));
+      const hasKeys = [...this.#labels].some(([id, label]) => id !== label);
+      if (!hasKeys || account === "*" || !account.includes("*")) return this.streamOf(name);
+      const [fits, fitsStream] = [matcher(account), matcher(name.slice(slash + 1))];
+      const found = [...this.#labels].flatMap(([id, label]) =>
+        (this.#domains.get(id) ?? []).flatMap((one) => {
+          const isMeant = fits.test(label) && (domain === null || matcher(domain).test(one.domain ?? ""));
+          const hasStream = one.streams.some((stream) => fitsStream.test(stream));
+          return isMeant && hasStream ? `${accountIdentity(id, one.domain)}${name.slice(slash)}` : [];
+        }),
+      );
+      // As it is, the pattern might fit keys, which all begin with an A.
+      return found.length > 0 ? found : `~${name}`;
+    });
   }
 
   /** Puts names in the place of the keys in one of Relight's own sentences. */
@@ -59,6 +97,9 @@ export class AccountNames {
     return this.#labels.size === 0 ? text : text.replace(publicKey, (key) => this.#labels.get(key) ?? key);
   }
 }
+
+const matcher = (pattern: string): RegExp =>
+  new RegExp(`^${pattern.replace(/[.+?^${}()|[\]\\]/g, "\\$&").replaceAll("*", ".*")}$`);
 
 /** A JWT may have any name. What has a meaning in a stream's name, a shell or a terminal becomes "_". */
 const plainName = (name: string): string => name.replace(/[^\p{L}\p{N}_.+:-]/gu, "_").replace(/^-/, "_");

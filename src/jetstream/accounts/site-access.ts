@@ -20,6 +20,8 @@ export interface SiteAccessOptions extends WayOptions {
   readonly system: ConnectionSettings;
   /** Servers that an earlier connection was told of. They are tried when none of the given ones can be reached. */
   readonly told?: readonly string[] | undefined;
+  /** Gets the names of each survey. */
+  readonly onNames?: ((names: AccountNames) => void) | undefined;
 }
 
 export interface OpenOptions {
@@ -83,6 +85,7 @@ export class SiteAccess implements AsyncDisposable {
     if (this.#survey) await this.#ways.refresh();
     this.#survey = await surveySite(this.#link(signal));
     this.#names = new AccountNames(this.#survey.accounts);
+    this.#options.onNames?.(this.#names);
     return this.#survey;
   }
 

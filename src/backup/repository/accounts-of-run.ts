@@ -1,0 +1,54 @@
+import { AccountNames } from "../../jetstream/accounts/account-names.ts";
+import { serverTime } from "../../jetstream/server-times.ts";
+import type { Session } from "../../jetstream/session.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { readAccountNames } from "../../repository/site-records.ts";
+import type { BackupSelection } from "./account-streams.ts";
+import { type AccountsOfRun, type FailedAccount, inEachAccount, nameAccounts } from "./named-accounts.ts";
+import { SiteAccounts, type SiteSource } from "./site-accounts.ts";
+
+/** What a backup reads: the accounts of these sessions, or all accounts of a site. */
+export type AccountSource = Session | readonly Session[] | SiteSource;
+
+interface Options extends BackupSelection {
+  readonly unreachable?: readonly FailedAccount[] | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * Finds the accounts of a run, and returns its options with keys in the place of the accounts' names. Throws USAGE,
+ * and what a survey throws.
+ */
+export async function accountsOfRun<Given extends Options>(
+  repository: Repository,
+  source: AccountSource,
+  given: Given,
+): Promise<readonly [AccountsOfRun, Given]> {
+  if ("survey" in source) {
+    const site = await SiteAccounts.find(repository, source, given.signal);
+    // One empty account is no sign of a wrong user here.
+    return [site, { ...withKeys(given, site.names), allowEmpty: true }];
+  }
+  const accounts = await nameAccounts([source].flat());
+  const typed = [given.streams, given.exclude, given.expectPurges].flatMap((names) => names ?? []);
+  const names = typed.some((name) => name.includes("/")) ? await readAccountNames(repository) : AccountNames.none;
+  const api = accounts[0]?.session.api;
+  const ofSessions: AccountsOfRun = {
+    ...{ names, connection: api?.connection },
+    serverTime: async () => api && (await serverTime(api)),
+    record: async () => undefined,
+    async visit(_known, _selection, work) {
+      const { done, failedAccounts } = await inEachAccount(accounts, given, work);
+      return { done, failedAccounts, accounts, present: done.flatMap((one) => one.present), vanished: [], failed: [] };
+    },
+  };
+  return [ofSessions, withKeys(given, names)];
+}
+
+/** Puts keys in the place of the accounts' names in a selection. Throws USAGE for a name of several accounts. */
+export const withKeys = <Given extends BackupSelection>(given: Given, names: AccountNames): Given => ({
+  ...given,
+  streams: given.streams && names.streamsOf(given.streams),
+  exclude: given.exclude && names.streamsOf(given.exclude),
+  expectPurges: given.expectPurges && names.streamsOf(given.expectPurges),
+});

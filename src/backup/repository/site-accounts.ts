@@ -1,0 +1,183 @@
+import { asRelightError, ignoring, isRelightError, RelightError } from "../../errors.ts";
+import { inParallel } from "../../in-parallel.ts";
+import { AccountNames } from "../../jetstream/accounts/account-names.ts";
+import { accountIdentity, type SiteSurvey, splitIdentity, streamsOfSite } from "../../jetstream/accounts/site.ts";
+import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
+import { serverTime } from "../../jetstream/server-times.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { isInShard } from "../../repository/shard.ts";
+import { nextSite, type RecordedSite, writeSiteRecord } from "../../repository/site-records.ts";
+import type { StreamEntry } from "../../repository/snapshot.ts";
+import { countText, shortNameList } from "../../text.ts";
+import { type BackupSelection, isSelected } from "./account-streams.ts";
+import type { AccountsOfRun, AccountWork, FailedAccount, NamedSession, Visited } from "./named-accounts.ts";
+
+/** What a backup needs of a `SiteAccess`. */
+export type SiteSource = Pick<SiteAccess, "system" | "survey" | "open">;
+
+type Named = Pick<StreamEntry, "account" | "stream">;
+
+/** Most accounts are small, so a run mostly waits for their connections and lists. */
+const accountsAtOnce = 6;
+
+/** The accounts that the system account sees. Each is open only while its streams are read. */
+export class SiteAccounts implements AccountsOfRun {
+  readonly #source: SiteSource;
+  readonly #survey: SiteSurvey;
+  readonly #signal: AbortSignal | undefined;
+  readonly #seen: ReadonlyMap<string, readonly string[]>;
+  /** The survey, with what the last record knows of the parts that do not answer. */
+  readonly #site: RecordedSite;
+  readonly names: AccountNames;
+
+  private constructor(source: SiteSource, survey: SiteSurvey, site: RecordedSite, signal: AbortSignal | undefined) {
+    this.#source = source;
+    this.#survey = survey;
+    this.#signal = signal;
+    this.#seen = streamsOfSite(survey);
+    this.#site = site;
+    this.names = new AccountNames(site.accounts);
+  }
+
+  /** Throws what the survey throws, and the store's errors. */
+  static async find(repository: Repository, source: SiteSource, signal?: AbortSignal): Promise<SiteAccounts> {
+    const survey = await source.survey(signal);
+    return new SiteAccounts(source, survey, await nextSite(repository, survey), signal);
+  }
+
+  get connection(): SiteSource["system"] {
+    return this.#source.system;
+  }
+
+  async serverTime(): Promise<Date | undefined> {
+    for (const identity of [...this.#seen.keys()].slice(0, 3)) {
+      await using session = await this.#open(identity).catch(ignoring());
+      if (session) return await serverTime(session.api);
+    }
+    return undefined;
+  }
+
+  async record(repository: Repository, now: Date): Promise<string> {
+    return (await writeSiteRecord(repository, this.#survey, now)).id;
+  }
+
+  async visit<Result extends AccountWork>(
+    known: ReadonlyMap<string, StreamEntry>,
+    selection: BackupSelection,
+    work: (account: NamedSession) => Promise<Result>,
+  ): Promise<Visited<Result>> {
+    const done: Result[] = [];
+    const listed = new Set<string>();
+    const vanished: StreamEntry[] = [];
+    const failedAccounts: FailedAccount[] = this.#survey.gaps.map(({ about, text }) => {
+      return { account: about, error: new RelightError("SITE_INCOMPLETE", text) };
+    });
+    const stored = Map.groupBy(known.values(), ({ account }) => account);
+    const wanted = this.#wanted(stored, selection);
+    await inParallel([...wanted], accountsAtOnce, async ([account, streams]) => {
+      try {
+        await using session = await this.#open(account);
+        done.push(await work({ session, account }));
+        listed.add(account);
+      } catch (error) {
+        this.#signal?.throwIfAborted();
+        // A deleted account lets nobody in, so the system account has to bear witness.
+        if (this.#isEmpty(account)) {
+          vanished.push(...(stored.get(account) ?? []).filter((one) => isInShard(one, selection.shard)));
+        } else failedAccounts.push({ account, error: this.#unread(account, streams, error) });
+      }
+    });
+    const present = done.flatMap((one) => one.present);
+    const hidden = await this.#hidden(listed, present, selection);
+    failedAccounts.sort((a, b) => (this.names.nameOf(a.account) < this.names.nameOf(b.account) ? -1 : 1));
+    return {
+      ...{
+        done,
+        failedAccounts,
+        vanished,
+        accounts: [...wanted.keys(), ...stored.keys()].map((account) => ({ account })),
+      },
+      present: [
+        ...present,
+        ...hidden,
+        ...streamsIn(streamsOfSite(this.#site)).filter((one) => !listed.has(one.account)),
+      ],
+      failed: hidden.map((one) => {
+        const error = new RelightError(
+          "SITE_INCOMPLETE",
+          "the system account sees it, but its account does not list it",
+        );
+        return { ...one, status: "failed", error };
+      }),
+    };
+  }
+
+  #open(identity: string): ReturnType<SiteSource["open"]> {
+    return this.#source.open(identity, { purpose: "backup", signal: this.#signal });
+  }
+
+  /** The accounts to open, each with the selected streams that it is known to have. */
+  #wanted(stored: ReadonlyMap<string, readonly StreamEntry[]>, selection: BackupSelection): Map<string, string[]> {
+    const ids = new Set(this.#site.accounts.map(({ id }) => id));
+    const expected = streamsOfSite(this.#site);
+    const served = this.#site.accounts.flatMap(({ id, domains, vanishedAt }) =>
+      vanishedAt ? [] : domains.map(({ domain }) => accountIdentity(id, domain)),
+    );
+    const wanted = new Map<string, string[]>();
+    for (const account of new Set([...served, ...stored.keys()])) {
+      if (!ids.has(splitIdentity(account).account)) continue;
+      const last = (stored.get(account) ?? []).filter((one) => !one.vanishedAt).map(({ stream }) => stream);
+      const seen = new Set(this.#seen.get(account));
+      const streams = [...new Set([...(expected.get(account) ?? []), ...last])].filter((stream) =>
+        isSelected({ account, stream }, selection),
+      );
+      const isExcluded = !isSelected({ account, stream: "*" }, { exclude: selection.exclude });
+      const isUnknown = !this.#isSeenWhole(account) && served.includes(account) && !isExcluded;
+      // Every run notices the streams that are gone, selected or not.
+      const hasLost =
+        this.#isSeenWhole(account) &&
+        last.some((stream) => !seen.has(stream) && isInShard({ account, stream }, selection.shard));
+      if (streams.length > 0 || isUnknown || hasLost) wanted.set(account, streams.sort());
+    }
+    return wanted;
+  }
+
+  /** Whether all servers that may hold streams of the account have answered. */
+  #isSeenWhole(identity: string): boolean {
+    const { domain } = splitIdentity(identity);
+    const { gaps, servers } = this.#survey;
+    return gaps.length === 0 && servers.some((server) => server.jetstream !== null && server.domain === domain);
+  }
+
+  #isEmpty(identity: string): boolean {
+    return this.#isSeenWhole(identity) && !this.#seen.has(identity);
+  }
+
+  #unread(identity: string, streams: readonly string[], thrown: unknown): RelightError {
+    const error = asRelightError(thrown);
+    const { domain } = splitIdentity(identity);
+    const isCutOff = isRelightError(error, "JETSTREAM_UNAVAILABLE", "TIMEOUT") && !this.#seen.has(identity);
+    const why = isCutOff && domain !== null ? `the domain ${domain} does not answer` : error.message;
+    const which = `${countText(streams.length, "stream")} not backed up (${shortNameList(streams)}): `;
+    return new RelightError(error.code, `${streams.length > 0 ? which : ""}${why}`, {
+      ...{ cause: error, hint: error.hint },
+      context: { ...error.context, streams },
+    });
+  }
+
+  /** Selected streams that their account did not list, although the system account saw them before and after. */
+  async #hidden(listed: ReadonlySet<string>, present: readonly Named[], selection: BackupSelection): Promise<Named[]> {
+    const found = new Set(present.map(keyOf));
+    const lacking = streamsIn(this.#seen).filter(
+      (one) => listed.has(one.account) && !found.has(keyOf(one)) && isSelected(one, selection),
+    );
+    if (lacking.length === 0) return [];
+    const again = await this.#source.survey(this.#signal).catch(ignoring("CONNECTION_LOST", "PERMISSION_DENIED"));
+    const still = new Set(streamsIn(streamsOfSite(again ?? this.#survey)).map(keyOf));
+    return lacking.filter((one) => still.has(keyOf(one)));
+  }
+}
+
+const streamsIn = (streams: ReadonlyMap<string, readonly string[]>): Named[] =>
+  [...streams].flatMap(([account, names]) => names.map((stream) => ({ account, stream })));
