@@ -6,6 +6,8 @@ export interface Whereabouts {
   readonly connection: readonly string[];
   /** Only with `--all-accounts`: all flags of "relight cluster plan" and the like, by the command's last word. */
   readonly cluster?: Readonly<Record<string, readonly string[]>> | undefined;
+  /** The flags that open accounts through the system account. */
+  readonly site?: readonly string[] | undefined;
   /** The value of `--as-of`. */
   readonly asOf?: string | undefined;
 }
@@ -32,6 +34,17 @@ export const completed: Readonly<Record<FlagKind, readonly string[]>> = {
     ...["snapshots", "show", "release"],
   ],
 };
+
+const withSite = ["backup", "restore", "undo", "check", "snapshots", "show", "release"];
+
+/** A command for the streams of one account needs no `--all-accounts`, unless nothing else leads to the site. */
+function siteWordsFor(command: string, { site = [] }: Whereabouts): readonly string[] {
+  const hasWayIn = site.includes("--signing-keys") || site.includes("--credentials-command");
+  const isForOne = /^relight (?:undo|restore \S+) [^-]/.test(command);
+  const rest = site.filter((word) => word !== "--all-accounts");
+  if (site.length === 0 || command.includes(" --all-accounts") || (hasWayIn && isForOne)) return rest;
+  return ["--all-accounts", ...rest];
+}
 
 const word = String.raw`(?:'[^']*'|"[^"]*"|\\.|[^\s'"\\\x60])`;
 /** A command follows a colon or a backtick, or stands on an indented line. It ends with its sentence. */
@@ -64,6 +77,7 @@ export function withWhereabouts(text: string, whereabouts: Whereabouts): string 
       ...(asOf && takesTime ? ["--as-of", asOf] : []),
       ...(takes("repository") && !/ (?:-r|--repository) /.test(command) ? repository : []),
       ...(takes("connection") && !/ (?:-s|--server|--context|--creds) /.test(command) ? connection : []),
+      ...(isOneOf(withSite) && !/ --(?:system-|signing-keys )/.test(command) ? siteWordsFor(command, whereabouts) : []),
     ];
     if (typed.length === 0) return command;
     const [head, ...behind] = command.split(" -- ");

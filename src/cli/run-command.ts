@@ -7,8 +7,10 @@ import { unfinished } from "../restore/pending/pending-restore.ts";
 import type { PendingRestores, PendingRestoresOptions } from "../restore/pending/pending-restores.ts";
 import { failureJson } from "../results/summary-json.ts";
 import { commandPath } from "./command-path.ts";
+import type { StreamsToRestore } from "./open-account.ts";
 import { connectionFlags } from "./options/connection-options.ts";
 import { printMoments } from "./options/moments.ts";
+import { checkSiteFlags, usesSite } from "./options/site-options.ts";
 import { whereaboutsOf } from "./options/whereabouts.ts";
 import { printJson, reportError, terminalText } from "./output/print-text.ts";
 import { ProgressLine } from "./output/progress-line.ts";
@@ -135,6 +137,8 @@ export interface SessionContext {
 interface SessionSettings extends CommandSettings {
   /** Where a restore records what it still has to bring back. */
   readonly pending?: PendingRestoresOptions | undefined;
+  /** With the flags of a site, the session is that of these streams' account. */
+  readonly restores?: (() => Promise<StreamsToRestore>) | undefined;
 }
 
 /** Connects as the command's flags say, then does the work as {@link runCommand}. */
@@ -148,7 +152,11 @@ export async function runWithSession(
     // Loaded here, as the NATS client is half of the program, and commands without a server do not need it.
     const { openSession } = await import("./open-session.ts");
     const { reportPending } = await import("./report-pending.ts");
-    await using session = await openSession(connectionFlags(command), signal);
+    checkSiteFlags(command);
+    const streams = usesSite(command) ? await settings.restores?.() : undefined;
+    await using session = streams
+      ? await (await import("./open-account.ts")).openAccountOf(command, streams, signal)
+      : await openSession(connectionFlags(command), signal);
     const pending = await reportPending(session.api, settings.pending);
     // Awaited here: the session is closed when this returns.
     return await work({ command, session, signal, pending }).catch(async (error: unknown) => {

@@ -3,6 +3,7 @@ import { type Connected, type FollowOptions, followStreams } from "../backup/fol
 import { followText } from "../backup/follow/follow-text.ts";
 import type { RepositoryBackup } from "../backup/repository/backup-to-repository.ts";
 import { ExitCode, RelightError } from "../errors.ts";
+import { KeptSessions } from "../jetstream/accounts/kept-sessions.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
 import { isLoss } from "../repository/snapshot.ts";
@@ -10,6 +11,8 @@ import { followEventJson, followedSnapshotJson } from "../results/follow-event-j
 import { runResultJson, unreleasedLossJson } from "../results/repository-json.ts";
 import { countText, formatBytes } from "../text.ts";
 import { type AccountSessions, openAccountSessions } from "./open-session.ts";
+import { openSite } from "./open-site.ts";
+import { usesSite } from "./options/site-options.ts";
 import { printUndoCommands } from "./output/losses.ts";
 import { printJson, printMessage, printSummary, printText } from "./output/print-text.ts";
 import { tool } from "./version.ts";
@@ -25,10 +28,12 @@ interface FollowFlags extends Pick<FollowOptions, "exclude" | "shard" | "expectP
 export async function runFollow(command: Command, repository: Repository, flags: FollowFlags): Promise<ExitCode> {
   const { streams, exclude, shard, expectPurges, allowEmpty, signal, json } = flags;
   await using connections = new Connections(command);
+  await using access = usesSite(command) ? await openSite(command, signal) : undefined;
+  await using site = access && new KeptSessions(access);
   const { last, isStored } = await followStreams(repository, {
     ...{ tool, signal, exclude, shard, expectPurges, allowEmpty, streams: streams.length > 0 ? streams : undefined },
     ...{ compareWithinMs: flags.compareWithin, snapshotEveryMs: flags.snapshotEvery },
-    connect: () => connections.connect(signal),
+    connect: async () => site ?? (await connections.connect(signal)),
     onEvent: (event) => {
       if (json) printJson(followEventJson(event));
       else (event.kind === "trouble" ? printMessage : printText)(`${followText(event)}\n`);
@@ -47,7 +52,9 @@ export async function runFollow(command: Command, repository: Repository, flags:
 function printSnapshot({ snapshot: { id, addedBytes, unexpected }, results, clockWarning }: RepositoryBackup): void {
   if (clockWarning !== undefined) printMessage(`warning: ${clockWarning}\n`);
   for (const one of unexpected)
-    printText(`${one.code === "failed" ? "FAILED" : "NOTE  "}  ${keyOf(one)}: ${one.text}\n`);
+    printText(
+      `${one.code === "failed" ? "FAILED" : "NOTE  "}  ${one.stream === "*" ? one.account : keyOf(one)}: ${one.text}\n`,
+    );
   printUndoCommands(unexpected.filter(isLoss), undefined);
   const stored = results.filter(({ status }) => status === "stored").length;
   printText(`Snapshot ${id}: ${countText(stored, "stream")}, ${formatBytes(addedBytes)} added\n`);

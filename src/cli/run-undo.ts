@@ -1,7 +1,10 @@
 import { isBucketName } from "../archive/read/bucket-content.ts";
 import { accountName } from "../backup/repository/account-name.ts";
+import { accountsOfRun } from "../backup/repository/accounts-of-run.ts";
+import type { SiteSource } from "../backup/repository/site-accounts.ts";
 import { ExitCode, RelightError } from "../errors.ts";
-import { keyOf } from "../repository/latest-entries.ts";
+import type { Session } from "../jetstream/session.ts";
+import { keyOf, latestEntries } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { StreamEntry } from "../repository/snapshot.ts";
 import { entryWord, type KeysPlan } from "../restore/plan/keys-plan.ts";
@@ -17,7 +20,7 @@ import { repositorySources } from "../source/repository-source.ts";
 import { selectStreams } from "../source/select-streams.ts";
 import { nameList } from "../text.ts";
 import type { RestoreFlags } from "./options/restore-options.ts";
-import { printSummary, printText, reportError } from "./output/print-text.ts";
+import { printMessage, printSummary, printText, reportError } from "./output/print-text.ts";
 import { suggest } from "./output/suggest.ts";
 import type { SessionContext } from "./run-command.ts";
 import { runRestore } from "./run-restore.ts";
@@ -30,19 +33,36 @@ export interface UndoFlags
 
 /** `relight undo` without a stream. */
 export async function listAccidents(
-  { session }: SessionContext,
+  source: Session | SiteSource,
   repository: Repository,
-  { json }: UndoFlags,
+  { json, signal }: UndoFlags & { readonly signal?: AbortSignal | undefined },
 ): Promise<ExitCode> {
-  const accidents = await (await Accidents.open(repository, session)).all();
-  if (json) return printSummary("undo", ExitCode.ok, { accidents: accidents.map(accidentJson), streams: [] });
+  const [ofRun] = await accountsOfRun(repository, source, { signal });
+  const known = "survey" in source ? await latestEntries(repository) : new Map();
+  const { done, failedAccounts } = await ofRun.visit(known, {}, async ({ session, account }) => {
+    const found = await (await Accidents.open(repository, session)).all();
+    return { account, session, found, present: [] };
+  });
+  const accidents = done.flatMap(({ found, account }) => found.map((one) => ({ ...accidentJson(one), account })));
+  const exitCode = failedAccounts.length > 0 ? ExitCode.incomplete : ExitCode.ok;
+  for (const { account, error } of failedAccounts)
+    printMessage(`relight: ${account} was not looked at: ${error.message}\n`);
+  if (json) return printSummary("undo", exitCode, { accidents, streams: [] });
   if (accidents.length === 0) printText("No stream has lost anything that a backup has.\n");
-  for (const [stream, [last, ...earlier]] of Map.groupBy(accidents, (one) => one.stream)) {
-    if (last) printText(suggest(`${accidentText(last)}.\n  ${shellCommand`relight undo ${stream}`}\n`));
-    printEarlier(earlier);
+  for (const { account, session, found } of done) {
+    for (const [stream, [last, ...earlier]] of Map.groupBy(found, (one) => one.stream)) {
+      const name = nameToType(session, { account, stream });
+      const where = name === stream ? "" : `In ${account}, `;
+      if (last) printText(suggest(`${where}${accidentText(last)}.\n  ${shellCommand`relight undo ${name}`}\n`));
+      printEarlier(earlier, name);
+    }
   }
-  return ExitCode.ok;
+  return exitCode;
 }
+
+/** The flags of a site lead to every account, so a command has to name it. */
+const nameToType = ({ api }: Session, entry: Pick<StreamEntry, "account" | "stream">): string =>
+  api.account === undefined ? entry.stream : keyOf(entry);
 
 /** `relight undo <stream>`. Throws STREAM_NOT_FOUND, and what a merge throws. */
 export async function undoStream(
@@ -84,7 +104,9 @@ export async function undoStream(
   const errors = results.flatMap((result) => ("error" in result ? [result.error] : []));
   const [result] = results;
   const removed = result?.status === "skipped" && (to || last) ? result.plan.merge?.removedAgain : undefined;
-  const refused = removed?.length ? noRoom(state.entry.stream, removed, to?.toISOString() ?? "latest") : undefined;
+  const refused = removed?.length
+    ? noRoom(nameToType(session, state.entry), removed, to?.toISOString() ?? "latest")
+    : undefined;
   if (refused) reportError(refused);
   const exitCode = refused?.exitCode ?? exitCodeOf(errors, results.length);
   if (json)
@@ -92,16 +114,17 @@ export async function undoStream(
       accidents: accidents.map(accidentJson),
       streams: results.map(restoreResultJson),
     });
-  printEarlier(earlier);
+  const typed = nameToType(session, state.entry);
+  printEarlier(earlier, typed);
   if (!to && result?.status === "skipped" && result.plan.merge && result.plan.config.retention !== "limits")
-    printQueueHint(state.entry);
+    printQueueHint(typed, state.entry);
   if (!to && !last && result?.status === "skipped" && result.plan.keys && !result.plan.config.mirror)
     await printWayBack(context, repository, state.entry, result.plan.keys, keys);
   return exitCode;
 }
 
 /** A server counts a message as acknowledged that is purged after its delivery. */
-function printQueueHint({ stream, takenAt }: StreamEntry): void {
+function printQueueHint(stream: string, { takenAt }: StreamEntry): void {
   const command = shellCommand`relight undo ${stream} --to ${takenAt}`;
   printText(
     suggest(`If it was purged all the same, name a time before that, such as that of a backup:\n  ${command}\n`),
@@ -119,17 +142,17 @@ async function printWayBack(
   const { state } = await session.api.streamInfo(last.stream);
   const before = (await statesAt(repository, new Date(Date.parse(state.last_ts) - 1))).get(keyOf(last));
   const to = (before?.entry ?? last).takenAt;
-  const command = shellCommand`relight undo ${last.stream} --to ${to} ${{ typed: keys.flatMap((key) => ["--key", key]) }}`;
+  const command = shellCommand`relight undo ${nameToType(session, last)} --to ${to} ${{ typed: keys.flatMap((key) => ["--key", key]) }}`;
   const need = `To undo ${entryWord(kind)}s that were overwritten or deleted, name a time with --to, such as that of a backup:`;
   printText(suggest(`${need}\n  ${command}\n`));
 }
 
 const accidentJson = ({ states: _states, ...accident }: FoundAccident): Accident => accident;
 
-function printEarlier(accidents: readonly Accident[]): void {
+function printEarlier(accidents: readonly Accident[], stream: string): void {
   for (const one of accidents) {
     printText(
-      suggest(`Earlier, ${accidentText(one)}.\n  ${shellCommand`relight undo ${one.stream} --to ${one.backup}`}\n`),
+      suggest(`Earlier, ${accidentText(one)}.\n  ${shellCommand`relight undo ${stream} --to ${one.backup}`}\n`),
     );
   }
 }

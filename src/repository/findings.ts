@@ -68,6 +68,7 @@ export async function sortFindings(
   const groupOf = new Map(groups.flatMap((group) => group.members.map(({ object }) => [object, group] as const)));
   for (const name of groups.length === 0 ? [] : await catalogue.snapshots()) {
     const snapshot = await catalogue.readSnapshot(name).catch(() => undefined);
+    groupOf.get(`sites/${snapshot?.siteRecord}`)?.snapshots.add(name.id);
     for (const { account, stream, record, packs } of snapshot?.streams ?? []) {
       for (const pack of [record.pack, ...packs]) {
         const group = groupOf.get(`packs/${pack}`);

@@ -4,6 +4,7 @@ import type { Catalogue, PackObject } from "./catalogue.ts";
 import { deleteLeftLeases } from "./lease-objects.ts";
 import { isNote, pendingPacks, readPruneNotes, writePruneNote } from "./prune-notes.ts";
 import { deleteOldRestores } from "./restore-objects.ts";
+import { spareSiteRecords } from "./site-upkeep.ts";
 import { packsOf } from "./snapshot.ts";
 import type { StoredObject } from "./store/store.ts";
 import { isInFuture } from "./times.ts";
@@ -54,7 +55,7 @@ export async function pruneRepository(
   const notes = await readPruneNotes(repository);
   const now = await repository.store.now();
   const isDue = new Set(notes.filter((note) => note.due <= now).flatMap((note) => note.packs));
-  const { needed, spare } = await splitPacks(repository, now, onProgress);
+  const { needed, spare, siteRecords } = await splitPacks(repository, now, onProgress);
   const due = spare.filter(({ id }) => isDue.has(id));
   const noted = spare.filter(({ id }) => !isDue.has(id));
   const result = { kept: total(needed), noted: total(noted) };
@@ -81,6 +82,11 @@ export async function pruneRepository(
   // Best effort: they only take a little space.
   await deleteLeftLeases(repository.store).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
   await deleteOldRestores(repository.store, now).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
+  // A run that is still under way names its record only at its end.
+  const sites = { named: siteRecords.named, now, graceMs: Math.max(graceMs, now.getTime() - siteRecords.since) };
+  for (const name of await spareSiteRecords(repository, sites)) {
+    await repository.store.delete(name).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
+  }
   const spareNames = new Set(spare.map(({ name }) => name));
   const isLasting = ({ name }: StoredObject): boolean => !spareNames.has(name) && !isNote(name);
   const pruned = { ...result, deleted: total(due.filter(({ id }) => !there.has(id))), locked: total(locked) };
@@ -101,18 +107,33 @@ export async function splitPacks(
   repository: Catalogue,
   now: Date,
   onProgress?: PruneListener,
-): Promise<{ readonly needed: readonly PackObject[]; readonly spare: readonly PackObject[] }> {
+): Promise<{
+  readonly needed: readonly PackObject[];
+  readonly spare: readonly PackObject[];
+  /** Those that snapshots name, and when the oldest unfinished run began. */
+  readonly siteRecords: { readonly named: ReadonlySet<string>; readonly since: number };
+}> {
   const packs = await repository.packs();
   // The order matters: read the clock, then the notes of runs, then the snapshots that replace those notes.
   const pending = await pendingPacks(repository, now);
-  const names = new Set([...pending.packs, ...(await neededPacks(repository, onProgress))]);
+  const named = new Set<string>();
+  const names = new Set([...pending.packs, ...(await neededPacks(repository, named, onProgress))]);
   // Some stores report only whole seconds.
   const since = pending.since ? pending.since.getTime() - 1_000 : Number.POSITIVE_INFINITY;
   const isNeeded = ({ id, modified }: PackObject): boolean => names.has(id) || modified.getTime() >= since;
-  return { needed: packs.filter(isNeeded), spare: packs.filter((pack) => !isNeeded(pack)) };
+  return {
+    needed: packs.filter(isNeeded),
+    spare: packs.filter((pack) => !isNeeded(pack)),
+    siteRecords: { named, since },
+  };
 }
 
-async function neededPacks(repository: Catalogue, onProgress: PruneListener | undefined): Promise<ReadonlySet<string>> {
+/** Also adds the site records that snapshots name to `siteRecords`. */
+async function neededPacks(
+  repository: Catalogue,
+  siteRecords: Set<string>,
+  onProgress: PruneListener | undefined,
+): Promise<ReadonlySet<string>> {
   const needed = new Set<string>();
   const names = await repository.snapshots();
   let done = 0;
@@ -121,6 +142,7 @@ async function neededPacks(repository: Catalogue, onProgress: PruneListener | un
     // It may have been forgotten since it was listed.
     const snapshot = await repository.readSnapshot(name).catch(ignoring("OBJECT_MISSING"));
     for (const pack of snapshot ? packsOf(snapshot) : []) needed.add(pack);
+    if (snapshot?.siteRecord !== undefined) siteRecords.add(snapshot.siteRecord);
   });
   return needed;
 }

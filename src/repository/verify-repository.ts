@@ -15,6 +15,7 @@ import type { Repository } from "./repository.ts";
 import { SegmentReader } from "./segment-reader.ts";
 import { isInShard, realShard, type Shard } from "./shard.ts";
 import { overlaps } from "./shard-cover.ts";
+import { verifySiteRecords } from "./site-upkeep.ts";
 import { objectArchived } from "./store/store.ts";
 import type { OriginalObject } from "./store/versions.ts";
 import { decodeRecord, isSlice, type Segment } from "./stream-record.ts";
@@ -46,7 +47,7 @@ export async function verifyRepository(
 ): Promise<VerifiedRepository> {
   const found = new Map<string, Finding>();
   const report = (damage: Finding): void => void (found.has(damage.object) || found.set(damage.object, damage));
-  const { snapshots, segments } = await readCatalogue(repository, report, { shard, signal, onRead });
+  const { snapshots, segments, siteRecords } = await readCatalogue(repository, report, { shard, signal, onRead });
   const isFirst = !shard?.index;
   const others = [
     [reportPrefix, () => repository.store.list(reportPrefix)] as const,
@@ -63,6 +64,7 @@ export async function verifyRepository(
       (error: unknown) => isRelightError(error, "OBJECT_MISSING") || report(toFinding(error, object)),
     );
   }
+  if (isFirst) await verifySiteRecords(repository, siteRecords, (object, error) => report(toFinding(error, object)));
   // Only stores with versions or tiers have anything to say about the other objects.
   const objects = await listOriginals(repository.store, repository.store.history ? "" : packPrefix);
   const there = new Map(
@@ -143,7 +145,12 @@ async function readCatalogue(
   repository: Repository,
   report: (damage: Finding) => void,
   { shard, signal, onRead }: Pick<VerifyOptions, "shard" | "signal" | "onRead">,
-): Promise<{ readonly snapshots: number; readonly segments: ReadonlyMap<string, ReadonlyMap<number, Segment>> }> {
+): Promise<{
+  readonly snapshots: number;
+  readonly segments: ReadonlyMap<string, ReadonlyMap<number, Segment>>;
+  readonly siteRecords: ReadonlySet<string>;
+}> {
+  const siteRecords = new Set<string>();
   const visited = new Set<string>();
   const segments = new Map<string, Map<number, Segment>>();
   const inPack = (pack: string): Map<number, Segment> => {
@@ -170,7 +177,8 @@ async function readCatalogue(
   const names = (await repository.snapshots()).filter((name) => overlaps(name.shard, shard));
   let done = 0;
   const onUnreadable = ({ name }: SnapshotName, error: unknown): void => report(toFinding(error, name));
-  for await (const { streams } of readableSnapshots(repository, names, onUnreadable, isUnreadable)) {
+  for await (const { streams, siteRecord } of readableSnapshots(repository, names, onUnreadable, isUnreadable)) {
+    if (siteRecord !== undefined) siteRecords.add(siteRecord);
     signal?.throwIfAborted();
     onRead?.("snapshots", done++, names.length);
     for (const { record, packs } of streams.filter((entry) => isInShard(entry, shard))) {
@@ -178,7 +186,7 @@ async function readCatalogue(
       await visit(record);
     }
   }
-  return { snapshots: names.length, segments };
+  return { snapshots: names.length, segments, siteRecords };
 }
 
 const bytesOf = (segments: ReadonlyMap<number, Segment> | undefined): number =>

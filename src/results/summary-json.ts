@@ -31,6 +31,7 @@ import type {
 } from "./repository-json.ts";
 import type { AccountRestoreJson, RestoreResultJson } from "./restore-result-json.ts";
 import type { SalvageJson } from "./salvage-json.ts";
+import type { SiteJson } from "./site-json.ts";
 import type { StatusJson } from "./status-json.ts";
 
 /** What the summary of each command says, beside the fields that all summaries have. */
@@ -49,7 +50,7 @@ interface Summaries {
   };
   undo: {
     /** Of all streams, or of the named one. Each stream's last one is first, and that is the one that is undone. */
-    readonly accidents: readonly Accident[];
+    readonly accidents: readonly (Accident & { readonly account?: string | undefined })[];
     readonly streams: readonly RestoreResultJson[];
   };
   "account backup": {
@@ -94,7 +95,12 @@ interface Summaries {
       /** Ids of the snapshots that cannot be read. */
       readonly damaged: readonly string[];
     };
-  show: Losses & Restores & { readonly streams: readonly StreamEntryJson[] };
+  show: Losses &
+    Restores & {
+      readonly streams: readonly StreamEntryJson[];
+      /** With --site, which lists no streams. */
+      readonly site?: SiteJson | undefined;
+    };
   ls: Losses & Restores & { readonly streams: readonly StreamEntryJson[] };
   verify: Omit<VerifiedRepository, "read"> &
     LateShardsJson & {

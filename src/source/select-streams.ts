@@ -42,7 +42,7 @@ export async function findStreams(
     });
   }
   const isMeant = (entry: StreamEntry, name: string): boolean =>
-    isNamed(entry, name) && (withGone || entry.vanishedAt === null || !name.includes("*"));
+    isNamed(entry, name) && (withGone || entry.vanishedAt === null || !name.replace("@*/", "/").includes("*"));
   if (withGone && streams.length === 0) return states;
   const gone = states.map(({ entry }) => entry).filter(({ vanishedAt }) => vanishedAt !== null);
   if (streams.length === 0 && gone.length > 0) onGone?.(gone);

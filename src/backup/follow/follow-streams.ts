@@ -1,21 +1,28 @@
 import { asRelightError, type RelightError } from "../../errors.ts";
+import type { KeptSessions } from "../../jetstream/accounts/kept-sessions.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { mergeLog } from "../../repository/log/merge-log.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { systemClock } from "../../system/clock.ts";
 import { isSelected } from "../repository/account-streams.ts";
+import { withKeys } from "../repository/accounts-of-run.ts";
 import {
   backupToRepository,
   type RepositoryBackup,
   type RepositoryBackupOptions,
 } from "../repository/backup-to-repository.ts";
 import { type FailedAccount, nameAccounts } from "../repository/named-accounts.ts";
+import type { SiteSource } from "../repository/site-accounts.ts";
 import { type FollowEvent, Follower, type FollowerOptions } from "./follower.ts";
+import { SiteWatch } from "./site-watch.ts";
 
 export interface Connected {
   readonly sessions: readonly Session[];
   readonly unreachable: readonly FailedAccount[];
 }
+
+/** All accounts of a site, whose sessions stay open. */
+export type ConnectedSite = SiteSource & Pick<KeptSessions, "sessions">;
 
 export interface FollowOptions
   extends Pick<
@@ -23,7 +30,7 @@ export interface FollowOptions
     "tool" | "streams" | "exclude" | "shard" | "expectPurges" | "allowEmpty" | "compareWithinMs"
   > {
   /** Called before each snapshot. It returns the same sessions while they are open. */
-  readonly connect: () => Promise<Connected>;
+  readonly connect: () => Promise<Connected | ConnectedSite>;
   readonly snapshotEveryMs: number;
   /** Ends the following. */
   readonly signal: AbortSignal;
@@ -52,25 +59,39 @@ export async function followStreams(repository: Repository, options: FollowOptio
   const failed = new AbortController();
   const signal = AbortSignal.any([options.signal, failed.signal]);
   const { connect, snapshotEveryMs, onEvent, onSnapshot } = options;
-  const follower = new Follower(repository, { ...options, isWanted: (one) => isSelected(one, options) });
+  let selection = options;
+  const isWanted: FollowerOptions["isWanted"] = (one) => isSelected(one, selection);
+  // The follower keeps this list, and the first snapshot tells the keys of the accounts in it.
+  const expectPurges = [...(options.expectPurges ?? [])];
+  const follower = new Follower(repository, { ...options, expectPurges, isWanted });
+  const watch = new SiteWatch();
+  let site: ConnectedSite | undefined;
+  let followed: ReadonlySet<string> = new Set();
   let sessions: readonly Session[] = [];
   let last: RepositoryBackup;
   const snapshot = async (also: Partial<RepositoryBackupOptions>): Promise<RepositoryBackup> => {
     const began = performance.now();
     await repository.checkPlace();
     const connected = await connect();
-    sessions = connected.sessions;
-    const named = await nameAccounts(sessions);
-    await follower.prepare(named);
-    const backup = await backupToRepository(repository, sessions, {
+    site = "survey" in connected ? connected : undefined;
+    const unreachable = "survey" in connected ? undefined : connected.unreachable;
+    await follower.prepare(await nameAccounts(connected.sessions));
+    const backup = await backupToRepository(repository, site ?? connected.sessions, {
       ...options,
       giveWay: follower.giveWay,
-      unreachable: connected.unreachable,
+      unreachable,
       ...also,
     });
+    sessions = connected.sessions;
+    selection = withKeys(options, backup.names);
+    expectPurges.splice(0, expectPurges.length, ...(selection.expectPurges ?? []));
     last = backup;
     onSnapshot(backup);
+    const named = await nameAccounts(sessions);
     await follower.learn(backup, named, began);
+    followed = new Set(named.map(({ account }) => account));
+    const failedAccounts = new Set(backup.failedAccounts.map(({ account }) => account));
+    watch.tried([...backup.results, ...backup.present.filter(({ account }) => failedAccounts.has(account))]);
     return backup;
   };
   /** Runs `work` whenever something is `due`. What stays due is tried again after ever longer pauses. */
@@ -105,13 +126,22 @@ export async function followStreams(repository: Repository, options: FollowOptio
     },
   );
   // These do not wait for a regular snapshot, which may take long.
+  const waiting = (): Follower["waiting"] => [
+    ...follower.waiting,
+    ...watch.waiting(isWanted).map((key) => ({ key, isGone: false })),
+  ];
   const urgent = repeat(
     "the snapshot of changed streams",
-    () => follower.waiting.map(({ key }) => key),
+    () => waiting().map(({ key }) => key),
     // Any run notices the streams that are gone.
-    () => snapshot({ allowEmpty: true, streams: follower.waiting.flatMap(({ key, isGone }) => (isGone ? [] : key)) }),
+    () => snapshot({ allowEmpty: true, streams: waiting().flatMap(({ key, isGone }) => (isGone ? [] : key)) }),
   );
-  const [isStored] = await Promise.all([follower.run(signal), regular, urgent]);
+  const [isStored] = await Promise.all([
+    follower.run(signal),
+    regular,
+    urgent,
+    site && watch.run(site, () => followed, signal),
+  ]);
   failed.signal.throwIfAborted();
   return { last, isStored };
 }

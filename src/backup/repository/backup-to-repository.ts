@@ -82,13 +82,10 @@ export async function backupToRepository(
   source: AccountSource,
   given: RepositoryBackupOptions,
 ): Promise<RepositoryBackup> {
+  const [ofRun, options] = await accountsOfRun(repository, source, given);
   const { signal, onResult, tool } = options;
-  const accounts = await nameAccounts([sessions].flat());
-  await using run = await Run.begin(
-    repository,
-    async () => accounts[0] && (await serverTime(accounts[0].session.api)),
-    options.shard,
-  );
+  await using run = await Run.begin(repository, () => ofRun.serverTime(), options.shard);
+  const siteRecord = await ofRun.record(repository, run.started);
   const began = Date.now();
   const now = (): string => new Date(run.started.getTime() + Date.now() - began).toISOString();
   const { connection } = ofRun;

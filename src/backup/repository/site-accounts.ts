@@ -66,6 +66,7 @@ export class SiteAccounts implements AccountsOfRun {
     known: ReadonlyMap<string, StreamEntry>,
     selection: BackupSelection,
     work: (account: NamedSession) => Promise<Result>,
+    { atOnce = accountsAtOnce } = {},
   ): Promise<Visited<Result>> {
     const done: Result[] = [];
     const listed = new Set<string>();
@@ -75,7 +76,7 @@ export class SiteAccounts implements AccountsOfRun {
     });
     const stored = Map.groupBy(known.values(), ({ account }) => account);
     const wanted = this.#wanted(stored, selection);
-    await inParallel([...wanted], accountsAtOnce, async ([account, streams]) => {
+    await inParallel([...wanted], atOnce, async ([account, streams]) => {
       try {
         await using session = await this.#open(account);
         done.push(await work({ session, account }));

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
 import type { SetupCheck } from "../../maintenance/check/check-setup.ts";
 import { errorJson } from "../../results/error-json.ts";
-import { addAccountOptions, addConnectionOptions } from "../options/connection-options.ts";
+import { addConnectionOptions } from "../options/connection-options.ts";
 import {
   addRepositoryOptions,
   examples,
@@ -10,7 +10,9 @@ import {
   type RepositoryFlags,
   repositoryAddress,
 } from "../options/repository-options.ts";
+import { addSiteOptions, checkSiteFlags, usesSite } from "../options/site-options.ts";
 import { printSummary, printText } from "../output/print-text.ts";
+import { suggest } from "../output/suggest.ts";
 import { runCommand } from "../run-command.ts";
 
 interface Flags extends RepositoryFlags {
@@ -36,22 +38,26 @@ export function registerRepositoryCheck(parent: Command): void {
         "Exit codes: 0 all checks passed. Otherwise the first failure decides: 10 no repository, 12 wrong password, 14 the\n" +
         "server or the store cannot be reached or refuses something, 1 anything else.\n",
     );
-  addAccountOptions(addConnectionOptions(command)).action(async ({ json, allowEmpty, ...flags }: Flags) => {
-    await runCommand(command, {}, async ({ signal }) => {
+  addSiteOptions(addConnectionOptions(command)).action(async ({ json, allowEmpty, ...flags }: Flags) => {
+    await runCommand(command, { validate: () => checkSiteFlags(command, { isWhole: true }) }, async ({ signal }) => {
       const { openAccountSessions } = await import("../open-session.ts");
       const { checkSetup } = await import("../../maintenance/check/check-setup.ts");
       const checks: SetupCheck[] = [];
       const setup = {
         address: repositoryAddress(flags),
         openRepository: () => openRepository(flags),
-        openAccounts: () => openAccountSessions(command, signal),
+        openAccounts: async () => {
+          if (!usesSite(command)) return await openAccountSessions(command, signal);
+          await using site = await (await import("../open-site.ts")).openSite(command, signal);
+          return await (await import("../../maintenance/check/site-setup.ts")).openForCheck(site, signal);
+        },
         ...{ allowEmpty, signal },
       };
       for await (const check of checkSetup(setup)) {
         checks.push(check);
         const { name, text, error } = check;
         if (!json) printText(`${error ? "FAILED" : "ok    "}  ${name}: ${text}\n`);
-        if (!json && error) printText(`        ${error.hint}\n`);
+        if (!json && error) printText(`        ${suggest(error.hint)}\n`);
       }
       const exitCode = checks.find(({ error }) => error)?.error?.exitCode ?? ExitCode.ok;
       if (json) {

@@ -14,6 +14,7 @@ import { addRepositoryOptions, examples, openRepository } from "../options/repos
 import { parsePositive, streamInRepository } from "../options/values.ts";
 import { messageDetails } from "../output/message-lines.ts";
 import { printMessage, terminalWidth, writeStdout } from "../output/print-text.ts";
+import { shownNames } from "../output/shown-names.ts";
 import { runCommand, showProgress } from "../run-command.ts";
 import { printStreams, type RepositoryMessageFlags } from "./repository-messages.ts";
 
@@ -69,7 +70,7 @@ export function registerRepositoryFind(parent: Command): void {
       for await (const found of findEverywhere(repository, search)) {
         progress.clear();
         const { stream, snapshots, message } = found;
-        const heading = stream === last ? "" : `${last && "\n"}${stream}\n`;
+        const heading = stream === last ? "" : `${last && "\n"}${shownNames().inText(stream)}\n`;
         const document: MessageJson = { stream, snapshots, ...messageJson(message, false) };
         if (json) await writeStdout(`${visibleJson(document)}\n`);
         else await writeStdout(heading + details(found), terminalWidth());

@@ -9,6 +9,7 @@ import { countText } from "../../text.ts";
 import { shownName } from "../../visible-text.ts";
 import { printMoments, snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { passSiteOptions } from "../options/site-options.ts";
 import { printSummary, printText } from "../output/print-text.ts";
 import { suggest } from "../output/suggest.ts";
 import { type DryRunFlags, runCommand } from "../run-command.ts";
@@ -23,7 +24,7 @@ export function registerHold(parent: Command): void {
     .option("--dry-run", "say which snapshot would be held; change nothing")
     .option("--json", "one JSON document on stdout")
     .addHelpText("after", examples("hold latest -r /backups/nats", "hold 20261218T1736", "hold 2026-12-18T18:00:00Z"));
-  command.action(async (wanted: string, { dryRun = false, json, ...flags }: Flags) => {
+  passSiteOptions(command).action(async (wanted: string, { dryRun = false, json, ...flags }: Flags) => {
     await runCommand(command, {}, async () => {
       const { holdSnapshot, idsToHold } = await import("../../repository/holds.ts");
       const repository = await openRepository(flags);

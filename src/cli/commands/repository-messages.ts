@@ -9,6 +9,7 @@ import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } 
 import { parsePositive, streamInRepository } from "../options/values.ts";
 import { messageLine } from "../output/message-lines.ts";
 import { printMessage, printWarnings, warningsOf } from "../output/print-text.ts";
+import { shownNames } from "../output/shown-names.ts";
 import { printEntries } from "../output/stream-entries.ts";
 import {
   keyHelp,
@@ -133,7 +134,8 @@ export async function printStreams(
     const repository = await openRepository(flags);
     let count = 0;
     for await (const source of sourcesOf(repository, { snapshot, at: flags.at, streams })) {
-      const heading = streams.length === 1 ? undefined : `${count > 0 ? "\n" : ""}${source.name}\n`;
+      const heading =
+        streams.length === 1 ? undefined : `${count > 0 ? "\n" : ""}${shownNames().inText(source.name)}\n`;
       printWarnings(warningsOf(source.name, source.warnings));
       count += await printMessages(source, flags, { ...options, heading, fields: fieldsOf(source), signal });
     }

@@ -14,6 +14,7 @@ import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } 
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags } from "../options/restore-options.ts";
 import { addRestoreShardOptions, type RestoreShardFlags } from "../options/shard-option.ts";
+import { addSiteOptions } from "../options/site-options.ts";
 import { streamInRepository } from "../options/values.ts";
 import { exitCodeOfSalvage, lostJson, printGone, printLost } from "../output/left-out.ts";
 import { printSummary, printText, printWarnings, warningsOf } from "../output/print-text.ts";
@@ -64,11 +65,11 @@ export function registerRepositoryRestore(parent: Command): void {
         "\nExit codes: as relight stream restore, and 10 no repository, 12 wrong password. After 1, 11, 14 and 130,\n" +
         "run a shard again. After 3, it has restored all that it can.\n",
     );
-  addConnectionOptions(addRestoreShardOptions(command)).action(
+  addSiteOptions(addConnectionOptions(addRestoreShardOptions(command))).action(
     async (snapshot: string, streams: readonly string[], flags: Flags) => {
       keepHeapSmall();
       // The key from a password takes as long as connecting. A question for it waits until the server has answered.
-      const opening = flags.passwordFile || process.env.RELIGHT_PASSWORD ? openRepository(flags) : undefined;
+      let opening = flags.passwordFile || process.env.RELIGHT_PASSWORD ? openRepository(flags) : undefined;
       opening?.catch(() => {});
       const safetyDirectory = flags.safetyDir ?? besideRepository(flags);
       const [typed = snapshot] = command.args;
@@ -81,9 +82,13 @@ export function registerRepositoryRestore(parent: Command): void {
           return;
         throw new RelightError("USAGE", "--restore-id and --wait-for-shards need --shard");
       };
+      const restores = async () => {
+        opening ??= openRepository(flags);
+        return { repository: await opening, snapshot, at: flags.at, streams };
+      };
       await runWithSession(
         command,
-        { validate, pending: { near: [safetyDirectory], command: repeated } },
+        { validate, restores, pending: { near: [safetyDirectory], command: repeated } },
         async (context) => {
           const { restoreFromRepository } = await import("../restore-from-repository.ts");
           const request = { snapshot, typed, streams, safetyDirectory };

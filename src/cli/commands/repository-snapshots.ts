@@ -1,6 +1,6 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { ambiguousUnit, durationWords, spanText } from "../../duration.ts";
-import { ExitCode, RelightError } from "../../errors.ts";
+import { ExitCode, ignoring, RelightError } from "../../errors.ts";
 import { localTimeText } from "../../moment.ts";
 import { readDifferences } from "../../repository/differences.ts";
 import { findSnapshot } from "../../repository/find-snapshot.ts";
@@ -17,10 +17,12 @@ import { shellCommand } from "../../shell-command.ts";
 import { countText, formatBytes, groupDigits } from "../../text.ts";
 import { parseMoment, snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { passSiteOptions } from "../options/site-options.ts";
 import { durationOption, parsePositive } from "../options/values.ts";
 import { printLateShards, printShardOnly } from "../output/late-shards.ts";
 import { printRestores, printUnreleasedLosses } from "../output/losses.ts";
 import { printMessage, printSummary, printText, reportError } from "../output/print-text.ts";
+import { printStreamsWithoutBackup } from "../output/site-report.ts";
 import { printEntries } from "../output/stream-entries.ts";
 import { suggest } from "../output/suggest.ts";
 import { renderTable } from "../output/table.ts";
@@ -35,7 +37,7 @@ export function registerSnapshots(parent: Command): void {
     parent.command("snapshots").summary("list the backup runs in a repository"),
   ).option("--json", "one JSON document on stdout");
   command.addHelpText("after", examples("snapshots -r /backups/nats"));
-  command.action(async (flags: JsonFlags) => {
+  passSiteOptions(command).action(async (flags: JsonFlags) => {
     await runCommand(command, { endsWithReader: true }, async () => {
       const repository = await openRepository(flags);
       const differencesOf = await readDifferences(repository);
@@ -70,7 +72,7 @@ export function registerSnapshots(parent: Command): void {
         const hasShards = snapshots.some(({ shard }) => shard);
         const rows = snapshots.map(({ id, shard = "", finished, streams, added_bytes, unexpected, differing }) => {
           const notes = [
-            ...new Set(unexpected.map(({ stream }) => stream)),
+            ...new Set(unexpected.map(({ account, stream }) => (stream === "*" ? account : stream))),
             ...differing.map((key) => `${key} differs`),
           ];
           const time = new Date(finished);
@@ -107,27 +109,42 @@ export function registerSnapshots(parent: Command): void {
   });
 }
 
+interface ShowFlags extends JsonFlags {
+  readonly at?: Date;
+  readonly site?: boolean;
+  readonly accountJwt?: string;
+}
+
 export function registerShow(parent: Command): void {
   const command = addRepositoryOptions(
     parent
       .command("show")
       .argument("<snapshot>", "", snapshotName)
       .summary("list the streams of a snapshot, or of `latest`")
-      .option("--at <time>", "use this time instead of the snapshot's", parseMoment),
+      .option("--at <time>", "use this time instead of the snapshot's", parseMoment)
+      .option("--site", "show the servers, the accounts and the operator's JWT instead")
+      .addOption(
+        new Option("--account-jwt <account>", "print only the JWT of this account").conflicts(["site", "json"]),
+      ),
   ).option("--json", "one JSON document on stdout");
-  command.addHelpText("after", examples("show latest -r /backups/nats"));
-  command.action(async (snapshot: string, flags: JsonFlags & { readonly at?: Date }) => {
+  command.addHelpText("after", examples("show latest -r /backups/nats", "show latest --site"));
+  passSiteOptions(command).action(async (snapshot: string, flags: ShowFlags) => {
     await runCommand(command, { endsWithReader: true }, async () => {
       const { statesOf } = await import("../../source/choose-state.ts");
       const repository = await openRepository(flags);
       const states = [...(await statesOf(repository, { snapshot, at: flags.at })).values()];
       const entries = states.map(({ entry }) => entry);
+      const { showSite, siteAt } = await import("../show-site.ts");
+      const reading = siteAt(repository, snapshot, flags.at);
+      if (flags.site || flags.accountJwt !== undefined) return await showSite(await reading, entries, flags);
+      const site = await reading.catch(ignoring("REPOSITORY_DAMAGED", "OBJECT_MISSING", "FILE_SYSTEM", "STORE_DENIED"));
       // An older snapshot does not know what was released since.
       const isLatest = snapshot === "latest" && !flags.at;
       const restores = isLatest
         ? entries.flatMap(restoresSince(await readRestores(repository, { after: entries })))
         : [];
       const exitCode = printEntries("show", states, flags.json ?? false, restores);
+      if (!flags.json && site) printStreamsWithoutBackup(site, entries);
       if (!flags.json && isLatest) {
         printRestores(restores);
         printUnreleasedLosses(unreleasedLosses(entries, restores));

@@ -8,9 +8,10 @@ import { overlaps } from "../../repository/shard-cover.ts";
 import type { VerifiedRepository } from "../../repository/verify-repository.ts";
 import { lateShardsJson, liveStreamJson } from "../../results/repository-json.ts";
 import { countText, groupDigits, shortNameList } from "../../text.ts";
-import { addAccountOptions, addConnectionOptions } from "../options/connection-options.ts";
+import { addConnectionOptions } from "../options/connection-options.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { type ShardFlags, shardOption } from "../options/shard-option.ts";
+import { addSiteOptions, checkSiteFlags, usesSite } from "../options/site-options.ts";
 import { streamNames } from "../options/values.ts";
 import { printLateShards } from "../output/late-shards.ts";
 import { printSummary, printText } from "../output/print-text.ts";
@@ -52,8 +53,8 @@ export function registerRepositoryVerify(parent: Command): void {
         "verify -r /backups/nats --against-live --context prod",
       )}\nExit codes: 0 nothing is wrong, 13 something is damaged or missing, 16 a stream has another history than its backup,\n3 a stream could not be compared or has no backup, or a shard did not run, 12 wrong password, 10 no repository,\n14 the server is unreachable, or the store has archived objects or refuses to give them out.\n`,
     );
-  addAccountOptions(addConnectionOptions(command)).action(async (flags: Flags) => {
-    await runCommand(command, { validate: () => validate(flags) }, async ({ signal }) => {
+  addSiteOptions(addConnectionOptions(command)).action(async (flags: Flags) => {
+    await runCommand(command, { validate: () => validate(command, flags) }, async ({ signal }) => {
       const { verifyAndReport } = await import("../../repository/verify-repository.ts");
       const share = flags.readData ? 1 : (flags.subset ?? 0);
       const repository = await openRepository(flags);
@@ -80,7 +81,8 @@ export function registerRepositoryVerify(parent: Command): void {
   });
 }
 
-function validate({ exclude, againstLive }: Flags): void {
+function validate(command: Command, { exclude, againstLive }: Flags): void {
+  if (againstLive) checkSiteFlags(command, { isWhole: true });
   if (exclude && !againstLive) throw new RelightError("USAGE", "--exclude needs --against-live");
 }
 
@@ -100,6 +102,9 @@ function printVerified(
     `${findingsText({ damages, unavailable }) || (lacksShard ? "Nothing is damaged, but a shard did not run" : "Nothing is wrong")} (${counts})\n`,
   );
   if (damages.some(({ code }) => code === "OBJECT_OVERWRITTEN")) printText(`${catalogue.OBJECT_OVERWRITTEN.hint}\n`);
+  if (damages.some(({ object }) => object.startsWith("sites/"))) {
+    printText("That is a record of the site. The next backup of all accounts stores what the servers still have.\n");
+  }
   if (damages.some(({ object }) => object.startsWith("packs/"))) {
     printText("The next backup stores the damaged messages again, if the streams still have them.\n");
   }
@@ -124,12 +129,13 @@ async function compare(
 ): Promise<readonly LiveStream[]> {
   const { openAccountSessions } = await import("../open-session.ts");
   const { compareLive } = await import("../../maintenance/verify/compare-live.ts");
-  await using accounts = await openAccountSessions(command, signal);
+  await using site = usesSite(command) ? await (await import("../open-site.ts")).openSite(command, signal) : undefined;
+  await using accounts = site ? undefined : await openAccountSessions(command, signal);
   using progress = showProgress(flags, { concurrent: true });
-  const [unreachable] = accounts.unreachable;
+  const [unreachable] = accounts?.unreachable ?? [];
   if (unreachable) throw unreachable.error;
   let repair = "The next backup stores the damaged streams again.";
-  const streams = await compareLive(repository, accounts.sessions, {
+  const streams = await compareLive(repository, site ?? accounts?.sessions ?? [], {
     onUnreported: () => {
       repair = suggest(
         "The next backup does not learn of this, because the repository is read-only here.\nRepair it with: relight backup --compare-within 0",

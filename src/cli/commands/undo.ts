@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
+import type { Repository } from "../../repository/repository.ts";
 import type { PendingRestoresOptions } from "../../restore/pending/pending-restores.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { optionWords } from "../../suggested-commands.ts";
@@ -9,9 +10,10 @@ import { parseMoment } from "../options/moments.ts";
 import type { RepositoryFlags } from "../options/repository-options.ts";
 import { addRepositoryOptions, examples, openRepository } from "../options/repository-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
+import { addSiteOptions, usesSite } from "../options/site-options.ts";
 import { streamInRepository } from "../options/values.ts";
 import { whereaboutsOf } from "../options/whereabouts.ts";
-import { runWithSession } from "../run-command.ts";
+import { runCommand, runWithSession } from "../run-command.ts";
 
 interface Flags extends RepositoryFlags {
   readonly to?: Date;
@@ -60,13 +62,12 @@ export function registerUndo(parent: Command): void {
       "\nExit codes: 0 undone, or nothing to undo, 1 failed or refused, 2 not asked for lack of a terminal, 3 some keys\n" +
       "were left alone, 11 another process merges the stream, 130 cancelled.\n",
   );
-  addConnectionOptions(command).action(async (stream: string | undefined, flags: Flags) => {
+  addSiteOptions(addConnectionOptions(command)).action(async (stream: string | undefined, flags: Flags) => {
     keepHeapSmall();
     // A repository that is opened as it was cannot take the safety backup.
     const safetyDir = flags.asOf ? (flags.safetyDir ?? process.cwd()) : undefined;
     const pending = stream && safetyDir ? pendingIn(safetyDir, command, stream) : undefined;
-    await runWithSession(command, { pending }, async (context) => {
-      const { listAccidents, undoStream } = await import("../run-undo.ts");
+    const validate = (): void => {
       if (stream === undefined && flags.to) {
         throw new RelightError("USAGE", "--to needs the name of a stream", {
           hint: `For all streams: ${shellCommand`relight restore ${flags.to.toISOString()} --if-exists merge`}`,
@@ -77,9 +78,28 @@ export function registerUndo(parent: Command): void {
           hint: "Give the name of its stream, such as KV_conf or OBJ_files.",
         });
       }
-      const repository = await openRepository(flags);
+    };
+    if (stream === undefined && usesSite(command)) {
+      return await runCommand(command, { validate }, async ({ signal }) => {
+        const [{ listAccidents }, { openSite }] = await Promise.all([
+          import("../run-undo.ts"),
+          import("../open-site.ts"),
+        ]);
+        const repository = await openRepository(flags);
+        await using site = await openSite(command, signal);
+        return await listAccidents(site, repository, { ...flags, signal });
+      });
+    }
+    let opened: Repository | undefined;
+    const restores = async () => {
+      opened = await openRepository(flags);
+      return { repository: opened, snapshot: "latest", at: flags.to, streams: [stream ?? ""] };
+    };
+    await runWithSession(command, { pending, validate, restores }, async (context) => {
+      const { listAccidents, undoStream } = await import("../run-undo.ts");
+      const repository = opened ?? (await openRepository(flags));
       return stream === undefined
-        ? listAccidents(context, repository, flags)
+        ? listAccidents(context.session, repository, flags)
         : undoStream(context, repository, stream, safetyDir ? { ...flags, safetyDir } : flags);
     });
   });
@@ -88,8 +108,13 @@ export function registerUndo(parent: Command): void {
 /** The notes of an undo whose safety backup lies in `directory`. A killed one is finished by the same undo. */
 function pendingIn(directory: string, command: Command, stream: string): PendingRestoresOptions {
   const { to, key, liftMaxAge } = command.opts<Flags>();
-  const { repository, connection, asOf } = whereaboutsOf(command);
-  const typed = [...optionWords({ to: to?.toISOString(), key, liftMaxAge, asOf }), ...repository, ...connection];
+  const { repository, connection, asOf, site = [] } = whereaboutsOf(command);
+  const typed = [
+    ...optionWords({ to: to?.toISOString(), key, liftMaxAge, asOf }),
+    ...repository,
+    ...connection,
+    ...site,
+  ];
   const restore = restoreCommand(command);
   return {
     near: [directory],

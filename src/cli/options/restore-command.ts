@@ -9,16 +9,16 @@ import { connectionHeading, connectionVariables } from "./connection-options.ts"
 import { fixedTime } from "./moments.ts";
 
 /** Options that must not be written down. The new command takes them from the environment again. */
-const secret = new Set(["password", "token", "seed", "jwt"]);
+const secret = new Set(["password", "token", "seed", "jwt", "systemPassword"]);
 const files = new Set([
   ...["creds", "nkey", "tlscert", "tlskey", "tlsca", "config"],
-  ...["repository", "passwordFile", "identity"],
+  ...["repository", "passwordFile", "identity", "systemCreds", "systemNkey", "signingKeys"],
 ]);
 /** Options of the restore itself, which the new command does not repeat. */
 const notRepeated = new Set(["ifExists", "safetyDir", "updateStreams", "progress", "json", "dryRun"]);
 
 const opensRepository = ({ option }: Typed): boolean =>
-  ["repository", "passwordFile", "identity"].includes(option.attributeName());
+  /^(?:repository|passwordFile|identity|signingKeys|credentialsCommand|system[A-Z]\w+)$/.test(option.attributeName());
 
 interface Typed {
   readonly option: Option;

@@ -22,6 +22,13 @@ export function addSiteOptions(command: Command): Command {
   return hasOption(command, "systemCreds") ? command : addSystemOptions(command);
 }
 
+/** For a command that asks no server: it takes the flags, and passes them on to the commands that it suggests. */
+export function passSiteOptions(command: Command): Command {
+  const own = command.options.length;
+  for (const option of addSiteOptions(command).options.slice(own)) option.hideHelp();
+  return command;
+}
+
 export function siteFlags(command: Command): SiteFlags {
   const { allAccounts, signingKeys, credentialsCommand } = command.opts<SiteFlags>();
   return { allAccounts, signingKeys, credentialsCommand };

@@ -3,8 +3,9 @@ import { storeFlagsOf } from "../../repository/store/store-kinds.ts";
 import { connectionWords, optionWords, repositoryWords, type Whereabouts } from "../../suggested-commands.ts";
 import { clusterWords } from "./cluster-words.ts";
 import { withoutConfigured } from "./configured-options.ts";
-import { connectionFlags } from "./connection-options.ts";
+import { accountFlags, connectionFlags, systemFlags } from "./connection-options.ts";
 import type { RepositoryFlags } from "./repository-options.ts";
+import { siteFlags, usesSite } from "./site-options.ts";
 
 /** The flags that a command was typed with. What comes from the environment or the agent's file is there for the next command too. */
 export function whereaboutsOf(command: Command): Whereabouts {
@@ -18,7 +19,16 @@ export function whereaboutsOf(command: Command): Whereabouts {
       ...repositoryWords({ ...storeFlagsOf(typed), passwordFile, passwordCommand, identity }),
     ],
     cluster: clusterWords(command),
+    site: usesSite(command) ? siteWords(command) : [],
     asOf: typed.asOf?.toISOString(),
     connection: hasPassword ? optionWords({ ...flags, user }) : connectionWords({ ...flags, user }),
   };
+}
+
+/** A credentials command that spells a secret out is left out, like such a password command. */
+function siteWords(command: Command): readonly string[] {
+  const given = { ...siteFlags(command), ...systemFlags(command), ...accountFlags(command) };
+  const { credentialsCommand, ...flags } = withoutConfigured(command, given);
+  const isSecret = /\b(?:echo|printf)\b|<</.test(String(credentialsCommand));
+  return optionWords({ ...flags, credentialsCommand: isSecret ? "..." : credentialsCommand });
 }

@@ -5,6 +5,7 @@ import { restoreRecordJson, unreleasedLossJson } from "../../results/repository-
 import type { StreamState } from "../../source/choose-state.ts";
 import { groupDigits } from "../../text.ts";
 import { printMessage, printSummary, printText } from "./print-text.ts";
+import { shownNames } from "./shown-names.ts";
 import { renderTable } from "./table.ts";
 
 /** Prints which streams a snapshot has; returns the exit code. `restores`: those since then. */
@@ -36,6 +37,7 @@ export function printEntries(
       const times = [taken_at.slice(0, 19), compared_at?.slice(0, 16) ?? "never"];
       return [`${account}/${stream}`, groupDigits(messages), ...times, vanished_at ? "gone" : ""];
     });
+    rows.sort(([a = ""], [b = ""]) => (shownNames().inText(a) < shownNames().inText(b) ? -1 : 1));
     printText(renderTable(["Stream", "Messages", "As of (UTC)", "Compared in full", ""], rows));
     for (const { account, stream, differences } of streams) {
       for (const text of differences)

@@ -1,5 +1,5 @@
-import { splitAccountName } from "../../backup/repository/account-name.ts";
 import { inParallel } from "../../in-parallel.ts";
+import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 import { isDamage, keyOf } from "../../repository/latest-entries.ts";
 import { followedBeforeLosses, newestEntries } from "../../repository/log/latest-followed.ts";
@@ -60,7 +60,7 @@ export async function findInRepository(
 const atOnce = 16;
 
 function describeBackup(record: StreamRecord, path: string): UsableBackup {
-  const { account } = splitAccountName(record.account);
+  const { account } = splitIdentity(record.account);
   const { stream, created, takenAt, config, state, consumers, live, through } = record;
   const { messages, first_seq: firstSeq, last_seq: lastSeq, first_ts: firstTime, last_ts: lastTime } = state;
   return {

@@ -1,5 +1,5 @@
-import { splitAccountName } from "../../backup/repository/account-name.ts";
 import type { Manifest } from "../../formats/directory/manifest.ts";
+import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
 import { neverRestorable } from "../../restore/plan/never-restorable.ts";
 import type { UsableBackup } from "../plan/plan-request.ts";
@@ -52,7 +52,7 @@ export function selectForCluster(
   };
   const isDomainKnown = servers.some(({ domain }) => isKnown(domain));
   const ofDomain = inRepository.filter(({ entry }) => {
-    const { domain } = splitAccountName(entry.account);
+    const { domain } = splitIdentity(entry.account);
     return !isDomainKnown || servers.some((server) => server.domain === domain);
   });
   const judged = backups.map((one) => ({ ...one, why: whyNot(one) }));

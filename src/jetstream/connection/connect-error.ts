@@ -58,7 +58,7 @@ async function diagnose(
         hint: "Get new credentials.",
       };
     }
-    return { code: "AUTH_FAILED", reason: text };
+    return { code: "AUTH_FAILED", reason: text, hint: operatorHint(settings, credentials) };
   }
   // A failed WebSocket gives no reason, but a plain connection to the same address does.
   if (isWebSocket(server) && root.name !== "TimeoutError" && root.code === undefined) {
@@ -71,6 +71,17 @@ async function diagnose(
     return clientCertificate(settings);
   }
   return diagnoseSystemError(root, server, settings);
+}
+
+/** A server in operator mode gives the same answer to a wrong user and to one whose account it has lost. */
+function operatorHint(settings: ConnectionSettings, { jwt }: LoadedCredentials): string | undefined {
+  if (jwt === undefined) return undefined;
+  const isIssued = settings.credentials.kind === "issued";
+  const check = isIssued
+    ? "Check that the account has not expired and still has this key, and that the clocks agree."
+    : "Check --creds or the context.";
+  const flags = isIssued ? "" : " --system-creds <file> --signing-keys <directory>";
+  return `${check} If the servers have lost their accounts, bring them back from a backup of all accounts: relight restore latest --all-accounts${flags}`;
 }
 
 function clientCertificate(settings: ConnectionSettings): Diagnosis {

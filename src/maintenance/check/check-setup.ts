@@ -1,4 +1,5 @@
 import { noStreams } from "../../backup/account/no-streams.ts";
+import { accountName } from "../../backup/repository/account-name.ts";
 import type { FailedAccount } from "../../backup/repository/backup-to-repository.ts";
 import { ExitCode, isRelightError, RelightError } from "../../errors.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
@@ -21,14 +22,19 @@ export interface SetupCheck {
   readonly error?: RelightError | undefined;
 }
 
+export interface OpenAccounts extends AsyncDisposable {
+  readonly sessions: readonly Session[];
+  readonly unreachable: readonly FailedAccount[];
+  /** What the system account sees, for people. */
+  readonly site?: string | undefined;
+}
+
 /** What a backup would use. */
 export interface Setup {
   /** The repository's address. */
   readonly address: string;
   readonly openRepository: () => Promise<Repository>;
-  readonly openAccounts: () => Promise<
-    AsyncDisposable & { readonly sessions: readonly Session[]; readonly unreachable: readonly FailedAccount[] }
-  >;
+  readonly openAccounts: () => Promise<OpenAccounts>;
   readonly allowEmpty?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -71,20 +77,24 @@ export async function* checkSetup(setup: Setup): AsyncGenerator<SetupCheck> {
     });
   }
 
-  let accounts: Awaited<ReturnType<Setup["openAccounts"]>> | undefined;
+  let accounts: OpenAccounts | undefined;
   const connected = await attempt("server", async () => {
     accounts = await setup.openAccounts();
     return "";
   });
   if (connected.error) yield connected;
   await using open = accounts;
+  if (open?.site) yield { name: "server", text: open.site };
   for (const { account, error } of open?.unreachable ?? []) {
     yield { name: "server", text: `${account}: ${error.message}`, error };
   }
   for (const { api } of open?.sessions ?? []) {
     const as = await connectedAs(api);
+    const account = open?.site && (await accountName(api));
+    const inAccount = (check: SetupCheck): SetupCheck =>
+      account ? { ...check, text: `${account}: ${check.text}` } : check;
     let streams: readonly StreamInfo[] = [];
-    yield await attempt("server", async () => {
+    const listed = await attempt("server", async () => {
       const before = Date.now();
       const list = await api.streams();
       streams = list.streams;
@@ -95,8 +105,10 @@ export async function* checkSetup(setup: Setup): AsyncGenerator<SetupCheck> {
       if (streams.length === 0 && !setup.allowEmpty) throw await noStreams(api);
       return `${connectedAsText(as)}, version ${api.serverVersion.text}`;
     });
+    // One line is enough for each account of a site.
+    if (!account || listed.error) yield inAccount(listed);
     if (streams.length === 0) continue;
-    yield await attempt("permissions", async () => {
+    const permitted = await attempt("permissions", async () => {
       if (as.restricted !== false) await checkPermissions(api, streams);
       // With all permissions, only a stream without snapshots can be out of reach.
       for (const info of as.restricted === false ? streams : []) {
@@ -105,6 +117,7 @@ export async function* checkSetup(setup: Setup): AsyncGenerator<SetupCheck> {
       }
       return `enough to back up ${streams.length === 1 ? "the only stream" : `all ${groupDigits(streams.length)} streams`}`;
     });
+    yield inAccount(permitted);
   }
   if (clocks.length === 0) return;
   yield await attempt("clocks", async () => {

@@ -8,6 +8,7 @@ import { defaultMomentsMs, planExpiry } from "../../repository/log/expire-log.ts
 import type { Repository } from "../../repository/repository.ts";
 import { Run } from "../../repository/run.ts";
 import { newestCover, overlaps } from "../../repository/shard-cover.ts";
+import { copySiteRecords } from "../../repository/site-upkeep.ts";
 import type { Snapshot } from "../../repository/snapshot.ts";
 import { isArchived } from "../../repository/usable-packs.ts";
 import { CopiedPieces } from "./copied-pieces.ts";
@@ -79,15 +80,25 @@ export async function copySnapshots(source: Repository, target: Repository, opti
     return { results, there: there.length };
   }
   const { signal, noteAfterBytes = defaultNoteAfterBytes } = options;
+  const damagedSites = new Set<string>();
+  const copySites = (moments: Parameters<typeof copySiteRecords>[2]): Promise<void> =>
+    copySiteRecords(source, target, moments, (id, error) => {
+      if (!damagedSites.has(id)) settle({ id, status: "failed", error });
+      damagedSites.add(id);
+    });
   for (const name of missing)
     await eachSnapshot(source, name, settle, async () => {
       const { id } = name;
       const plan = await planSnapshotCopy(source, await source.readSnapshot(name), copied);
       const onBytes = (done: number): void => options.onBytes?.({ id, done, total: plan.bytes });
       const streams = await copyPieces({ source, target, run, copied, signal, noteAfterBytes, onBytes }, plan);
+      const { siteRecord } = plan.snapshot;
+      if (siteRecord !== undefined) await copySites([{ time: name.time, siteRecord }]);
       const { addedBytes: bytes } = await publishEarlier(run, { ...plan.snapshot, streams });
       return { id, status: "copied", streams: streams.length, bytes };
     });
+  // An older version copies snapshots without their site records.
+  await copySites([...missing, ...there]);
   await copyCorrections(source, target);
   const chosen = new Set([...missing, ...there].map(({ id }) => id));
   const newest = newestCover((await target.snapshots()).filter(({ id }) => chosen.has(id))).items;

@@ -4,6 +4,7 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { compareSettings, type SettingsChanges } from "../../jetstream/compare-settings.ts";
 import { didYouMean } from "../../nearest-name.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { withAccountKeys } from "../../repository/site-records.ts";
 import { isOtherBranch } from "../../repository/stream-record.ts";
 import { type StreamState, statesOf } from "../../source/choose-state.ts";
 import { restoreWarnings } from "../../source/moment-warnings.ts";
@@ -32,9 +33,10 @@ export interface StreamDifference extends SettingsChanges {
 export async function* diffStreams(
   repository: Repository,
   moments: readonly [before: string, after: string],
-  names: readonly string[],
+  typed: readonly string[],
   onWarning?: (stream: string, text: string) => void,
 ): AsyncGenerator<StreamDifference> {
+  const names = await withAccountKeys(repository, typed);
   const before = await statesOf(repository, { snapshot: moments[0] });
   const after = await statesOf(repository, { snapshot: moments[1] });
   const states = new Map([...before, ...after]);

@@ -7,6 +7,7 @@ import { keyOf, readableSnapshots } from "../../repository/latest-entries.ts";
 import { type PiecePlace, placeOf } from "../../repository/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { SegmentReader } from "../../repository/segment-reader.ts";
+import { withAccountKeys } from "../../repository/site-records.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { Segment, StreamRecord } from "../../repository/stream-record.ts";
 import { isNamed } from "../../source/select-streams.ts";
@@ -49,8 +50,9 @@ export async function* findEverywhere(repository: Repository, options: FindOptio
 
 async function versionsOf(
   repository: Repository,
-  { streams: names, onDamaged }: FindOptions,
+  { streams: typed, onDamaged }: FindOptions,
 ): Promise<ReadonlyMap<string, readonly Version[]>> {
+  const names = await withAccountKeys(repository, typed);
   const streams = new Map<string, Map<string, Version>>();
   const missing = new Set(names);
   let newest: readonly StreamEntry[] = [];

@@ -6,7 +6,9 @@ import { storeRecord } from "../../repository/record-index.ts";
 import { isReleased, readReleases, writeRelease } from "../../repository/releases.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { Run } from "../../repository/run.ts";
+import { withAccountKeys } from "../../repository/site-records.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
+import { isNamed as hasName } from "../../source/select-streams.ts";
 
 /** The last backup of a stream that the account no longer has. */
 export interface KeptStream {
@@ -27,7 +29,9 @@ export interface ReleasePlan {
 /** `wanted`: "ORDERS" or "APP/ORDERS". Throws STREAM_NOT_FOUND, and USAGE if several accounts have it. */
 export async function planRelease(repository: Repository, wanted: string): Promise<ReleasePlan> {
   const last = [...(await lastBackups(repository, await repository.snapshots())).values()];
-  const found = last.filter(({ entry }) => entry.stream === wanted || keyOf(entry) === wanted);
+  // A name without its domain may become a pattern. A typed pattern releases nothing.
+  const names = wanted.includes("*") ? [] : await withAccountKeys(repository, [wanted]);
+  const found = last.filter(({ entry }) => names.some((name) => hasName(entry, name)));
   const [one] = found;
   if (one === undefined) {
     const meant = didYouMean(

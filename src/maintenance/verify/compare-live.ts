@@ -1,4 +1,6 @@
 import { accountName } from "../../backup/repository/account-name.ts";
+import type { AccountWork, NamedSession } from "../../backup/repository/named-accounts.ts";
+import { SiteAccounts, type SiteSource } from "../../backup/repository/site-accounts.ts";
 import { asRelightError } from "../../errors.ts";
 import { inParallel } from "../../in-parallel.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
@@ -8,6 +10,7 @@ import { keyOf, lastRuns, mergeEntries } from "../../repository/latest-entries.t
 import { ifWritable } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { inShard, isInShard, type Shard } from "../../repository/shard.ts";
+import { withAccountKeys } from "../../repository/site-records.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { compareLiveStream, type LiveStreamOptions, noFindings, type StreamFindings } from "./live-stream.ts";
@@ -39,9 +42,10 @@ const atOnce = 4;
  */
 export async function compareLive(
   repository: Repository,
-  sessions: readonly Session[],
-  { exclude = [], shard, onMessages, onResult, onUnreported, ...options }: CompareLiveOptions,
+  source: readonly Session[] | SiteSource,
+  { exclude: typed = [], shard, onMessages, onResult, onUnreported, ...options }: CompareLiveOptions,
 ): Promise<readonly LiveStream[]> {
+  const exclude = await withAccountKeys(repository, typed);
   const runs = await lastRuns(repository, { shard });
   const entries = mergeEntries(runs, shard);
   const lastRunOf = (stream: Pick<StreamEntry, "account" | "stream">): number =>
@@ -52,8 +56,7 @@ export async function compareLive(
     results.push(whole);
     onResult?.(whole);
   };
-  for (const session of sessions) {
-    const account = await accountName(session.api);
+  const compareAccount = async ({ session, account }: NamedSession): Promise<AccountWork> => {
     const { streams, missing, offline } = await session.api.streams(inShard(account, shard));
     const isMeant = (stream: string): boolean =>
       isInShard({ account, stream }, shard) && !exclude.some((name) => isNamed({ account, stream }, name));
@@ -91,7 +94,22 @@ export async function compareLive(
         settle({ stream, verdict: isDamaged ? "damaged" : "unproven", problems: [message] });
       }
     });
-  }
+    return { present: [...present].map((stream) => ({ account, stream })) };
+  };
+  if ("survey" in source) {
+    const site = await SiteAccounts.find(repository, source, options.signal);
+    const unseen = await site.visit(entries, { exclude, shard }, compareAccount, { atOnce: 1 });
+    for (const { error, ...one } of [
+      ...unseen.failedAccounts.map((one) => ({ ...one, stream: "*" })),
+      ...unseen.failed,
+    ]) {
+      settle({ stream: keyOf(one), verdict: "unproven", problems: [error.message] });
+    }
+    for (const entry of unseen.vanished.filter(({ vanishedAt }) => vanishedAt === null)) {
+      const problems = [`its account is gone; its last backup is from ${entry.takenAt}`];
+      settle({ stream: keyOf(entry), verdict: "diverged", problems });
+    }
+  } else for (const session of source) await compareAccount({ session, account: await accountName(session.api) });
   const suspects = results.flatMap(({ stream, verdict }) =>
     verdict === "damaged" ? [{ stream, comparedAt: entries.get(stream)?.compared?.at ?? null }] : [],
   );

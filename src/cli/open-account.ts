@@ -1,0 +1,46 @@
+import type { Command } from "commander";
+import { RelightError } from "../errors.ts";
+import type { Session } from "../jetstream/session.ts";
+import { keyOf } from "../repository/latest-entries.ts";
+import type { Repository } from "../repository/repository.ts";
+import { shellCommand } from "../shell-command.ts";
+import { findStreams, type StreamSelection } from "../source/select-streams.ts";
+import { shortNameList } from "../text.ts";
+import { openSite } from "./open-site.ts";
+
+/** The streams that a command restores. */
+export interface StreamsToRestore extends Pick<StreamSelection, "snapshot" | "at" | "streams"> {
+  readonly repository: Repository;
+}
+
+/**
+ * Opens the one account that the streams belong to, through the system account. It never guesses: it throws USAGE if
+ * they belong to several. Also throws STREAM_NOT_FOUND, and what `openSite` and `SiteAccess.open` throw.
+ */
+export async function openAccountOf(
+  command: Command,
+  { repository, ...selection }: StreamsToRestore,
+  signal: AbortSignal,
+): Promise<Session> {
+  const states = await findStreams(repository, { ...selection, withGone: true });
+  const byAccount = Map.groupBy(states, ({ entry }) => entry.account);
+  const [account, other] = byAccount.keys();
+  if (account === undefined) throw new RelightError("NO_STREAMS", "the repository has no stream at that time");
+  if (other !== undefined) {
+    const choices = [...byAccount].map(([one, own]) =>
+      own.length === 1 && own[0] ? keyOf(own[0].entry) : keyOf({ account: one, stream: "*" }),
+    );
+    throw new RelightError("USAGE", `the streams belong to several accounts: ${shortNameList([...byAccount.keys()])}`, {
+      hint: `Name those of one account, such as ${choices
+        .slice(0, 2)
+        .map((one) => shellCommand`${one}`)
+        .join(" or ")}`,
+    });
+  }
+  await using site = await openSite(command, signal);
+  return await site.open(account, { purpose: "restore", signal }).catch((error: unknown) => {
+    if (!(error instanceof RelightError) || signal.aborted) throw error;
+    const { code, context, hint } = error;
+    throw new RelightError(code, `account ${account}: ${error.message}`, { cause: error, context, hint });
+  });
+}

@@ -1,0 +1,68 @@
+import { claimsOf } from "../../jetstream/accounts/account-jwt.ts";
+import { AccountNames } from "../../jetstream/accounts/account-names.ts";
+import { accountIdentity, type SiteServer, streamsOfSite } from "../../jetstream/accounts/site.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
+import type { SiteRecord } from "../../repository/site-records.ts";
+import type { StreamEntry } from "../../repository/snapshot.ts";
+import { countText, formatBytes, groupDigits, shortNameList, timeText } from "../../text.ts";
+import { printText, writeStdout } from "./print-text.ts";
+import { renderPages } from "./table.ts";
+
+/** Prints what a person needs to build the site again. Keys and JWTs stay whole, so that they can be copied. */
+export async function printSite(site: SiteRecord, entries: readonly StreamEntry[]): Promise<void> {
+  const names = new AccountNames(site.accounts);
+  const stored = new Set(entries.map(keyOf));
+  const rows = site.accounts.map(({ id, domains, vanishedAt }) => {
+    const streams = domains.flatMap(({ domain, streams }) => {
+      return streams.map((stream) => keyOf({ account: accountIdentity(id, domain), stream }));
+    });
+    const lacking = streams.filter((key) => !stored.has(key)).length;
+    const notes = [
+      ...(id === site.systemAccount ? ["system account"] : []),
+      ...(vanishedAt ? [`gone since ${timeText(vanishedAt)}`] : []),
+      ...(lacking > 0 ? [`${groupDigits(lacking)} without a backup`] : []),
+    ];
+    const used = domains.flatMap(({ domain, streams }) => (domain !== null && streams.length > 0 ? domain : []));
+    return [names.nameOf(id), groupDigits(streams.length), used.join(", "), notes.join(", ")];
+  });
+  rows.sort(([a = ""], [b = ""]) => a.localeCompare(b));
+  const system = site.accounts.find(({ id }) => id === site.systemAccount);
+  const trust = [
+    ...site.operators.map((jwt) => `# ${claimsOf(jwt).name}\noperator: ${jwt}\n`),
+    ...(system?.jwt ? [`system_account: ${system.id}\nresolver_preload {\n  ${system.id}: ${system.jwt}\n}\n`] : []),
+  ];
+  await writeStdout(
+    `The site since ${timeText(site.time.toISOString())}\n\n${site.servers.map(serverText).join("\n")}\n`,
+  );
+  await writeStdout([...renderPages(["Account", "Streams", "Domains", ""], [rows])].join(""));
+  if (trust.length > 0) await writeStdout(`\nFor the configuration of each server:\n\n${trust.join("")}`);
+}
+
+function serverText({ name, version, cluster, domain, tags, jetstream, settings }: SiteServer): string {
+  const space =
+    jetstream && `${formatBytes(jetstream.maxStorage)} of files, ${formatBytes(jetstream.maxMemory)} of memory`;
+  const facts = [
+    ...(cluster ? [`cluster: ${cluster}`] : []),
+    ...(domain ? [`domain: ${domain}`] : []),
+    ...(tags.length > 0 ? [`tags: ${tags.join(", ")}`] : []),
+    `JetStream: ${space ?? "off"}`,
+    ...settingLines(settings, ""),
+  ];
+  return `Server ${name}, version ${version}\n${facts.map((line) => `  ${line}\n`).join("")}`;
+}
+
+function settingLines(value: unknown, path: string): readonly string[] {
+  if (typeof value !== "object" || value === null) return [`${path}: ${value}`];
+  if (Array.isArray(value) && value.every((item) => typeof item !== "object")) return [`${path}: ${value.join(", ")}`];
+  return Object.entries(value).flatMap(([key, item]) => settingLines(item, path ? `${path}.${key}` : key));
+}
+
+/** Names the streams that the system account saw, and that have no backup. */
+export function printStreamsWithoutBackup(site: SiteRecord, entries: readonly StreamEntry[]): void {
+  const stored = new Set(entries.map(keyOf));
+  for (const [account, streams] of streamsOfSite(site)) {
+    const lacking = streams.filter((stream) => !stored.has(keyOf({ account, stream })));
+    if (lacking.length === 0) continue;
+    printText(`MISSING ${account}: no backup of ${countText(lacking.length, "stream")} (${shortNameList(lacking)})\n`);
+  }
+}
