@@ -23,8 +23,8 @@ import { nameList } from "../text.ts";
 import { type OneStreamFlags, oneStreamOptions } from "./options/one-stream-options.ts";
 import type { RestoreFlags } from "./options/restore-options.ts";
 import type { RestoreShardFlags } from "./options/shard-option.ts";
-import { printLateShards, printShardOnly } from "./output/late-shards.ts";
 import { usesSite } from "./options/site-options.ts";
+import { printLateShards, printShardOnly } from "./output/late-shards.ts";
 import { exitCodeOfSalvage, lostJson, printGone, printLost } from "./output/left-out.ts";
 import { printJson, printMessage, printSummary } from "./output/print-text.ts";
 import type { SessionContext } from "./run-command.ts";
@@ -174,9 +174,13 @@ async function restoreStates(
   const entries = new Map(states.map(({ entry }) => [entry.stream, entry]));
   return await runRestore(context, flags, {
     ...{ ...options, ...(await oneStreamOptions(flags, total)), untilTime: times.untilTime },
-    ...{ repository, safetyDirectory, 
-// The restore of a directory has no way into an account of a site, so it could not put the stream back.
- safetySnapshot: flags.safetySnapshot ?? (usesSite(context.command) && !flags.safetyDir && !flags.asOf), account: states[0]?.entry.account },
+    ...{
+      repository,
+      safetyDirectory,
+      // The restore of a directory has no way into an account of a site, so it could not put the stream back.
+      safetySnapshot: flags.safetySnapshot ?? (usesSite(context.command) && !flags.safetyDir && !flags.asOf),
+      account: states[0]?.entry.account,
+    },
     sources: repositorySources(repository, merged, flags.salvage ? (one) => lost.push(one) : undefined),
     priority: ({ stream }) => priorityOf(entries.get(stream) ?? { account, stream }),
   });
