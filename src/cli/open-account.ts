@@ -1,8 +1,10 @@
 import type { Command } from "commander";
-import { RelightError } from "../errors.ts";
+import { isRelightError, RelightError } from "../errors.ts";
+import { splitIdentity } from "../jetstream/accounts/site.ts";
 import type { Session } from "../jetstream/session.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
+import { readSiteRecord } from "../repository/site-records.ts";
 import { shellCommand } from "../shell-command.ts";
 import { findStreams, type StreamSelection } from "../source/select-streams.ts";
 import { shortNameList } from "../text.ts";
@@ -38,9 +40,19 @@ export async function openAccountOf(
     });
   }
   await using site = await openSite(command, signal);
-  return await site.open(account, { purpose: "restore", signal }).catch((error: unknown) => {
-    if (!(error instanceof RelightError) || signal.aborted) throw error;
-    const { code, context, hint } = error;
-    throw new RelightError(code, `account ${account}: ${error.message}`, { cause: error, context, hint });
-  });
+  const open = (jwt?: string): Promise<Session> => site.open(account, { purpose: "restore", signal, jwt });
+  // Only the JWT names the signing keys, and a server that has not loaded the account may not give it out.
+  const withStoredJwt = async (error: unknown): Promise<Session> => {
+    const { accounts = [] } = (isRelightError(error, "NO_CREDENTIALS") && (await readSiteRecord(repository))) || {};
+    const jwt = accounts.find(({ id }) => id === splitIdentity(account).account)?.jwt;
+    if (!jwt) throw error;
+    return await open(jwt);
+  };
+  return await open()
+    .catch(withStoredJwt)
+    .catch((error: unknown) => {
+      if (!(error instanceof RelightError) || signal.aborted) throw error;
+      const { code, context, hint } = error;
+      throw new RelightError(code, `account ${account}: ${error.message}`, { cause: error, context, hint });
+    });
 }

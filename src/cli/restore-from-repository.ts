@@ -178,7 +178,9 @@ async function restoreStates(
       repository,
       safetyDirectory,
       // The restore of a directory has no way into an account of a site, so it could not put the stream back.
-      safetySnapshot: flags.safetySnapshot ?? (usesSite(context.command) && !flags.safetyDir && !flags.asOf),
+      safetySnapshot:
+        flags.safetySnapshot ??
+        (usesSite(context.command) && !flags.safetyDir && !context.command.getOptionValue("asOf")),
       account: states[0]?.entry.account,
     },
     sources: repositorySources(repository, merged, flags.salvage ? (one) => lost.push(one) : undefined),

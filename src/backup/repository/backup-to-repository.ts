@@ -62,6 +62,8 @@ export interface RepositoryBackup {
   readonly postponed: readonly Pick<StreamEntry, "account" | "stream">[];
   /** All streams of the accounts, selected or not. */
   readonly present: AccountStreams["present"];
+  /** Accounts with backups that the system account no longer sees. */
+  readonly goneAccounts?: readonly string[] | undefined;
   /** They have turned the names in the selection into keys. */
   readonly names: AccountsOfRun["names"];
   /** What is wrong with the clocks, for people. */
@@ -160,6 +162,7 @@ export async function backupToRepository(
     failedAccounts,
     postponed,
     names: ofRun.names,
+    goneAccounts: visited.goneAccounts,
     present,
     blocked: (blocked ?? []).filter((one) => stored.has(keyOf(one)) && !restores.isBusy(one)),
     clockWarning: run.clockWarning,

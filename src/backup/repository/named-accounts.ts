@@ -46,8 +46,10 @@ export interface Visited<Result> extends Pick<AccountStreams, "present"> {
   readonly failedAccounts: readonly FailedAccount[];
   /** Streams that only the system account sees. */
   readonly failed: readonly FailedStream[];
-  /** The last backups of accounts that no longer exist. */
+  /** The last backups of accounts that have no streams any more, and let nobody in. */
   readonly vanished: readonly StreamEntry[];
+  /** Those of their accounts that the servers no longer have at all. */
+  readonly goneAccounts?: readonly string[] | undefined;
 }
 
 /** Throws USAGE if two sessions are of the same account. */

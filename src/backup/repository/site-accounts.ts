@@ -21,6 +21,9 @@ type Named = Pick<StreamEntry, "account" | "stream">;
 /** Most accounts are small, so a run mostly waits for their connections and lists. */
 const accountsAtOnce = 6;
 
+const cutOffHint =
+  "Check the leaf connection of the domain. If it is gone for good, leave it out with --exclude '*@DOMAIN/*'.";
+
 /** The accounts that the system account sees. Each is open only while its streams are read. */
 export class SiteAccounts implements AccountsOfRun {
   readonly #source: SiteSource;
@@ -71,6 +74,7 @@ export class SiteAccounts implements AccountsOfRun {
     const done: Result[] = [];
     const listed = new Set<string>();
     const vanished: StreamEntry[] = [];
+    const existing = new Set(this.#survey.accounts.map(({ id }) => id));
     const failedAccounts: FailedAccount[] = this.#survey.gaps.map(({ about, text }) => {
       return { account: about, error: new RelightError("SITE_INCOMPLETE", text) };
     });
@@ -99,6 +103,9 @@ export class SiteAccounts implements AccountsOfRun {
         vanished,
         accounts: [...wanted.keys(), ...stored.keys()].map((account) => ({ account })),
       },
+      goneAccounts: [...new Set(vanished.map(({ account }) => account))].filter(
+        (one) => !existing.has(splitIdentity(one).account),
+      ),
       present: [
         ...present,
         ...hidden,
@@ -158,11 +165,12 @@ export class SiteAccounts implements AccountsOfRun {
   #unread(identity: string, streams: readonly string[], thrown: unknown): RelightError {
     const error = asRelightError(thrown);
     const { domain } = splitIdentity(identity);
-    const isCutOff = isRelightError(error, "JETSTREAM_UNAVAILABLE", "TIMEOUT") && !this.#seen.has(identity);
-    const why = isCutOff && domain !== null ? `the domain ${domain} does not answer` : error.message;
+    const isCutOff =
+      isRelightError(error, "JETSTREAM_UNAVAILABLE", "TIMEOUT") && !this.#seen.has(identity) && domain !== null;
+    const why = isCutOff ? `the domain ${domain} does not answer` : error.message;
     const which = `${countText(streams.length, "stream")} not backed up (${shortNameList(streams)}): `;
     return new RelightError(error.code, `${streams.length > 0 ? which : ""}${why}`, {
-      ...{ cause: error, hint: error.hint },
+      ...{ cause: error, hint: isCutOff ? cutOffHint : error.hint },
       context: { ...error.context, streams },
     });
   }

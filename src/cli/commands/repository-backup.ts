@@ -160,7 +160,7 @@ export function registerRepositoryBackup(parent: Command): void {
       const lost = [...unexpected.filter(isLoss), ...blocked];
       const found = new Set(lost.map(keyOf));
       const connectionOf = lost.length + losses.length > 0 ? await connectionsOf(accounts) : undefined;
-      printUndoCommands(lost, connectionOf);
+      printUndoCommands(lost, connectionOf, backup.goneAccounts);
       printUnreleasedLosses(
         losses.filter((one) => !found.has(keyOf(one))),
         connectionOf,

@@ -24,7 +24,7 @@ export function registerHold(parent: Command): void {
     .option("--dry-run", "say which snapshot would be held; change nothing")
     .option("--json", "one JSON document on stdout")
     .addHelpText("after", examples("hold latest -r /backups/nats", "hold 20261218T1736", "hold 2026-12-18T18:00:00Z"));
-  passSiteOptions(command).action(async (wanted: string, { dryRun = false, json, ...flags }: Flags) => {
+  command.action(async (wanted: string, { dryRun = false, json, ...flags }: Flags) => {
     await runCommand(command, {}, async () => {
       const { holdSnapshot, idsToHold } = await import("../../repository/holds.ts");
       const repository = await openRepository(flags);
@@ -58,7 +58,7 @@ export function registerRelease(parent: Command): void {
     .option("--dry-run", "say what would be given up; change nothing")
     .option("--json", "one JSON document on stdout")
     .addHelpText("after", examples("release 20261218T1736 -r /backups/nats", "release ORDERS --dry-run"));
-  command.action(async (wanted: string, { dryRun = false, json, ...flags }: Flags) => {
+  passSiteOptions(command).action(async (wanted: string, { dryRun = false, json, ...flags }: Flags) => {
     await runCommand(command, {}, async () => {
       const repository = await openRepository(flags);
       if (await isSnapshot(repository, wanted)) {

@@ -4,7 +4,7 @@ import { restoreText } from "../../repository/restore-text.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { UnreleasedLoss } from "../../repository/unreleased-losses.ts";
 import { shellCommand } from "../../shell-command.ts";
-import { countText, timeText } from "../../text.ts";
+import { countText, shortNameList, timeText } from "../../text.ts";
 import { printText } from "./print-text.ts";
 import { suggest } from "./suggest.ts";
 
@@ -17,8 +17,22 @@ const mostShown = 10;
 const mostUndone = 3;
 
 /** Prints the commands that bring back what these streams have lost. */
-export function printUndoCommands(lost: readonly Named[], connectionOf?: ConnectionOf): void {
-  const commands = [...Map.groupBy(lost, ({ account }) => account)].flatMap(([account, own]) => {
+export function printUndoCommands(
+  lost: readonly Named[],
+  connectionOf?: ConnectionOf,
+  goneAccounts: readonly string[] = [],
+): void {
+  if (lost.some(({ account }) => goneAccounts.includes(account))) {
+    const patterns = goneAccounts.length > mostUndone ? [] : goneAccounts.map((account) => `${account}/*`);
+    const command = shellCommand`relight restore latest ${patterns} --all-accounts --if-exists merge`;
+    printText(
+      suggest(
+        `The servers no longer have ${shortNameList(goneAccounts)}. To bring back accounts and streams:\n  ${command}\n`,
+      ),
+    );
+  }
+  const left = lost.filter(({ account }) => !goneAccounts.includes(account));
+  const commands = [...Map.groupBy(left, ({ account }) => account)].flatMap(([account, own]) => {
     const keys = [...new Set(own.map(keyOf))];
     const wanted =
       keys.length > mostUndone
