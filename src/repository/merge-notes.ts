@@ -11,6 +11,7 @@ export interface NotedState {
   readonly next?: StreamEntry | undefined;
   /** RFC 3339. */
   readonly until?: string | undefined;
+  readonly continuesAfter?: number | undefined;
 }
 
 /** A merge that has begun. Its stream may be blocked or deleted until it ends. */

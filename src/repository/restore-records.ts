@@ -40,6 +40,13 @@ export interface RestoredStream {
   /** The servers that got it: see `siteOf`. */
   readonly site?: readonly string[] | undefined;
   readonly after: RestoredState;
+  /**
+   * A merge has raised the sequences from `first` to `last` by so much, for messages from `since` on (nanoseconds since
+   * 1970). Copies in other accounts are merged later, and need to know.
+   */
+  readonly renumbered?:
+    | { readonly first: number; readonly last: number; readonly by: number; readonly since: string }
+    | undefined;
 }
 
 /** A restore in the repository. It is written when the stream is complete. */

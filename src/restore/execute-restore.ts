@@ -85,7 +85,7 @@ export async function executeRestore(
     prepared = await withCopiesNow(session.api, prepared, replaced?.lastSequence, signal);
     const { route, refusals, copies = [] } = prepared.plan;
     if (refusals.length > 0) throw refusal(prepared);
-    const notes = await setCopyStarts(session.api, copies);
+    const notes = await setCopyStarts(session.api, copies, prepared.live.copies);
     const oneByOne = route === "by-message" || route === "through-mirror";
     const { info, outcome } = oneByOne
       ? await publish(session, prepared, options)

@@ -7,6 +7,7 @@ import { GarbageNudge } from "../system/files/garbage-nudge.ts";
 import type { Journal } from "./pending/journal-lines.ts";
 import type { PendingRestores } from "./pending/pending-restores.ts";
 import { withStream } from "./plan/account-limits.ts";
+import { type Elsewhere, withCopiesElsewhere } from "./plan/elsewhere.ts";
 import { liveCopies } from "./plan/live-copies.ts";
 import { withLiveContent } from "./plan/observe-live.ts";
 import { restoreName } from "./plan/plan-config.ts";
@@ -19,6 +20,7 @@ export interface PlanJobOptions extends RestoreOptions, Pick<VerifyOptions, "sig
   readonly pending: PendingRestores;
   readonly dryRun?: boolean | undefined;
   readonly journal?: Journal | undefined;
+  readonly elsewhere?: Elsewhere | undefined;
   /** Called for a backup that cannot be planned. The others are planned unless this throws. */
   readonly onFailure: (stream: string, error: unknown) => void;
 }
@@ -72,7 +74,8 @@ export async function planJob(
   const nameOf = ({ name }: StreamConfig): string => restoreName(options.config?.name ?? name, seen, options);
   const names = new Set(configs.map(nameOf).filter((name) => options.ifExists === "replace" || !byName.has(name)));
   const others = seen.streams.filter(({ config }) => !names.has(config.name));
-  const copies = await liveCopies(api, others, (name) => names.has(name), signal);
+  const own = await liveCopies(api, others, (name) => names.has(name), signal);
+  const copies = withCopiesElsewhere(own, options.elsewhere);
   const planned: PreparedRestore[] = [];
   for (const { source, backup } of described) {
     try {

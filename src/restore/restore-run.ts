@@ -9,6 +9,7 @@ import type { KeysOptions } from "./keys/prepare-keys.ts";
 import type { MergeSafety } from "./merge/merge-safety.ts";
 import type { Journal } from "./pending/journal-lines.ts";
 import type { PendingRestores } from "./pending/pending-restores.ts";
+import type { Elsewhere } from "./plan/elsewhere.ts";
 import { type PreparedRestore, refusal } from "./plan/prepare-restore.ts";
 import { verifyRestore } from "./plan/read-content.ts";
 import { replicaWait } from "./plan/replicas-behind.ts";
@@ -37,9 +38,12 @@ export interface RunOptions extends RestoreOptions, LogOptions, SafetyPlaceOptio
   readonly safety?: SafetyPlace | undefined;
   /**
    * Origins that are restored already, with their last sequences, so that copies continue there.
-   * Several calls that belong to one restore share one map, which is empty at first. Default: a new map.
+   * Several calls that belong to one restore share one map. An origin in another account or domain has the name that
+   * `originInHeaders` gives it. Default: a new map.
    */
   readonly restored?: Map<string, number> | undefined;
+  /** What a restore of a whole site knows of other accounts and domains. */
+  readonly elsewhere?: Elsewhere | undefined;
   /** The state of the account, if it was read a moment ago. Default: read it now. */
   readonly target?: RestoreTarget | undefined;
   /** Streams that restores have deleted and not restored yet. Default: only the notes next to the safety backups. */

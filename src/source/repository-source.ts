@@ -135,7 +135,8 @@ export class RepositorySource implements BackupSource {
 
   /** Messages of a later backup may follow it. */
   #end({ record: { through, state } }: StreamReader): StreamEnd {
-    const lastSequence = this.state.until ? Math.min(through, state.last_seq) : through;
+    const { until, continuesAfter = 0 } = this.state;
+    const lastSequence = Math.max(continuesAfter, until ? Math.min(through, state.last_seq) : through);
     return { lastSequence, lastTime: parseRfc3339(state.last_ts) ?? 0n };
   }
 

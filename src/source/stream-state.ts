@@ -8,6 +8,8 @@ export interface StreamState {
   readonly next?: StreamEntry | undefined;
   /** Leave out messages that are newer than this. */
   readonly until?: Date | undefined;
+  /** New messages must come after this sequence, because the backup of a copy has seen it. */
+  readonly continuesAfter?: number | undefined;
   /** What a later comparison with the server found in these backups. */
   readonly differences?: readonly Difference[] | undefined;
   /** What the log lacks for this moment, as sentences. */

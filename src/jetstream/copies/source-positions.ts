@@ -19,17 +19,22 @@ export function transformsOf(source: StreamSource): readonly { readonly src: str
   return pairs.map(({ src, dest }) => ({ src: src || ">", dest: dest || ">" }));
 }
 
-/** What the headers of its messages call a source. Pure. Source: nats-server server/stream.go (`composeIName`). */
-export function sourceKey(source: StreamSource): string {
+/** What the headers of its messages call the origin of a source. Pure. Source: nats-server server/stream.go (`composeIName`). */
+export function originInHeaders(source: StreamSource): string {
   const durable = (source.consumer as { readonly name: string } | undefined)?.name;
   const parts = [
     source.name,
     source.external && serverHash(source.external.api),
     durable && `C=${serverHash(durable)}`,
   ];
+  return parts.filter(Boolean).join(":");
+}
+
+/** What the headers of its messages call a source: its origin, filters and destinations. Pure. */
+export function sourceKey(source: StreamSource): string {
   const pairs = transformsOf(source);
   const joined = (side: "src" | "dest"): string => pairs.map((pair) => pair[side]).join("\f");
-  return `${parts.filter(Boolean).join(":")} ${joined("src")} ${joined("dest")}`;
+  return `${originInHeaders(source)} ${joined("src")} ${joined("dest")}`;
 }
 
 /** The first range that is read, and the largest. Most sources have a message near the end. */

@@ -3,7 +3,7 @@ import type { StreamInfo, StreamSource } from "../../jetstream/api-types.ts";
 import { isDetached, reconnectSources, withAllSources } from "../../jetstream/copies/detach-sources.ts";
 import { sourceKey } from "../../jetstream/copies/source-positions.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { copiesNow, type LiveCopy, unlessCancelled } from "../plan/live-copies.ts";
+import { copiesNow, copyName, type LiveCopy, unlessCancelled } from "../plan/live-copies.ts";
 import type { PlannedCopy, RestoreTarget } from "../plan/restore-plan.ts";
 
 /** How long to wait for a mirror's new leader. */
@@ -15,11 +15,17 @@ const firstMessageMs = 1_000;
  * Sets `opt_start_seq` where the plan has one. Call it while the origin does not exist: no copy moves then. It changes
  * nothing else, so a kill leaves nothing to mend. Returns a note for each copy that could not be changed.
  */
-export function setCopyStarts(api: JetStreamApi, copies: readonly PlannedCopy[]): Promise<string[]> {
+export function setCopyStarts(
+  api: JetStreamApi,
+  copies: readonly PlannedCopy[],
+  before: readonly LiveCopy[],
+): Promise<string[]> {
   const failed = ({ stream, startSequence }: PlannedCopy, why: string): string =>
     `"${stream}" may copy everything again, because its source could not get opt_start_seq ${startSequence}: ${why}`;
   const starting = copies.filter(({ startSequence }) => startSequence !== undefined);
-  return eachStream(api, starting, failed, (info, own) => setStarts(api, info, own, (copy) => copy.startSequence));
+  return eachStream({ api, before }, starting, failed, (home, info, own) =>
+    setStarts(home, info, own, (copy) => copy.startSequence),
+  );
 }
 
 /**
@@ -34,9 +40,9 @@ export async function wakeCopies(
   const failed = ({ stream }: PlannedCopy, why: string): string =>
     `"${stream}" may take 2 minutes to continue, because it could not be reconnected: ${why}`;
   const waking = copies.filter(({ kind, reconnects }) => kind === "mirror" || reconnects);
-  const notes = await eachStream(api, waking, failed, async (info, own) => {
-    if (info.config.mirror) return await electAgain(api, info);
-    await reconnectSources(api, info.config, (source) => own.some((copy) => copy.source === sourceKey(source)));
+  const notes = await eachStream({ api, before }, waking, failed, async (home, info, own) => {
+    if (info.config.mirror) return await electAgain(home, info);
+    await reconnectSources(home, info.config, (source) => own.some((copy) => copy.source === sourceKey(source)));
   });
   return [...notes, ...(await takeStartsBack(api, copies, before))];
 }
@@ -50,8 +56,8 @@ async function takeStartsBack(
   copies: readonly PlannedCopy[],
   before: readonly LiveCopy[],
 ): Promise<string[]> {
-  const isOwn = (copy: PlannedCopy, { info, source }: LiveCopy): boolean =>
-    info.config.name === copy.stream && sourceKey(source) === copy.source;
+  const isOwn = (copy: PlannedCopy, live: LiveCopy): boolean =>
+    copyName(live) === copy.stream && sourceKey(live.source) === copy.source;
   const hasCopied = async (copy: PlannedCopy): Promise<boolean> => {
     const [now] = await copiesNow(
       api,
@@ -72,7 +78,7 @@ async function takeStartsBack(
   const startOf = (copy: PlannedCopy): unknown => before.find((one) => isOwn(copy, one))?.source.opt_start_seq;
   return [
     ...[...waiting].map(stays),
-    ...(await eachStream(api, done, stays, (info, own) => setStarts(api, info, own, startOf))),
+    ...(await eachStream({ api, before }, done, stays, (home, info, own) => setStarts(home, info, own, startOf))),
   ];
 }
 
@@ -112,26 +118,28 @@ export async function attachLeftSources(api: JetStreamApi, target: RestoreTarget
 /** Origins are restored side by side, and two updates of one copy would undo each other. */
 const turns = new WeakMap<JetStreamApi, Promise<unknown>>();
 
-function eachStream(
-  api: JetStreamApi,
+/** `before` tells in which account each copy is. */
+async function eachStream(
+  { api, before }: { readonly api: JetStreamApi; readonly before: readonly LiveCopy[] },
   copies: readonly PlannedCopy[],
   failed: (copy: PlannedCopy, why: string) => string,
-  change: (info: StreamInfo, own: readonly PlannedCopy[]) => Promise<void>,
+  change: (home: JetStreamApi, info: StreamInfo, own: readonly PlannedCopy[]) => Promise<void>,
 ): Promise<string[]> {
-  if (copies.length === 0) return Promise.resolve([]);
-  const changeAll = async (): Promise<string[]> => {
-    const notes: string[] = [];
-    for (const [name, own] of Map.groupBy(copies, ({ stream }) => stream)) {
+  const notes: string[] = [];
+  for (const [name, own] of Map.groupBy(copies, ({ stream }) => stream)) {
+    const live = before.find((one) => copyName(one) === name);
+    const home = live?.home?.api ?? api;
+    const changeOne = async (): Promise<void> => {
       try {
-        const info = await api.findStream(name);
-        if (info) await change(info, own);
+        const info = await home.findStream(live?.info.config.name ?? name);
+        if (info) await change(home, info, own);
       } catch (error) {
         notes.push(...own.map((copy) => failed(copy, error instanceof Error ? error.message : String(error))));
       }
-    }
-    return notes;
-  };
-  const done = (turns.get(api) ?? Promise.resolve()).then(changeAll);
-  turns.set(api, done);
-  return done;
+    };
+    const done = (turns.get(home) ?? Promise.resolve()).then(changeOne);
+    turns.set(home, done);
+    await done;
+  }
+  return notes;
 }

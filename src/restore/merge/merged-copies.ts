@@ -3,7 +3,7 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import type { History } from "../../source/merge/history.ts";
 import { nameList } from "../../text.ts";
 import { setCopyStarts, wakeCopies } from "../copies/continue-copies.ts";
-import { copiesNow, type LiveCopy } from "../plan/live-copies.ts";
+import { copiesNow, copyName, type LiveCopy } from "../plan/live-copies.ts";
 import { copyText, keepsCreated, planCopies } from "../plan/plan-copies.ts";
 import type { PlannedCopy, RestorePlan } from "../plan/restore-plan.ts";
 import type { PlannedMerge } from "./plan-merge.ts";
@@ -32,9 +32,9 @@ export class MergedCopies {
     // Merging a stream with sources helps only if it has the new messages from the first on.
     const isNew = (name: string): boolean =>
       copies.some(
-        ({ info }) =>
-          info.config.name === name &&
-          Date.parse(info.created) > Date.parse(merge.older.description.facts.firstTime ?? ""),
+        (copy) =>
+          copyName(copy) === name &&
+          Date.parse(copy.info.created) > Date.parse(merge.older.description.facts.firstTime ?? ""),
       );
     const mended = this.#copies.filter(
       ({ getsAgain, kind, stream }) => getsAgain && (kind === "mirror" || isNew(stream)),
@@ -53,7 +53,7 @@ export class MergedCopies {
   async setStarts(sent: RestorePlan, lastSequence: number | undefined): Promise<void> {
     const copies = await copiesNow(this.#api, this.#planned.copies);
     this.#copies = planMergedCopies(this.#planned, copies, sent, lastSequence);
-    this.#notes = await setCopyStarts(this.#api, this.#copies);
+    this.#notes = await setCopyStarts(this.#api, this.#copies, copies);
   }
 
   /** The stream comes back as it was, with its old sequences. */

@@ -10,7 +10,7 @@ export interface MergeEnd {
 }
 
 /** What a merge did, for the repository. Pure. */
-export function mergedStream({ backups, merge, prepared }: PlannedMerge, done: MergeEnd): LoggedStream {
+export function mergedStream({ backups, merge, prepared, renumbering }: PlannedMerge, done: MergeEnd): LoggedStream {
   const { stream } = prepared.plan;
   const whole = prepared.options.cut ? [] : backups.flatMap(({ whole }) => whole ?? []);
   return {
@@ -22,5 +22,6 @@ export function mergedStream({ backups, merge, prepared }: PlannedMerge, done: M
     },
     ...{ backups: whole.map(({ takenAt }) => takenAt), backupsOf: whole[0]?.account },
     ...{ safety: done.safetySnapshot, after: restoredState(done.info) },
+    ...(renumbering && { renumbered: { ...renumbering, since: String(renumbering.since) } }),
   };
 }

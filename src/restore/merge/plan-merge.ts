@@ -14,6 +14,7 @@ import type { Merge, Merged } from "../../source/merge/merge-histories.ts";
 import { applyMerge, mergeHistories } from "../../source/merge/merge-histories.ts";
 import type { Renumbering } from "../../source/merge/renumbering.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
+import type { Elsewhere } from "../plan/elsewhere.ts";
 import type { LiveCopy } from "../plan/live-copies.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { prepareRestore } from "../plan/prepare-restore.ts";
@@ -32,6 +33,7 @@ export interface PlanMergeOptions extends RestoreOptions {
   readonly safety: MergeSafety;
   /** Messages of a work queue or an interest stream come back although its consumers may have acknowledged them all. */
   readonly evenIfConsumed?: boolean | undefined;
+  readonly elsewhere?: Elsewhere | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 

@@ -2,9 +2,12 @@ import { RelightError } from "../../errors.ts";
 import { readAhead } from "../../in-parallel.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
+import { originInHeaders } from "../../jetstream/copies/source-positions.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
-import { type LiveCopy, liveCopies } from "../plan/live-copies.ts";
+import { originsOf } from "../plan/copying-rules.ts";
+import { withCopiesElsewhere } from "../plan/elsewhere.ts";
+import { copyName, type LiveCopy, liveCopies } from "../plan/live-copies.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { originNames, restoreOrder } from "../plan/schedule.ts";
 import { targetStreams } from "../plan/target-streams.ts";
@@ -12,7 +15,7 @@ import { blockPublishers, openStream } from "./block-publishers.ts";
 import type { UnfinishedMerge } from "./merge-safety.ts";
 import { MergedCopies } from "./merged-copies.ts";
 import { type PlanMergeOptions, type PlannedMerge, planMerge } from "./plan-merge.ts";
-import type { Relatives } from "./relatives.ts";
+import type { MergedOrigin, Relatives } from "./relatives.ts";
 import { type TakenAway, takeAway } from "./take-away.ts";
 
 /** One stream of the run. */
@@ -70,12 +73,13 @@ export class RelatedMerges {
       for (const origin of member.origins) origin.copies.push(member);
       this.#members.set(member.config.name, member);
     }
-    this.#copies = await liveCopies(
+    const own = await liveCopies(
       this.#session.api,
       this.#target.streams,
       (name) => this.#members.has(name),
       this.#options.signal,
     );
+    this.#copies = withCopiesElsewhere(own, this.#options.elsewhere);
     const plans = new Map<Member, Promise<void>>();
     const plan = async (member: Member): Promise<void> => {
       await Promise.all(member.origins.map((origin) => plans.get(origin)));
@@ -102,7 +106,10 @@ export class RelatedMerges {
     if (failed && (goesFirst || member.unfinished)) throw originFailed(member, failed);
     if (given.work !== "swap") return { planned: given };
     const away = goesFirst ? await this.#takeAway(member, isReady) : undefined;
-    const copies = await this.#takeCopiesAway(member, isReady);
+    const copies = [
+      ...namesOf(await this.#takeCopiesAway(member, isReady)),
+      ...((await this.#options.elsewhere?.takeCopiesAway(stream, given.renumbering !== undefined)) ?? []),
+    ];
     // The plan may read from streams that have been deleted since.
     const isOutdated =
       away !== undefined || copies.length > 0 || member.origins.some(({ planned }) => planned?.work === "swap");
@@ -155,8 +162,9 @@ export class RelatedMerges {
       backedUp: member.copies.flatMap((copy) =>
         [...copy.given, ...(copy.unfinished?.saved ?? [])].map((source) => ({ config: copy.config, source })),
       ),
-      origins: new Map(
-        member.origins.flatMap(({ config: { name }, planned, ended }) => {
+      origins: new Map([
+        ...this.#movedElsewhere(config),
+        ...member.origins.flatMap(({ config: { name }, planned, ended }): [string, MergedOrigin][] => {
           if (!planned || planned.prepared.plan.action === "refuse") return [];
           const merged = planned.work === "swap" && !ended ? planned.merged : undefined;
           // While the origin runs, its copies have only old sequences, and more of them than its plan has seen.
@@ -167,7 +175,7 @@ export class RelatedMerges {
               : planned.renumbering;
           return [[name, { renumbering, merged }]];
         }),
-      ),
+      ]),
     };
     const planned = await planMerge(
       this.#session,
@@ -181,6 +189,14 @@ export class RelatedMerges {
     if (isInRing && planned.renumbering) throw ringRefusal(config.name);
     member.planned = planned;
     return planned;
+  }
+
+  #movedElsewhere(config: StreamConfig): [string, MergedOrigin][] {
+    return originsOf(config).flatMap((origin): [string, MergedOrigin][] => {
+      const name = originInHeaders(origin);
+      const renumbering = this.#options.elsewhere?.renumbered.get(name);
+      return renumbering ? [[name, { renumbering, merged: undefined }]] : [];
+    });
   }
 
   /** A mirror goes on by itself where its origin keeps its sequences. */
@@ -197,7 +213,7 @@ export class RelatedMerges {
   #shown(member: Member, planned: PlannedMerge): PlannedMerge {
     if (planned.work !== "swap" || planned.prepared.plan.action === "refuse") return planned;
     const first = member.copies.filter((copy) => this.#goesFirst(copy));
-    const { plan } = new MergedCopies(this.#session.api, withoutCopies(planned, first));
+    const { plan } = new MergedCopies(this.#session.api, withoutCopies(planned, namesOf(first)));
     return { ...planned, prepared: { ...planned.prepared, plan } };
   }
 
@@ -219,9 +235,10 @@ export class RelatedMerges {
   }
 }
 
-function withoutCopies(planned: PlannedMerge, gone: readonly Member[]): PlannedMerge {
-  const names = new Set(gone.map(({ config }) => config.name));
-  return { ...planned, copies: planned.copies.filter(({ info }) => !names.has(info.config.name)) };
+const namesOf = (members: readonly Member[]): string[] => members.map(({ config }) => config.name);
+
+function withoutCopies(planned: PlannedMerge, gone: readonly string[]): PlannedMerge {
+  return { ...planned, copies: planned.copies.filter((copy) => !gone.includes(copyName(copy))) };
 }
 
 function originFailed({ config, unfinished }: Member, origin: Member): RelightError {

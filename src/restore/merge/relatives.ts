@@ -15,7 +15,7 @@ export interface Relatives {
   readonly copies: readonly LiveCopy[];
   /** What the same run has of copies: their backups, and what it has saved of them. */
   readonly backedUp: readonly { readonly config: StreamConfig; readonly source: BackupSource }[];
-  /** Its origins that the same run merges, by name. */
+  /** Its origins that the same run merges, by the names that its headers give them. */
   readonly origins: ReadonlyMap<string, MergedOrigin>;
 }
 
@@ -48,7 +48,7 @@ export function twinsOf(
   signal: AbortSignal | undefined,
 ): Twin[] {
   const live = relatives.copies
-    .filter(({ info }) => filtersOf(info.config))
+    .filter(({ info, home }) => !home && filtersOf(info.config))
     .map(
       ({
         info: {

@@ -157,7 +157,12 @@ export class SnapshotSafety implements MergeSafety {
   }
 }
 
-const noteOfState = ({ entry, next, until }: StreamState): NotedState => ({ entry, next, until: until?.toISOString() });
+const noteOfState = ({ entry, next, until, continuesAfter }: StreamState): NotedState => ({
+  entry,
+  next,
+  continuesAfter,
+  until: until?.toISOString(),
+});
 
 export const stateOfNote = ({ until, ...state }: NotedState): StreamState => ({
   ...state,

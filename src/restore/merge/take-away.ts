@@ -1,4 +1,5 @@
 import { asRelightError, RelightError } from "../../errors.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { unlessCancelled } from "../plan/live-copies.ts";
@@ -17,11 +18,15 @@ export interface TakenAway {
   readonly unfinished: UnfinishedMerge;
 }
 
+type Leaving = Pick<PlannedMerge, "config" | "backups" | "unfinished"> & {
+  readonly live: { readonly info: StreamInfo } | undefined;
+};
+
 /**
  * Blocks, saves and deletes a copy ahead of its origin's swap, which leaves it as a killed merge would. Throws
  * SOURCE_CHANGED, and what the safety and the API throw; it is opened again then.
  */
-export async function takeAway(session: Session, planned: PlannedMerge, safety: MergeSafety): Promise<TakenAway> {
+export async function takeAway(session: Session, planned: Leaving, safety: MergeSafety): Promise<TakenAway> {
   const { config, backups, live, unfinished: earlier } = planned;
   const { name } = config;
   const since = Date.now();

@@ -12,7 +12,19 @@ export interface LiveCopy extends SourcePosition {
   readonly source: StreamSource;
   /** The last sequence of the origin that it is known to have copied. */
   readonly seen: number;
+  /** Set if it is in another account or domain than its origin. */
+  readonly home?: CopyHome | undefined;
 }
+
+export interface CopyHome {
+  /** The account's name, for people. */
+  readonly account: string;
+  readonly api: JetStreamApi;
+}
+
+/** Its name in plans: "COPY", or "AUDIT/COPY" in another account. No stream has "/" in its name. Pure. */
+export const copyName = ({ info, home }: Pick<LiveCopy, "info" | "home">): string =>
+  home ? `${home.account}/${info.config.name}` : info.config.name;
 
 /**
  * Finds out how far streams have copied from those that `isOrigin` names, and returns that by origin. Each copy is
@@ -26,21 +38,30 @@ export async function liveCopies(
 ): Promise<Map<string, LiveCopy[]>> {
   const copies: LiveCopy[] = [];
   const isMeant = ({ name, external }: StreamSource): boolean => !external && isOrigin(name);
-  await inParallel(streams, 8, async (info) => {
-    const { mirror, sources, sealed } = withAllSources(info.config);
-    if (sealed) return;
-    if (mirror && isMeant(mirror)) {
-      copies.push({ info, kind: "mirror", source: mirror, seen: info.state.last_seq, isExact: true });
-    }
-    const meant = (sources ?? []).filter(isMeant);
-    const positions = await sourcePositions(api, info, meant, signal).catch(unlessCancelled);
-    for (const source of meant) {
-      const position = positions?.get(sourceKey(source)) ?? { isExact: false };
-      copies.push({ ...position, info, kind: "source", source, seen: position.last?.sequence ?? 0 });
-    }
-  });
+  await inParallel(streams, 8, async (info) => void copies.push(...(await copiesIn({ api }, info, isMeant, signal))));
   copies.sort((one, other) => one.info.config.name.localeCompare(other.info.config.name));
   return Map.groupBy(copies, ({ source }) => source.name);
+}
+
+/** The mirror or the sources of one stream that `isMeant` accepts. `account`: see {@link CopyHome}. Throws CANCELLED. */
+export async function copiesIn(
+  { api, account }: { readonly api: JetStreamApi; readonly account?: string },
+  info: StreamInfo,
+  isMeant: (source: StreamSource) => boolean,
+  signal?: AbortSignal,
+): Promise<LiveCopy[]> {
+  const { mirror, sources, sealed } = withAllSources(info.config);
+  if (sealed) return [];
+  const common = { info, ...(account !== undefined && { home: { account, api } }) };
+  if (mirror && isMeant(mirror)) {
+    return [{ ...common, kind: "mirror", source: mirror, seen: info.state.last_seq, isExact: true }];
+  }
+  const meant = (sources ?? []).filter(isMeant);
+  const positions = await sourcePositions(api, info, meant, signal).catch(unlessCancelled);
+  return meant.map((source) => {
+    const position = positions?.get(sourceKey(source)) ?? { isExact: false };
+    return { ...position, ...common, kind: "source", source, seen: position.last?.sequence ?? 0 };
+  });
 }
 
 /** The copies of one origin as they are now. One that does not answer counts as it was. Throws CANCELLED. */
@@ -50,14 +71,14 @@ export async function copiesNow(
   signal?: AbortSignal,
 ): Promise<readonly LiveCopy[]> {
   const now: LiveCopy[] = [];
-  for (const [name, own] of Map.groupBy(copies, ({ info }) => info.config.name)) {
-    const info = await api.findStream(name).catch(unlessCancelled);
-    const [{ info: before, source }] = own as [LiveCopy];
+  for (const own of Map.groupBy(copies, copyName).values()) {
+    const [{ info: before, home = { api } }] = own as [LiveCopy];
+    const info = await home.api.findStream(before.config.name).catch(unlessCancelled);
     if (!info || (info.created === before.created && info.state.last_seq === before.state.last_seq)) {
       now.push(...own.map((copy) => ({ ...copy, info: info ?? before })));
     } else {
-      const all = (await liveCopies(api, [info], (one) => one === source.name, signal)).get(source.name) ?? [];
-      now.push(...all.filter((one) => own.some((copy) => sourceKey(copy.source) === sourceKey(one.source))));
+      const isOwn = (source: StreamSource): boolean => own.some((copy) => sourceKey(copy.source) === sourceKey(source));
+      now.push(...(await copiesIn(home, info, isOwn, signal)));
     }
   }
   return now;

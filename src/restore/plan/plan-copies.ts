@@ -4,7 +4,7 @@ import { serverHash } from "../../jetstream/server-hash.ts";
 import { isAtLeast, type ServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { isMoved, type Renumbering } from "../../source/merge/renumbering.ts";
-import type { LiveCopy } from "./live-copies.ts";
+import { copyName, type LiveCopy } from "./live-copies.ts";
 import type { PlannedCopy, RestorePlan, RestoreTarget } from "./restore-plan.ts";
 
 /** A stream that is restored while others copy from it. */
@@ -36,11 +36,11 @@ export const keepsCreated = ({ route, format }: RestorePlan, { clustered }: Rest
 /** Says where each copy continues, and what makes it continue there. Pure. */
 export function planCopies(stream: CopiedStream): PlannedCopy[] {
   return stream.copies.map((copy) => {
-    const { info, kind, source, isExact } = copy;
+    const { kind, source, isExact } = copy;
     const reported = isExact ? undefined : reportedPosition(copy, stream);
     const seen = isExact ? copy.seen : (reported ?? assumedPosition(copy, stream));
     const moved = hasMovedMessages(copy, reported, stream) ? stream.renumbering : undefined;
-    const common = { stream: info.config.name, kind, seen, isExact, ...(moved && { getsAgain: true }) };
+    const common = { stream: copyName(copy), kind, seen, isExact, ...(moved && { getsAgain: true }) };
     // The position of a durable consumer is restored with the origin, and its source allows no opt_start_seq.
     if (kind === "mirror" || source.consumer) return { ...common, continuesAt: seen + 1, reconnects: false };
     // Only the server's memory has an inexact position. That is worth keeping while it is known to fit.

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { smallArchiveBytes } from "../../archive/prove-archive.ts";
 import type { EditedStream } from "../../formats/edit/stream-editor.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { originInHeaders } from "../../jetstream/copies/source-positions.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { changedMeanwhile, type EncodeOptions, encodeArchive } from "../../source/encode-archive.ts";
@@ -137,8 +138,9 @@ function encodingOf(
 ): Omit<EncodeOptions, "compress"> {
   const { plan, backup, edit, content } = prepared;
   const { readsDeletes, remembersOrigins } = versionRules(api.serverVersion);
-  const origins = (plan.config.sources ?? []).flatMap(({ name, external }) => {
-    const lastSequence = external ? undefined : restored?.get(name);
+  const origins = (plan.config.sources ?? []).flatMap((source) => {
+    const name = source.external ? originInHeaders(source) : source.name;
+    const lastSequence = restored?.get(name);
     return lastSequence === undefined ? [] : [[name, lastSequence] as const];
   });
   const late = lateConsumers(prepared).map(({ name }) => ({ name, reason: "it is created afterwards" }));

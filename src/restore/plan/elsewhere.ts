@@ -1,0 +1,23 @@
+import type { Renumbering } from "../../source/merge/renumbering.ts";
+import type { LiveCopy } from "./live-copies.ts";
+
+/** The streams in other accounts and domains that copy the streams of a restore, or that those copy. */
+export interface Elsewhere {
+  /** The live copies, each with its `home`. */
+  readonly copies: readonly LiveCopy[];
+  /** How merges have moved the messages of origins, by the names that `originInHeaders` gives them. */
+  readonly renumbered: ReadonlyMap<string, Renumbering>;
+  /**
+   * A merge calls it before it swaps a stream. It saves and deletes the copies that will be merged too, and returns
+   * their names as `copyName` gives them.
+   */
+  takeCopiesAway(stream: string, isRenumbered: boolean): Promise<readonly string[]>;
+}
+
+/** Adds the copies in other accounts and domains to those of the account, by origin. Pure. */
+export function withCopiesElsewhere(
+  own: ReadonlyMap<string, readonly LiveCopy[]>,
+  elsewhere: Elsewhere | undefined,
+): Map<string, LiveCopy[]> {
+  return Map.groupBy([...[...own.values()].flat(), ...(elsewhere?.copies ?? [])], ({ source }) => source.name);
+}
