@@ -82,14 +82,17 @@ const nearEnd = 65_536;
 
 /** The highest sequence of an origin that the last messages of a history name. Throws what the source throws. */
 export async function highestCopied(history: History, origin: string, signal?: AbortSignal): Promise<number> {
-  let highest = 0;
+  return (await highestCopiedOfEach(history, signal)).get(origin) ?? 0;
+}
+
+/** The same for all its origins, by the names in the headers. */
+export async function highestCopiedOfEach(history: History, signal?: AbortSignal): Promise<Map<string, number>> {
+  const highest = new Map<string, number>();
   await eachSourced(
     history,
     history.sequences.above(Math.max(0, history.sequences.last - nearEnd)),
     signal,
-    (_key, header) => {
-      if (header.origin === origin) highest = Math.max(highest, header.sequence);
-    },
+    (_key, { origin, sequence }) => void highest.set(origin, Math.max(highest.get(origin) ?? 0, sequence)),
   );
   return highest;
 }

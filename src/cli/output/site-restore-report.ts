@@ -1,0 +1,131 @@
+import { formatSeconds } from "../../duration.ts";
+import type { RestoredSite } from "../../restore/site/restore-site.ts";
+import { type DomainRoom, isLackOfRoom, isSent, type PlannedStream, type Remainder, type SitePlan } from "../../restore/site/site-plan.ts";
+import { countText, formatBytes, groupDigits, shortCommaList, timeText } from "../../text.ts";
+import { suggest } from "./suggest.ts";
+import { renderTable } from "./table.ts";
+
+type Finding = Omit<Remainder, "code">;
+
+/** A text names so many findings of one kind, and so many accounts. The JSON has all. */
+const shown = { findings: 12, accounts: 20 };
+
+/** The plan for a person: first whether it fits, then what happens. `isWhole`: a dry run, which lists every account. */
+export function sitePlanText(plan: SitePlan, isWhole: boolean): string {
+  const refusals = plan.streams.flatMap(({ name, refusals }) => refusals.map((one) => ({ ...one, name })));
+  const ofAccounts = plan.accounts.flatMap(({ name, action, refusal }) => (action === "refuse" && refusal ? { ...refusal, name } : []));
+  const told = new Set(ofAccounts.map(({ text }) => text));
+  const findings = (all: typeof refusals): Finding[] => joined(all.map(({ name, text, cure }) => ({ about: [name], text, hint: cure })));
+  const sentences = (pick: (one: PlannedStream) => readonly string[]): Finding[] =>
+    plan.streams.flatMap((one) => pick(one).map((text) => ({ about: [one.name], text })));
+  const warnings = plan.accounts.flatMap(({ name, warnings }) => warnings.map((text) => ({ about: [name], text })));
+  return [
+    `The site ${plan.fits ? "can" : "cannot"} hold it all.\n${plan.room.map((one) => roomText(one, plan.room.length > 1)).join("")}`,
+    listText("It lacks:", findings(refusals.filter(isLackOfRoom))),
+    `${accountsText(plan)}${streamsText(plan)}`,
+    accountTable(plan, isWhole),
+    listText("Cannot be restored:", findings([...ofAccounts, ...refusals.filter((one) => !isLackOfRoom(one) && !told.has(one.text))])),
+    listText("Changes:", joined(sentences(({ changes }) => changes))),
+    listText("Warnings:", joined([...warnings, ...sentences(({ warnings }) => warnings)])),
+  ]
+    .filter((part) => part !== "")
+    .join("\n");
+}
+
+function roomText({ domain, servers, file, memory }: DomainRoom, isNamed: boolean): string {
+  const space = ({ needed, free }: DomainRoom["file"], where: string): string => `${formatBytes(needed)} of ${formatBytes(free)} free ${where}`;
+  const needs = [space(file, "on disk"), ...(memory.needed > 0 ? [space(memory, "in memory")] : [])].join(", and ");
+  const where = domain === null ? (isNamed ? "No domain: " : "") : `Domain ${domain}: `;
+  return `  ${where}${servers.length === 0 ? "no server" : `${countText(servers.length, "server")}; the restore needs ${needs}`}\n`;
+}
+
+const counted = (counts: readonly (readonly [number, string])[]): string =>
+  counts.flatMap(([count, text]) => (count > 0 ? `${groupDigits(count)} ${text}` : [])).join(", ") || "none";
+
+function accountsText({ accounts }: SitePlan): string {
+  const count = (action: string): number => accounts.filter((one) => one.action === action).length;
+  const newer = shortCommaList(accounts.filter(({ action }) => action === "keep-newer").map(({ name }) => name));
+  return `Accounts: ${counted([
+    [count("push"), "to push"],
+    [count("keep"), "there already"],
+    [count("keep-newer"), `with a newer JWT that stays (${newer})`],
+    [count("refuse"), "refused"],
+  ])}\n`;
+}
+
+function streamsText({ streams }: SitePlan): string {
+  const count = (action: string): number => streams.filter((one) => one.action === action).length;
+  const sent = streams.filter(isSent);
+  const times = sent.map(({ asOf }) => asOf).sort();
+  const [first, last] = [timeText(times[0] ?? ""), timeText(times.at(-1) ?? "")];
+  const copies = sent.filter(({ origins }) => origins.length > 0).length;
+  const head = `Streams:  ${counted([
+    [count("create"), "to create"],
+    [count("merge"), "to merge"],
+    [count("finish"), "to finish"],
+    [count("back"), "back already"],
+    [count("skip"), "left as they are"],
+    [count("refuse"), "refused"],
+  ])}\n`;
+  if (sent.length === 0) return head;
+  const lines = [
+    `${countText(sum(sent, "messages"), "message")}, ${formatBytes(sum(sent, "bytes"))}, as of ${first}`,
+    ...(first === last ? [] : [`the newest backup is of ${last}`]),
+    ...(copies > 0 ? [`${groupDigits(copies)} of them after the streams that they copy`] : []),
+    ...(count("merge") > 0 ? ["publishers get errors while their stream is merged"] : []),
+  ];
+  return head + lines.map((line) => `          ${line}\n`).join("");
+}
+
+const sum = (streams: readonly PlannedStream[], field: "messages" | "bytes"): number => streams.reduce((all, one) => all + one[field], 0);
+
+function accountTable({ streams }: SitePlan, isWhole: boolean): string {
+  const accounts = [...Map.groupBy(streams.filter(isSent), ({ name, stream }) => name.slice(0, -stream.length - 1))];
+  if (accounts.length === 0) return "";
+  if (accounts.length > shown.accounts && !isWhole) return `--dry-run lists the ${groupDigits(accounts.length)} accounts with streams.\n`;
+  const rows = accounts
+    .sort(([a], [b]) => a.localeCompare(b))
+    .map(([name, own]) => [name, groupDigits(own.length), groupDigits(sum(own, "messages")), formatBytes(sum(own, "bytes"))]);
+  return renderTable(["Account", "Streams", "Messages", "Size"], rows);
+}
+
+/** What was done, how the site compares with its backups, and what is left. */
+export function restoredSiteText({ pushed, results, comparison, remainders }: RestoredSite, seconds: number): string {
+  const count = (status: string): number => results.filter((one) => one.status === status).length;
+  const messages = results.reduce((all, one) => all + (one.status === "restored" ? one.messages : 0), 0);
+  const rest = [
+    ...(count("back") > 0 ? [`Back already: ${countText(count("back"), "stream")}.`] : []),
+    ...(count("failed") > 0 ? [`Not restored: ${countText(count("failed"), "stream")}.`] : []),
+  ];
+  const lines = [
+    `Restored ${countText(pushed.length, "account")} and ${countText(count("restored"), "stream")} with ${countText(messages, "message")} in ${formatSeconds(seconds)}.`,
+    ...rest,
+  ];
+  if (comparison) {
+    const { accounts, streams, copies, differences, waiting } = comparison;
+    const found = differences.length === 0 ? "no difference" : countText(differences.length, "difference");
+    lines.push(`Compared ${countText(accounts, "account")} and ${countText(streams, "stream")} with their backups: ${found}.`);
+    const reached = copies - new Set(waiting.map(({ about }) => about)).size;
+    if (copies > 0) lines.push(`Copies that have reached their origins: ${groupDigits(reached)} of ${groupDigits(copies)}.`);
+  }
+  const kinds = [...Map.groupBy(remainders, ({ code }) => code).values()];
+  const left = remainders.length === 0 ? "Nothing remains to do.\n" : `\nWhat remains for you:\n${kinds.map(itemsText).join("")}`;
+  return `${lines.join("\n")}\n${left}`;
+}
+
+function joined(findings: readonly Finding[]): Finding[] {
+  const groups = [...Map.groupBy(findings, ({ text }) => text).values()];
+  return groups.map((group) => ({ ...(group[0] as Finding), about: group.flatMap(({ about }) => about).sort() }));
+}
+
+const listText = (title: string, findings: readonly Finding[]): string => (findings.length === 0 ? "" : `${title}\n${itemsText(findings)}`);
+
+function itemsText(findings: readonly Finding[]): string {
+  const items = findings.slice(0, shown.findings).map(({ about, text, hint }, at) => {
+    // Neighbours with one cure name it once.
+    const isTold = hint === undefined || (at + 1 < shown.findings && findings[at + 1]?.hint === hint);
+    return `  ${shortCommaList(about)}: ${text}\n${isTold ? "" : `    hint: ${suggest(hint)}\n`}`;
+  });
+  const more = findings.length - shown.findings;
+  return items.join("") + (more > 0 ? `  and ${groupDigits(more)} more, which --json lists\n` : "");
+}

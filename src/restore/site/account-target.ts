@@ -1,0 +1,49 @@
+import { claimsOf } from "../../jetstream/accounts/account-jwt.ts";
+import type { AccountInfo, AccountLimits } from "../../jetstream/api-types.ts";
+import { isAtLeast, parseServerVersion } from "../../jetstream/server-version.ts";
+import { unlimitedAccount } from "../plan/account-limits.ts";
+import type { RestoreTarget } from "../plan/restore-plan.ts";
+import type { Host } from "./plan-room.ts";
+
+/** Source: github.com/nats-io/jwt `account_claims.go`. A field that is left out is 0. */
+interface JwtLimits {
+  readonly mem_storage?: number;
+  readonly disk_storage?: number;
+  readonly streams?: number;
+  readonly consumer?: number;
+  readonly mem_max_stream_bytes?: number;
+  readonly disk_max_stream_bytes?: number;
+  readonly max_bytes_required?: boolean;
+  readonly tiered_limits?: Readonly<Record<string, JwtLimits>> | null;
+}
+
+/**
+ * An account as it will be with this JWT. `live`: what it uses now. Undefined if the JWT gives it no JetStream. Pure.
+ */
+export function accountWith(jwt: string, live: AccountInfo = unlimitedAccount): AccountInfo | undefined {
+  const given = (claimsOf(jwt).nats?.limits ?? {}) as JwtLimits;
+  const isEnabled = (one: JwtLimits): boolean => Boolean(one.mem_storage || one.disk_storage);
+  const tiers = Object.entries(given.tiered_limits ?? {}).filter(([, tier]) => isEnabled(tier));
+  if (tiers.length === 0) return isEnabled(given) ? { ...live, tiers: {}, limits: limitsOf(given) } : undefined;
+  const used = (name: string): object => live.tiers?.[name] ?? unlimitedAccount;
+  return { ...live, tiers: Object.fromEntries(tiers.map(([name, tier]) => [name, { ...used(name), limits: limitsOf(tier) }])) };
+}
+
+const limitsOf = (given: JwtLimits): AccountLimits => ({
+  ...{ max_memory: given.mem_storage ?? 0, max_storage: given.disk_storage ?? 0 },
+  ...{ max_streams: given.streams ?? 0, max_consumers: given.consumer ?? 0 },
+  ...{ memory_max_stream_bytes: given.mem_max_stream_bytes, storage_max_stream_bytes: given.disk_max_stream_bytes },
+  max_bytes_required: given.max_bytes_required ?? false,
+});
+
+/**
+ * Describes the servers of a domain. A connection tells only of the server that it is made to, which may be the hub of
+ * a leaf domain. Of several versions the oldest counts. Pure.
+ */
+export function withHosts(target: RestoreTarget, hosts: readonly Host[]): RestoreTarget {
+  if (hosts.length === 0) return target;
+  const version = hosts
+    .flatMap((host) => parseServerVersion(host.version) ?? [])
+    .reduce((oldest, one) => (isAtLeast(one, oldest.major, oldest.minor, oldest.patch) ? oldest : one), target.version);
+  return { ...target, version, clustered: hosts.some(({ isClustered }) => isClustered) };
+}

@@ -1,0 +1,67 @@
+import { leftoversOf, leftoverText, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
+import type { Session } from "../../jetstream/session.ts";
+import type { Refusal, RestoreTarget } from "../plan/restore-plan.ts";
+import { targetStreams } from "../plan/target-streams.ts";
+import { isStub } from "../send/remove-half-made.ts";
+import type { PlannedStream } from "./site-plan.ts";
+import type { SiteRun } from "./site-run.ts";
+import type { SiteStream } from "./site-streams.ts";
+
+export interface Decision {
+  readonly action: PlannedStream["action"];
+  /** The streams that an interrupted run has left, and that are deleted first. */
+  readonly leftovers?: readonly string[];
+  readonly refusal?: Refusal;
+  readonly warning?: string;
+}
+
+const exists: Refusal = {
+  code: "exists",
+  text: "a stream of this name exists, and it is not the restored backup",
+  cure: "Pass --if-exists merge to bring the backup's messages into it, or --if-exists skip to leave it.",
+};
+
+const silent: Refusal = {
+  code: "offline",
+  text: "a stream of this name exists, but it does not answer",
+  cure: "Bring it online or delete it, and run this command again.",
+};
+
+/**
+ * Says what to do about one stream, from what its account has now. It needs no notes of an earlier run on this host.
+ * Throws what the API and the backup throw.
+ */
+export async function decideStream(run: SiteRun, session: Session, target: RestoreTarget, one: SiteStream): Promise<Decision> {
+  const { ifExists, continues } = run.options;
+  // Only a merge can tell what it has saved, and which temporary streams it needs.
+  if (run.isMerging(one)) return { action: "merge" };
+  const info = targetStreams(target).byName.get(one.stream);
+  const leftovers = leftoversOf(target.streams, one.stream).flatMap(({ kind, name }) => (kind === "origin" ? [name] : []));
+  const action = ifExists === "merge" ? "merge" : "create";
+  const anew: Decision = { action, leftovers: [one.stream, ...leftovers] };
+  if (!info && !target.missing.includes(one.stream)) return { action, leftovers };
+  if (!info) {
+    const isLeft = continues !== undefined && (await isStub(session, one.stream).catch(() => false));
+    return isLeft ? anew : { action: "refuse", refusal: silent };
+  }
+  const halfMade = restoreLeftover(info.config);
+  if (halfMade) {
+    // With subjects of its own it may have taken messages, which must stay.
+    const isOpen = info.config.subjects?.some((subject) => one.backup?.config.subjects?.includes(subject));
+    if (!isOpen) return anew;
+    if ((await run.judge(session, one, info)) === "back") return { action: "finish", leftovers };
+    const isUnused = info.state.messages === 0 || Date.parse(info.state.last_ts) <= Date.parse(one.backup?.lastTime ?? "");
+    const refusal = { code: "half-made", text: leftoverText(halfMade), cure: "Save its new messages first." };
+    return isUnused ? anew : { action: "refuse", refusal };
+  }
+  if (ifExists === "merge") return { action: "merge", leftovers };
+  const verdict = await run.judge(session, one, info);
+  if (verdict === "back") return { action: "back", leftovers };
+  if (verdict === "unproven") {
+    const warning = "it counts as restored by the interrupted run, but it has no message left that could prove that";
+    return { action: "back", leftovers, warning };
+  }
+  // Publishers may be using what a transfer that broke off has left. A merge keeps their messages.
+  if (verdict === "partial" && continues !== undefined) return { action: "merge", leftovers };
+  return ifExists === "skip" ? { action: "skip" } : { action: "refuse", refusal: exists };
+}

@@ -1,0 +1,90 @@
+import { claimsOf } from "../../jetstream/accounts/account-jwt.ts";
+import { accountIdentity, splitIdentity } from "../../jetstream/accounts/site.ts";
+import type { StreamSource } from "../../jetstream/api-types.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
+
+/** An import in an account's JWT. Source: github.com/nats-io/jwt `imports.go`. */
+interface Import {
+  readonly type?: string;
+  readonly account?: string;
+  readonly subject?: string;
+  readonly local_subject?: string;
+  /** The older way: a service is then asked at `subject`, and its exporter gets `to`. */
+  readonly to?: string;
+}
+
+interface Named {
+  readonly account: string;
+  readonly stream: string;
+}
+
+/** How often an account may export what it has imported. */
+const mostHops = 8;
+
+/** The imports of an account. Pure. */
+export function importsIn(jwt: string | null | undefined): readonly Import[] {
+  const imports = jwt ? claimsOf(jwt).nats?.imports : undefined;
+  return Array.isArray(imports) ? imports.filter((one) => typeof one === "object" && one !== null) : [];
+}
+
+/** Finds the stream that a mirror or source copies from, also in another account or domain. Pure. */
+export class OriginFinder {
+  readonly #imports: ReadonlyMap<string, readonly Import[]>;
+  readonly #byName: ReadonlyMap<string, readonly Named[]>;
+
+  constructor(accounts: readonly { readonly id: string; readonly jwt: string | null }[], streams: readonly Named[]) {
+    this.#imports = new Map(accounts.flatMap(({ id, jwt }) => (jwt === null ? [] : [[id, importsIn(jwt)]])));
+    this.#byName = Map.groupBy(streams, ({ stream }) => stream);
+  }
+
+  /**
+   * Returns the origin's key, or none if it is outside of the site. No server tells the imports of a configuration
+   * file, so there every stream of that name in another account may be the origin.
+   */
+  find(copy: Named, { name, external }: StreamSource): readonly string[] {
+    const namesakes = this.#byName.get(name) ?? [];
+    const found = external?.api ? this.#follow(copy.account, external.api, name) : copy.account;
+    if (found !== undefined) return namesakes.filter(({ account }) => account === found).map(keyOf);
+    const own = splitIdentity(copy.account).account;
+    return this.#imports.has(own) ? [] : namesakes.filter(({ account }) => account !== copy.account).map(keyOf);
+  }
+
+  /** Follows the request for a consumer, as a server sends it, to the account and domain that answer. */
+  #follow(from: string, api: string, stream: string): string | undefined {
+    let { account, domain } = splitIdentity(from);
+    let subjects = ["", ".consumer", ".consumer.filter"].map((end) => `${api}.CONSUMER.CREATE.${stream}${end}`);
+    for (let hops = 0; hops < mostHops; hops++) {
+      const subject = subjects[0] ?? "";
+      if (subject.startsWith("$JS.API.")) return accountIdentity(account, domain);
+      const [next] = (this.#imports.get(account) ?? []).flatMap((one) => {
+        const mapped = one.type === "service" ? subjects.flatMap((asked) => exported(one, asked) ?? []) : [];
+        return mapped.length > 0 ? [{ account: one.account ?? "", subjects: mapped }] : [];
+      });
+      if (next) ({ account, subjects } = next);
+      else {
+        const named = /^\$JS\.([^.]+)\.API\./.exec(subject)?.[1];
+        return named === undefined ? undefined : accountIdentity(account, named);
+      }
+    }
+    return undefined;
+  }
+}
+
+/** The subject that the exporter gets for one that is asked. Undefined if the import is not for it. */
+function exported({ subject = "", local_subject: local, to }: Import, asked: string): string | undefined {
+  const [pattern, remote] = local ? [local, subject] : [subject, to || subject];
+  const [tokens, given] = [pattern.split("."), asked.split(".")];
+  const wildcards: string[] = [];
+  let rest = "";
+  for (const [at, token] of tokens.entries()) {
+    const value = given[at];
+    if (value === undefined) return undefined;
+    if (token === ">") rest = given.slice(at).join(".");
+    else if (token === "*") wildcards.push(value);
+    else if (/^\$\d+$/.test(token)) wildcards[Number(token.slice(1)) - 1] = value;
+    else if (token !== value) return undefined;
+  }
+  if (rest === "" && tokens.length !== given.length) return undefined;
+  const fill = (token: string): string => (token === ">" ? rest : token === "*" ? (wildcards.shift() ?? token) : token);
+  return remote.split(".").map(fill).join(".");
+}

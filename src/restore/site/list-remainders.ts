@@ -1,0 +1,70 @@
+import { keyOf } from "../../repository/latest-entries.ts";
+import { shellCommand } from "../../shell-command.ts";
+import type { SiteComparison } from "./compare-site.ts";
+import type { PlannedSite } from "./plan-site.ts";
+import type { SiteBackup } from "./select-site.ts";
+import type { Remainder } from "./site-plan.ts";
+import type { SiteStreamResult } from "./site-run.ts";
+
+interface Finding extends Omit<Remainder, "about"> {
+  readonly about: string;
+}
+
+export interface SiteEnd {
+  /** Accounts that the site did not get. */
+  readonly failedAccounts: readonly { readonly name: string; readonly error: { message: string; hint: string } }[];
+  readonly results: readonly SiteStreamResult[];
+  readonly comparison: SiteComparison | undefined;
+}
+
+/** All that is left for a person, the most urgent first. Equal findings are joined. Pure. */
+export function listRemainders(backup: SiteBackup, { plan, streams, map }: PlannedSite, end: SiteEnd): Remainder[] {
+  const { failedAccounts, results, comparison } = end;
+  const nameOf = (key: string): string => {
+    const slash = key.lastIndexOf("/");
+    return `${map.placeOf(key.slice(0, slash)).name}${key.slice(slash)}`;
+  };
+  const each = (names: readonly string[], finding: Omit<Finding, "about">): Finding[] => names.map((about) => ({ ...finding, about }));
+  const ahead = results.flatMap(({ key, name, status }): Finding | [] => {
+    const { ahead, backup } = streams.get(key) ?? {};
+    if (!ahead || !backup || status !== "restored") return [];
+    const text = `its backup ends at sequence ${backup.lastSequence}, and ${ahead.copy} had copied up to ${ahead.seen}; only the copy has those messages, and new ones come after them`;
+    return { code: "copy-ahead", about: name, text };
+  });
+  return joined([
+    ...[...failedAccounts, ...results].flatMap(({ name, error }): Finding | [] =>
+      error ? { code: "not-restored", about: name, text: error.message, hint: error.hint || undefined } : [],
+    ),
+    ...(comparison?.differences ?? []).map((one): Finding => ({ ...one, code: "differs" })),
+    ...each((backup.neverBackedUp ?? []).map(nameOf), { code: "no-backup", text: "the old site had it, but no backup has it" }),
+    ...each((backup.gone ?? []).map(keyOf).map(nameOf), {
+      ...{ code: "gone", text: "it is left out, because the last backup found it deleted" },
+      hint: "To get its last backup, name it after the snapshot in this command.",
+    }),
+    ...each(results.filter(({ status }) => status === "skipped").map(({ name }) => name), {
+      ...{ code: "not-restored", text: "another stream has its name, and was left as it is" },
+      hint: "Pass --if-exists merge to bring the backup's messages into it.",
+    }),
+    ...(comparison?.waiting ?? []).map((one): Finding => ({
+      ...{ ...one, code: "copy-waits" },
+      hint: "Check that the origin is there, and that imports and leaf connections lead to it.",
+    })),
+    ...ahead,
+    ...each(plan.accounts.filter(({ id, target }) => id !== target).map(({ name }) => name), {
+      code: "new-users",
+      text: "it is another account than in the backup, so applications need credentials for it",
+    }),
+    ...plan.accounts.flatMap(({ name, warnings }) => warnings.map((text): Finding => ({ code: "warning", about: name, text }))),
+    ...results.flatMap(({ name, notes }) => notes.map((text): Finding => ({ code: "warning", about: name, text }))),
+    ...results.flatMap(({ name, safetySnapshot: id }): Finding | [] => {
+      if (id === undefined) return [];
+      const hint = `When you no longer need it: ${shellCommand`relight release ${id}`}`;
+      return { code: "held", about: name, text: `the held snapshot ${id} has it as it was before the merge`, hint };
+    }),
+  ]);
+}
+
+function joined(findings: readonly Finding[]): Remainder[] {
+  const groups = Map.groupBy(findings, ({ code, text }) => `${code} ${text}`).values();
+  return [...groups].map((group) => ({ ...(group[0] as Finding), about: group.map(({ about }) => about).sort() }));
+}

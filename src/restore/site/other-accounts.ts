@@ -1,0 +1,93 @@
+import type { StreamSource } from "../../jetstream/api-types.ts";
+import { withoutAside } from "../../jetstream/aside.ts";
+import { originInHeaders } from "../../jetstream/copies/source-positions.ts";
+import type { Session } from "../../jetstream/session.ts";
+import type { Renumbering } from "../../source/merge/renumbering.ts";
+import { SnapshotSafety } from "../merge/snapshot-safety.ts";
+import { takeAway } from "../merge/take-away.ts";
+import type { Elsewhere } from "../plan/elsewhere.ts";
+import { copiesIn, type LiveCopy, unlessCancelled } from "../plan/live-copies.ts";
+import type { SiteRun } from "./site-run.ts";
+import type { Link, SiteStream } from "./site-streams.ts";
+
+const isExternal = ({ source, isCertain }: Link): boolean => Boolean(source.external) && isCertain;
+
+/** The relatives that the streams of one step have in other accounts and domains. It closes the sessions to them. */
+export class OtherAccounts implements Elsewhere, AsyncDisposable {
+  readonly copies: LiveCopy[] = [];
+  readonly renumbered = new Map<string, Renumbering>();
+  readonly #run: SiteRun;
+  readonly #streams: readonly SiteStream[];
+  readonly #isDone: (stream: SiteStream) => boolean;
+  readonly #sessions = new Map<string, Promise<Session>>();
+
+  /** `isDone`: whether this run has dealt with a stream already. */
+  constructor(run: SiteRun, streams: readonly SiteStream[], isDone: (stream: SiteStream) => boolean) {
+    this.#run = run;
+    this.#streams = streams;
+    this.#isDone = isDone;
+  }
+
+  /** Finds the live copies, and what merges have done to the origins. Throws CANCELLED, and the repository's errors. */
+  async look(isMerge: boolean): Promise<void> {
+    const run = this.#run;
+    const links = this.#streams.flatMap(({ copies }) => copies).filter(isExternal);
+    for (const [copy, own] of Map.groupBy(links, (link) => link.copy)) {
+      // A copy that cannot be reached stops nothing: it has its own result.
+      const session = await this.#open(copy).catch(unlessCancelled);
+      const info = await session?.api.findStream(copy.stream).catch(unlessCancelled);
+      if (!session || !info || (this.#isDone(copy) && !isMerge)) continue;
+      const isMeant = (source: StreamSource): boolean => own.some((link) => originInHeaders(link.source) === originInHeaders(source));
+      const home = { api: session.api, account: copy.name.slice(0, -copy.stream.length - 1) };
+      this.copies.push(...(await copiesIn(home, info, isMeant, run.options.signal)));
+    }
+    const origins = isMerge ? this.#streams.flatMap((one) => one.origins).filter(isExternal) : [];
+    if (origins.length > 0) await run.readRecords();
+    for (const { origin, source } of origins) {
+      const moved = run.restoresOf(origin).at(-1)?.renumbered;
+      if (moved) this.renumbered.set(originInHeaders(source), { ...moved, since: BigInt(moved.since) });
+    }
+  }
+
+  async takeCopiesAway(stream: string, isRenumbered: boolean): Promise<readonly string[]> {
+    const links = this.#streams.find((one) => one.stream === stream)?.copies.filter(isExternal) ?? [];
+    for (const { copy } of links) await this.#takeAway(copy, isRenumbered, new Set(this.#streams));
+    const gone = await Array.fromAsync(links, ({ copy }) => this.#run.takenAway.get(copy));
+    return links.filter((_, at) => gone[at]).map(({ copy }) => copy.name);
+  }
+
+  /** A copy that was created again would copy the restored messages behind its newer ones. Its own copies go first. */
+  #takeAway(copy: SiteStream, isRenumbered: boolean, path: ReadonlySet<SiteStream>): Promise<boolean> {
+    const run = this.#run;
+    if (path.has(copy) || !copy.isMeant || this.#isDone(copy) || run.options.ifExists !== "merge") return Promise.resolve(false);
+    const take = async (): Promise<boolean> => {
+      const session = await this.#open(copy).catch(unlessCancelled);
+      const info = await session?.api.findStream(copy.stream).catch(unlessCancelled);
+      if (!session || !info) return false;
+      const follows = isRenumbered && Boolean(info.config.mirror);
+      if (!follows && (await run.judge(session, copy, info)) === "back") return false;
+      for (const next of copy.copies) await this.#takeAway(next.copy, follows, new Set([...path, copy]));
+      const { repository, tool, signal } = run.options;
+      const safety = await SnapshotSafety.open(repository, session, { tool, signal });
+      const unfinished = await safety.unfinished(copy.stream);
+      const backups = copy.states.map((state) => run.sourceOf(state));
+      await takeAway(session, { config: withoutAside(info.config), backups, unfinished, live: { info } }, safety);
+      return true;
+    };
+    // Two origins of one copy may be merged at the same time. A controller may have created it again since.
+    const before = this.#run.takenAway.get(copy) ?? Promise.resolve(false);
+    const taking = before.catch(() => false).then(async (wasTaken) => (await take()) || wasTaken);
+    this.#run.takenAway.set(copy, taking);
+    return taking;
+  }
+
+  #open({ account }: SiteStream): Promise<Session> {
+    const session = this.#sessions.get(account) ?? this.#run.open(account);
+    this.#sessions.set(account, session);
+    return session;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const opening of this.#sessions.values()) await (await opening.catch(() => undefined))?.[Symbol.asyncDispose]();
+  }
+}

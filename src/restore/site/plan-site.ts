@@ -1,0 +1,116 @@
+import { readAhead } from "../../in-parallel.ts";
+import { type SiteSurvey, splitIdentity, streamsOfSite } from "../../jetstream/accounts/site.ts";
+import type { StreamState } from "../../source/choose-state.ts";
+import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
+import type { Refusal } from "../plan/restore-plan.ts";
+import { AccountMap } from "./map-accounts.ts";
+import { planAccounts } from "./plan-accounts.ts";
+import { planRoom, readHosts } from "./plan-room.ts";
+import { planSteps } from "./plan-steps.ts";
+import { type PlannedWithDemand, planStreams, refusalOf } from "./plan-streams.ts";
+import { Resolvers } from "./resolvers.ts";
+import { type DomainRoom, isLackOfRoom, type PlannedAccount, type PlannedStream, type SitePlan } from "./site-plan.ts";
+import type { SiteRun } from "./site-run.ts";
+import { continueAfterCopies, readSiteStreams, type SiteStream } from "./site-streams.ts";
+
+export interface PlannedSite {
+  readonly plan: SitePlan;
+  /** All streams of the backup by their keys, also those that this run does not restore. */
+  readonly streams: ReadonlyMap<string, SiteStream>;
+  readonly map: AccountMap;
+  readonly survey: SiteSurvey;
+}
+
+/** Looks at the servers and the backups, and changes nothing. Throws USAGE, and the errors of the system account. */
+export async function planSite(run: SiteRun): Promise<PlannedSite> {
+  const { backup, accountMap = [], signal, priority, ifExists } = run.options;
+  const [survey] = await Promise.all([run.access.survey(signal), run.readRecords()]);
+  const map = new AccountMap(accountMap, backup.accounts, survey);
+  run.servers = survey.servers.length;
+  run.hosts = await readHosts(run.link, run.servers);
+  const reading = { placeOf: (id: string) => map.placeOf(id), sourceOf: (state: StreamState) => run.sourceOf(state), signal };
+  const streams = await readSiteStreams(backup, reading);
+  const own = [...streams.values()].filter((one) => run.isOwn(one));
+  await continueAfterCopies(own, reading);
+  const accounts = await accountsOf(run, survey, map, new Set(own.map(({ account }) => splitIdentity(account).account)));
+  const byTarget = new Map(accounts.map((account) => [account.target, account]));
+  const live = streamsOfSite(survey);
+  const garbage = new GarbageNudge({ everyBytes: 200 });
+  const planAccount = async ([identity, streams]: [string, SiteStream[]]): Promise<PlannedWithDemand[]> => {
+    const account = byTarget.get(splitIdentity(identity).account) as PlannedAccount;
+    const isKnown = account.action === "push" || (survey.listsAll && run.jwts.has(account.target) && survey.gaps.length === 0);
+    const isLookedAt = (live.has(identity) || !isKnown) && !isDomainMissing(run, splitIdentity(identity).domain);
+    garbage.used(streams.length);
+    const planned = await planStreams(run, { account, streams, isLookedAt });
+    return survey.listsAll ? planned : planned.map(withResolverHint);
+  };
+  const all = (await Array.fromAsync(readAhead([...Map.groupBy(own, ({ account }) => account)], 4, planAccount))).flat();
+  const { room, planned } = withRoom(run, all);
+  const work = planned.filter(({ action }) => action !== "refuse" && action !== "skip");
+  const steps = planSteps(
+    work.map(({ key, account, origins }) => {
+      const one = streams.get(key) as SiteStream;
+      const waits = one.origins.some(({ origin }) => origin.isMeant && !run.isOwn(origin));
+      return { key, account, origins, waits, priority: priority?.((one.states[0] as StreamState).entry) ?? 0 };
+    }),
+    ifExists === "merge",
+  );
+  const fits = !planned.some(({ refusals }) => refusals.some(isLackOfRoom));
+  return { plan: { room, accounts, streams: planned, steps, fits }, streams, map, survey };
+}
+
+/** Also notes the JWT that each account will have. `withStreams`: the accounts that need a user. */
+async function accountsOf(run: SiteRun, site: SiteSurvey, map: AccountMap, withStreams: ReadonlySet<string>): Promise<PlannedAccount[]> {
+  const { backup } = run.options;
+  const targets = backup.accounts.map(({ id }) => map.targetOf(id));
+  run.hasResolvers = site.operators.length > 0 && site.listsAll;
+  const jwts = new Map([
+    ...site.accounts.flatMap(({ id, jwt }) => (jwt === null ? [] : [[id, jwt] as const])),
+    // The survey has the JWTs of one server, which may be behind.
+    ...(run.hasResolvers ? await (await Resolvers.ask(run.link, run.servers)).newest(targets) : []),
+  ]);
+  const stored = new Map(backup.accounts.map(({ id, jwt }) => [id, jwt]));
+  const accounts = planAccounts({ backup, site, jwts, map, now: Date.now() });
+  return await Array.fromAsync(accounts, async (account) => {
+    const { id, target, action } = account;
+    const jwt = action === "push" ? stored.get(id) : (jwts.get(target) ?? (target === id ? stored.get(id) : undefined));
+    if (jwt && action !== "refuse") run.jwts.set(target, jwt);
+    if (account.refusal || !withStreams.has(target)) return account;
+    const lack = await run.access.lacksWayInto(target, jwt ?? undefined);
+    return lack ? { ...account, refusal: refusalOf(lack) } : account;
+  });
+}
+
+/** A leaf node without a connection for the system account is never seen, neither by the backup nor now. */
+function isDomainMissing({ hosts, options }: SiteRun, domain: string | null): boolean {
+  const wasSeen = domain === null || (options.backup.record?.servers.some((one) => one.domain === domain) ?? false);
+  return wasSeen && !hosts.some((host) => host.domain === domain);
+}
+
+function withRoom(run: SiteRun, all: readonly PlannedWithDemand[]): { room: DomainRoom[]; planned: PlannedStream[] } {
+  const room: DomainRoom[] = [];
+  const refusals = new Map<string, Refusal>();
+  for (const [domain, own] of Map.groupBy(all, ({ planned }) => splitIdentity(planned.account).domain)) {
+    const hosts = run.hosts.filter((host) => host.domain === domain);
+    if (hosts.length === 0 && !isDomainMissing(run, domain)) continue;
+    const placed = planRoom(domain, hosts, own.flatMap(({ demand }) => demand ?? []));
+    room.push(placed.room);
+    for (const [key, refusal] of placed.refusals) refusals.set(key, refusal);
+  }
+  const planned = all.map(({ planned }): PlannedStream => {
+    const refusal = refusals.get(planned.key);
+    return refusal ? { ...planned, action: "refuse", refusals: [refusal] } : planned;
+  });
+  return { room: room.sort((a, b) => (a.domain ?? "").localeCompare(b.domain ?? "")), planned };
+}
+
+const noResolver: Refusal = {
+  code: "no-resolver",
+  text: "the servers refuse its user, and they have no full resolver that could take its JWT",
+  cure: "Give them a resolver of type full, or put the JWT into resolver_preload. Then run this command again.",
+};
+
+function withResolverHint({ planned, demand }: PlannedWithDemand): PlannedWithDemand {
+  const refusals = planned.refusals.map((one) => (one.code === "auth-failed" ? noResolver : one));
+  return { planned: { ...planned, refusals }, demand };
+}

@@ -1,0 +1,123 @@
+import { asRelightError } from "../../errors.ts";
+import { splitIdentity } from "../../jetstream/accounts/site.ts";
+import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import type { Session } from "../../jetstream/session.ts";
+import type { StreamState } from "../../source/choose-state.ts";
+import { unlimitedAccount, withStream } from "../plan/account-limits.ts";
+import { unlessCancelled } from "../plan/live-copies.ts";
+import { serverOf } from "../plan/observe-target.ts";
+import { checkCopying } from "../plan/plan-checks.ts";
+import { prepareRestore } from "../plan/prepare-restore.ts";
+import type { Refusal, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
+import { targetStreams } from "../plan/target-streams.ts";
+import { accountWith, withHosts } from "./account-target.ts";
+import { type Decision, decideStream } from "./decide-stream.ts";
+import type { Demand } from "./plan-room.ts";
+import type { PlannedAccount, PlannedStream } from "./site-plan.ts";
+import type { SiteRun } from "./site-run.ts";
+import type { SiteStream } from "./site-streams.ts";
+
+export interface PlannedWithDemand {
+  readonly planned: PlannedStream;
+  /** Undefined if nothing of it is sent. */
+  readonly demand?: Demand | undefined;
+}
+
+/** The streams of one account in one domain. */
+export interface AccountStreams {
+  readonly account: PlannedAccount;
+  readonly streams: readonly SiteStream[];
+  /** False: the servers say that the account has no stream there, so nobody needs to connect. */
+  readonly isLookedAt: boolean;
+}
+
+export const refusalOf = (error: unknown): Refusal => {
+  const { code, message, hint } = asRelightError(error);
+  return { code: code.toLowerCase().replaceAll("_", "-"), text: message, cure: hint };
+};
+
+const noJetStream: Refusal = {
+  code: "account-jetstream",
+  text: "the account's JWT gives it no JetStream",
+  cure: "Issue the JWT again with limits for JetStream, and push it.",
+};
+
+/** Plans them as the engine will, from the limits in the JWT where the site lacks the account. Throws CANCELLED. */
+export async function planStreams(run: SiteRun, { account, streams, isLookedAt }: AccountStreams): Promise<PlannedWithDemand[]> {
+  const refuseAll = (refusal: Refusal): PlannedWithDemand[] => streams.map((one) => refused(one, refusal));
+  const identity = streams[0]?.account ?? "";
+  const jwt = run.jwts.get(splitIdentity(identity).account);
+  if (account.refusal) return refuseAll(account.refusal);
+  if (jwt !== undefined && !accountWith(jwt)) return refuseAll(noJetStream);
+  await using opened = new AsyncDisposableStack();
+  const empty = { ...serverOf(new JetStreamApi(run.access.system)), account: unlimitedAccount, streams: [], missing: [] };
+  let seen = withHosts(empty, run.hostsOf(identity));
+  let session: Session | undefined;
+  try {
+    session = isLookedAt ? opened.use(await run.open(identity)) : undefined;
+    if (session) seen = await run.observe(session, identity);
+  } catch (error) {
+    unlessCancelled(error);
+    return refuseAll(refusalOf(error));
+  }
+  const coming = streams.flatMap(({ backup }) => (backup ? [[backup.config.name, backup.config] as const] : []));
+  let target: RestoreTarget = { ...seen, coming: new Map(coming), account: (jwt && accountWith(jwt, seen.account)) || seen.account };
+  const all: PlannedWithDemand[] = [];
+  for (const one of streams) {
+    try {
+      if (one.unreadable) throw one.unreadable;
+      const anew = run.options.ifExists === "merge" || run.isMerging(one) ? "merge" : "create";
+      const decision: Decision = session ? await decideStream(run, session, seen, one) : { action: anew };
+      const { planned, demand } = await planStream(run, one, decision, target);
+      all.push({ planned, demand });
+      const existing = targetStreams(seen).byName.get(one.stream);
+      if (demand) target = { ...target, account: withStream(target.account, demand.config, demand.bytes, existing) };
+    } catch (error) {
+      unlessCancelled(error);
+      all.push(refused(one, refusalOf(error)));
+    }
+  }
+  return all;
+}
+
+async function planStream(run: SiteRun, one: SiteStream, decision: Decision, target: RestoreTarget): Promise<PlannedWithDemand> {
+  const { action, refusal, warning, leftovers = [] } = decision;
+  if (refusal) return refused(one, refusal);
+  const source = run.sourceOf(one.states[0] as StreamState);
+  const backup = await source.describe(run.options.signal);
+  const bytes = backup.facts.bytes ?? backup.facts.decodedBytes;
+  const changes = leftovers.map((name) => `"${name}", which an interrupted restore has left, is deleted first`);
+  const planned = { ...unplanned(one), action, messages: backup.facts.messages, bytes, changes, warnings: warning ? [warning] : [] };
+  if (action !== "create" && action !== "merge") return { planned };
+  // A merge is planned exactly when its turn comes, because publishers change the live stream until then.
+  const existing = leftovers.includes(one.stream) ? undefined : targetStreams(target).byName.get(one.stream);
+  const ifExists = targetStreams(target).byName.has(one.stream) || target.missing.includes(one.stream) ? "merge" : "fail";
+  const { plan } = prepareRestore(source, backup, target, { ...run.options, ifExists });
+  // The plan of the room knows more about replicas.
+  const refusals = plan.refusals.filter(({ code }) => code !== "replicas");
+  const told = { changes: [...changes, ...plan.changes], warnings: warningsOf(plan), refusals };
+  const lacking = Math.max(0, bytes - (existing && existing.state.first_seq <= backup.facts.firstSequence ? existing.state.bytes : 0));
+  return {
+    planned: { ...planned, ...told, action: refusals.length > 0 ? "refuse" : existing || run.isMerging(one) ? "merge" : "create" },
+    demand: refusals.length > 0 ? undefined : { key: one.key, config: plan.config, bytes: lacking, exists: existing !== undefined },
+  };
+}
+
+/** That a copy continues needs no warning here: the comparison waits for it. Pure. */
+export function warningsOf({ config, warnings }: RestorePlan): string[] {
+  const plain = checkCopying(config, "it is restored");
+  return warnings.filter((text) => !plain.includes(text));
+}
+
+function unplanned({ key, account, stream, name, states, origins }: SiteStream): PlannedStream {
+  const { entry, until } = states.at(-1) as StreamState;
+  return {
+    ...{ key, account, stream, name, action: "refuse", messages: entry.messages, bytes: 0 },
+    ...{ asOf: until?.toISOString() ?? entry.takenAt, origins: [...new Set(origins.map(({ origin }) => origin.key))] },
+    ...{ changes: [], warnings: [], refusals: [] },
+  };
+}
+
+const refused = (one: SiteStream, refusal: Refusal): PlannedWithDemand => ({
+  planned: { ...unplanned(one), refusals: [refusal] },
+});

@@ -1,0 +1,122 @@
+import { RelightError } from "../../errors.ts";
+import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
+import { splitIdentity } from "../../jetstream/accounts/site.ts";
+import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
+import type { Refusal } from "../plan/restore-plan.ts";
+import { known } from "../restore-run.ts";
+import { compareSite, type SiteComparison } from "./compare-site.ts";
+import { listRemainders } from "./list-remainders.ts";
+import { type PlannedSite, planSite } from "./plan-site.ts";
+import { Resolvers } from "./resolvers.ts";
+import { failed, runStep } from "./run-step.ts";
+import { isChanging, isSent, type Remainder, type SitePlan, type SiteStep } from "./site-plan.ts";
+import { type RestoreSiteOptions, SiteRun, type SiteStreamResult } from "./site-run.ts";
+import type { SiteStream } from "./site-streams.ts";
+import { Tally } from "./tally.ts";
+import { Turns } from "./turns.ts";
+
+export type { RestoreSiteOptions, SiteStreamResult };
+
+export interface RestoredSite {
+  readonly plan: SitePlan;
+  /** False after a dry run, and if the site cannot hold it all. Nothing was changed then, and the lists are empty. */
+  readonly isCarriedOut: boolean;
+  /** The names of the accounts whose JWTs were pushed. */
+  readonly pushed: readonly string[];
+  /** Accounts that the site did not get. */
+  readonly failedAccounts: readonly { readonly name: string; readonly error: RelightError }[];
+  readonly results: readonly SiteStreamResult[];
+  /** Undefined if the run was cancelled. */
+  readonly comparison: SiteComparison | undefined;
+  readonly remainders: readonly Remainder[];
+}
+
+/** Steps that run at once. One with a large stream runs alone, because it keeps both cores busy and needs the memory. */
+const atOnce = 4;
+const largeBytes = 8 * 1024 * 1024;
+
+/**
+ * Brings a site back: its accounts, then origins, then their copies. An account or a stream that fails does not stop the
+ * others. The same call finishes a run that was killed, from any host.
+ *
+ * Throws USAGE, CANCELLED if nobody agrees, and the errors of the system account and the repository.
+ */
+export async function restoreSite(access: SiteAccess, options: RestoreSiteOptions): Promise<RestoredSite> {
+  const run = new SiteRun(access, options);
+  const planned = await planSite(run);
+  const { plan } = planned;
+  options.onPlan?.(plan);
+  if (options.dryRun || (!plan.fits && !options.whatFits)) {
+    return { plan, isCarriedOut: false, pushed: [], failedAccounts: [], results: [], comparison: undefined, remainders: [] };
+  }
+  if (isChanging(plan) && options.agree && !(await options.agree(plan))) throw new RelightError("CANCELLED", "nothing was changed");
+  const { pushed, failures } = await pushAccounts(run, plan);
+  const tally = new Tally(plan, options);
+  for (const { key, account, action, refusals } of plan.streams) {
+    const error = action === "refuse" ? errorOf(refusals) : failures.get(splitIdentity(account).account);
+    const stream = planned.streams.get(key) as SiteStream;
+    if (error) tally.settle(stream, failed(error));
+    else if (action === "skip") tally.settle(stream, { status: "skipped", messages: 0, notes: [] });
+  }
+  await runSteps(run, planned, tally);
+  const there = plan.accounts.filter(({ target }) => !failures.has(target));
+  const isThere = (origin: SiteStream): boolean => tally.outcomeOf(origin)?.status !== "failed";
+  const end = {
+    failedAccounts: plan.accounts.flatMap(({ target, name }) => (failures.has(target) ? [{ name, error: failures.get(target) as RelightError }] : [])),
+    results: [...tally.results.values()],
+    comparison: options.signal?.aborted ? undefined : await compareSite(run, there, tally.compared, isThere),
+  };
+  return { plan, isCarriedOut: true, pushed, ...end, remainders: listRemainders(options.backup, planned, end) };
+}
+
+function errorOf(refusals: readonly Refusal[]): RelightError {
+  const code = refusals.some((one) => one.code === "exists") ? "STREAM_EXISTS" : "RESTORE_REFUSED";
+  const [text, hint] = [refusals.map((one) => one.text).join("; "), refusals.map(({ cure }) => cure).join(" ")];
+  return new RelightError(code, text, { context: { refusals }, hint });
+}
+
+/** The resolvers are asked again, because somebody may have pushed a newer JWT since the plan was made. */
+async function pushAccounts(run: SiteRun, plan: SitePlan): Promise<{ pushed: string[]; failures: Map<string, RelightError> }> {
+  const resolvers = run.hasResolvers ? await Resolvers.ask(run.link, run.servers) : undefined;
+  const pushed: string[] = [];
+  const failures = new Map<string, RelightError>();
+  for (const { target, name, action, refusal } of plan.accounts) {
+    const jwt = run.jwts.get(target);
+    try {
+      if (action === "refuse" && refusal) throw errorOf([refusal]);
+      const isNeeded = action === "push" || (resolvers?.lacking(target).length ?? 0) > 0;
+      if (jwt && isNeeded && (await resolvers?.push(target, jwt))) pushed.push(name);
+    } catch (error) {
+      run.options.signal?.throwIfAborted();
+      failures.set(target, known(error, undefined));
+    }
+  }
+  return { pushed, failures };
+}
+
+/** Starts the steps in their order, each once its origins are done. One that waits lets later ones pass. */
+async function runSteps(run: SiteRun, { plan, streams }: PlannedSite, tally: Tally): Promise<void> {
+  const { signal, part, parallel } = run.options;
+  const sizes = new Map(plan.streams.map((one) => [one.key, isSent(one) ? one.bytes : 0]));
+  const turns = new Turns(atOnce);
+  const garbage = new GarbageNudge({ everyBytes: 100 });
+  const ends: Promise<void>[] = [];
+  const carryOut = async (step: SiteStep, index: number): Promise<void> => {
+    const own = step.streams.map((key) => streams.get(key) as SiteStream).filter((one) => !tally.outcomeOf(one));
+    try {
+      await Promise.all(step.after.map((earlier) => ends[earlier]));
+      for (const { origin, copy } of own.flatMap(({ origins }) => origins)) {
+        if (origin.isMeant && !run.isOwn(origin)) await part?.before?.(origin.key, copy.key, signal);
+      }
+      const isLarge = parallel !== undefined || own.some(({ key }) => (sizes.get(key) ?? 0) > largeBytes);
+      using _turn = await turns.take(index, isLarge ? atOnce : 1);
+      signal?.throwIfAborted();
+      if (own.length > 0) await runStep(run, own, tally);
+      garbage.used(own.length);
+    } catch (error) {
+      for (const one of own) if (!tally.outcomeOf(one)) tally.settle(one, failed(known(error, signal)));
+    }
+  };
+  for (const [index, step] of plan.steps.entries()) ends.push(carryOut(step, index));
+  await Promise.all(ends);
+}

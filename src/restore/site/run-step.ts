@@ -1,0 +1,161 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { RelightError } from "../../errors.ts";
+import { originInHeaders } from "../../jetstream/copies/source-positions.ts";
+import type { Session } from "../../jetstream/session.ts";
+import type { StreamState } from "../../source/choose-state.ts";
+import { setInterestRetention } from "../plan/interest-last.ts";
+import { prepareRestore } from "../plan/prepare-restore.ts";
+import type { RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
+import { targetStreams } from "../plan/target-streams.ts";
+import { known } from "../restore-run.ts";
+import { restoreStreams, type StreamRestoreResult } from "../restore-streams.ts";
+import { settleConfig } from "../send/read-back.ts";
+import { type Decision, decideStream } from "./decide-stream.ts";
+import { OtherAccounts } from "./other-accounts.ts";
+import { warningsOf } from "./plan-streams.ts";
+import type { SiteRun, SiteStreamResult } from "./site-run.ts";
+import type { SiteStream } from "./site-streams.ts";
+
+export type StreamOutcome = Omit<SiteStreamResult, "key" | "account" | "stream" | "name">;
+
+/** What a step needs to know of the others, and what it tells. */
+export interface StepContext {
+  outcomeOf(stream: SiteStream): StreamOutcome | undefined;
+  settle(stream: SiteStream, outcome: StreamOutcome): void;
+  onEvent(stream: SiteStream, event: StreamRestoreEvent): void;
+}
+
+/** A server gives up a restore after 5 s without data. Only then is it clear what a killed one has left. */
+const settleMs = 6_000;
+/** After these, the stream may be there, or a second try may work. */
+const passing: readonly string[] = ["STREAM_EXISTS", "RESTORE_FAILED", "TIMEOUT", "CONNECTION_LOST", "JETSTREAM_UNAVAILABLE"];
+
+export const failed = (error: RelightError): StreamOutcome => ({ status: "failed", messages: 0, notes: [], error });
+
+/** Restores streams of one account, and settles each of them. What fails in a way that may pass is tried once more. */
+export async function runStep(run: SiteRun, streams: readonly SiteStream[], context: StepContext): Promise<void> {
+  const { signal } = run.options;
+  let waiting = streams;
+  for (let isLast = false; waiting.length > 0; isLast = true) {
+    const again = new Set<SiteStream>();
+    const settle = (stream: SiteStream, outcome: StreamOutcome): void => {
+      if (!isLast && passing.includes(outcome.error?.code ?? "")) again.add(stream);
+      else context.settle(stream, outcome);
+    };
+    let isOpen = false;
+    try {
+      if (isLast) await sleep(settleMs, undefined, { signal });
+      await using session = await run.openWhenReady(streams[0]?.account ?? "", streams);
+      isOpen = true;
+      if (isLast) await run.readRecords();
+      await restoreOnce(run, session, waiting, { ...context, settle });
+    } catch (error) {
+      const open = waiting.filter((one) => !again.has(one) && !context.outcomeOf(one));
+      // Opening has waited already.
+      for (const one of open) (isOpen ? settle : context.settle)(one, failed(known(error, signal)));
+    }
+    waiting = [...again];
+  }
+}
+
+async function restoreOnce(run: SiteRun, session: Session, streams: readonly SiteStream[], context: StepContext): Promise<void> {
+  const { signal, repository, isRecorded = true, continues } = run.options;
+  const account = streams[0]?.account ?? "";
+  let target = await run.observe(session, account);
+  if (continues !== undefined && streams.some(({ stream }) => target.missing.includes(stream))) {
+    await sleep(settleMs, undefined, { signal });
+    target = await run.observe(session, account);
+  }
+  const work = { create: [] as SiteStream[], merge: [] as SiteStream[] };
+  let isChanged = false;
+  for (const one of streams) {
+    try {
+      const decision = await decideStream(run, session, target, one);
+      const { action, leftovers = [] } = decision;
+      if (action === "merge") requireOrigins(run, one, target, context);
+      for (const name of leftovers) await session.api.deleteStream(name);
+      isChanged ||= leftovers.length > 0;
+      if (action === "create" || action === "merge") work[action].push(one);
+      else context.settle(one, await withoutSending(run, session, target, one, decision));
+    } catch (error) {
+      context.settle(one, failed(known(error, signal)));
+    }
+  }
+  for (const [action, own] of Object.entries(work).filter(([, { length }]) => length > 0)) {
+    const isMerge = action === "merge";
+    const byName = new Map(own.map((one) => [one.stream, one]));
+    await using elsewhere = new OtherAccounts(run, own, (one) => context.outcomeOf(one) !== undefined);
+    await elsewhere.look(isMerge);
+    const { replicas, cluster, tags, storage, liftMaxAge, liftInactiveThreshold, parallel, tool, onUnrecorded } = run.options;
+    await restoreStreams(session, {
+      ...{ replicas, cluster, tags, storage, liftMaxAge, liftInactiveThreshold, parallel, tool, onUnrecorded, signal },
+      ...{ elsewhere, ifExists: isMerge ? "merge" : "fail", repository: isMerge || isRecorded ? repository : undefined },
+      sources: own.flatMap(({ states }) => states.map((state) => run.sourceOf(state))),
+      target: isChanged ? await run.observe(session, account) : target,
+      restored: restoredOrigins(own, context),
+      onEvent: (event) => {
+        const one = byName.get(event.kind === "planned" ? event.plan.stream : event.stream);
+        if (one) context.onEvent(one, event);
+      },
+      onResult: (result) => {
+        const one = byName.get(result.stream);
+        if (one) context.settle(one, outcomeOf(result));
+      },
+    });
+    signal?.throwIfAborted();
+    isChanged = true;
+  }
+}
+
+/**
+ * The origins whose creation time may be new, so that their copies do not take them for other streams. No position in
+ * them is too high, because they continue after all that the backups of their copies have seen.
+ */
+function restoredOrigins(streams: readonly SiteStream[], { outcomeOf }: StepContext): Map<string, number> {
+  const isAnother = (origin: SiteStream): boolean =>
+    outcomeOf(origin)?.status === "skipped" || outcomeOf(origin)?.error?.code === "STREAM_EXISTS";
+  const links = streams.flatMap(({ origins }) => origins).filter(({ origin }) => !isAnother(origin));
+  return new Map(links.map(({ source }) => [source.external ? originInHeaders(source) : source.name, Number.MAX_SAFE_INTEGER]));
+}
+
+/** A live copy has to follow the new sequences of its origin, which only that origin's merge finds. */
+function requireOrigins(run: SiteRun, one: SiteStream, target: RestoreTarget, { outcomeOf }: StepContext): void {
+  const origin = one.origins.find((link) => outcomeOf(link.origin)?.status === "failed")?.origin;
+  if (!origin || !(targetStreams(target).byName.has(one.stream) || run.isMerging(one) || run.takenAway.has(one))) return;
+  throw new RelightError("RESTORE_REFUSED", `it can be merged only after its origin ${origin.name}`, {
+    hint: "Mend what stops the origin, and run this command again. No message is lost.",
+  });
+}
+
+/** Also does what an interrupted run owes a stream that has all its messages. */
+async function withoutSending(
+  run: SiteRun,
+  session: Session,
+  target: RestoreTarget,
+  one: SiteStream,
+  { action, refusal, warning }: Decision,
+): Promise<StreamOutcome> {
+  if (refusal) {
+    throw new RelightError(refusal.code === "exists" ? "STREAM_EXISTS" : "RESTORE_REFUSED", refusal.text, { hint: refusal.cure });
+  }
+  const info = targetStreams(target).byName.get(one.stream);
+  const outcome = { messages: info?.state.messages ?? 0, notes: warning ? [warning] : [] };
+  if (action === "skip" || !info) return { ...outcome, status: "skipped" };
+  const isRecorded = run.restoresOf(one).some(({ after }) => Date.parse(after.created) === Date.parse(info.created));
+  if (action === "finish" || (run.options.continues !== undefined && !isRecorded && target.clustered)) {
+    const source = run.sourceOf(one.states[0] as StreamState);
+    const prepared = prepareRestore(source, await source.describe(), target, { ...run.options, ifExists: "skip" });
+    if (prepared.plan.settleConfig && !info.config.sealed) await settleConfig(session, info.config);
+    if (action === "finish") await setInterestRetention(session, prepared, { signal: run.options.signal });
+  }
+  return { ...outcome, status: action === "finish" ? "restored" : "back" };
+}
+
+function outcomeOf(detail: StreamRestoreResult): StreamOutcome {
+  if ("error" in detail) return { ...failed(detail.error), detail };
+  if (detail.status !== "restored") return { status: "back", messages: detail.plan.expected.messages, notes: [], detail };
+  const { info, outcome, safetySnapshot } = detail.done;
+  const inexact = outcome.consumers.filter((one) => one.outcome === "behind").map(({ text }) => text);
+  const notes = [...warningsOf(detail.plan), ...outcome.notes.filter((text) => outcome.arrived === 0 || inexact.includes(text) || !text.startsWith(`${outcome.arrived} `))];
+  return { status: "restored", messages: info.state.messages, notes, safetySnapshot, detail };
+}

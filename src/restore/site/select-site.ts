@@ -1,0 +1,89 @@
+import { RelightError } from "../../errors.ts";
+import { accountIdentity, splitIdentity } from "../../jetstream/accounts/site.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { type RecordedAccount, readSiteRecord, type SiteRecord } from "../../repository/site-records.ts";
+import type { StreamEntry } from "../../repository/snapshot.ts";
+import { timeIn } from "../../repository/times.ts";
+import { type Moment, type StreamState, statesOf } from "../../source/choose-state.ts";
+import { findStreams } from "../../source/select-streams.ts";
+
+/** A site as its backups have it at one moment. */
+export interface SiteBackup {
+  /** Undefined if no backup of all accounts was made. */
+  readonly record: Pick<SiteRecord, "systemAccount" | "servers" | "accounts"> | undefined;
+  /** The accounts that come back, also those without streams. */
+  readonly accounts: readonly Pick<RecordedAccount, "id" | "name" | "jwt">[];
+  /** The streams that come back. A merge may have several states of one, oldest first. */
+  readonly states: readonly StreamState[];
+  /** Streams that are not meant. They only tell what they have copied. */
+  readonly others?: readonly StreamState[] | undefined;
+  /** Streams that are left out, because the site no longer had them. */
+  readonly gone?: readonly StreamEntry[] | undefined;
+  /** "ACCOUNT/STREAM" of those that the system account saw, and that no backup has. */
+  readonly neverBackedUp?: readonly string[] | undefined;
+}
+
+export interface SiteSelection extends Moment {
+  /** Names such as "APP/ORDERS", or patterns. Empty: the whole site. */
+  readonly streams: readonly string[];
+  /** Streams that are gone come back too, unless their account is gone. */
+  readonly withGone?: boolean | undefined;
+}
+
+/** Throws SNAPSHOT_NOT_FOUND, STREAM_NOT_FOUND, NO_STREAMS, and the repository's read errors. */
+export async function selectSite(repository: Repository, selection: SiteSelection): Promise<SiteBackup> {
+  const { snapshot, streams, withGone = false, latestAt } = selection;
+  const all = [...(await statesOf(repository, selection)).values()];
+  const at = selection.at ?? timeIn(snapshot) ?? (snapshot === "latest" ? latestAt : lastLook(all));
+  const [record, newest] = await Promise.all([readSiteRecord(repository, { at }), readSiteRecord(repository)]);
+  const known = new Map(record?.accounts.map((account) => [account.id, account]));
+  const idOf = ({ entry }: StreamState): string => splitIdentity(entry.account).account;
+  const isThere = (state: StreamState): boolean =>
+    (withGone || state.entry.vanishedAt === null) && known.get(idOf(state))?.vanishedAt === undefined;
+  const isWhole = streams.length === 0;
+  const states = isWhole ? all.filter(isThere) : await findStreams(repository, selection);
+  const ids = new Set(states.map(idOf));
+  for (const { id, vanishedAt } of isWhole ? known.values() : []) if (vanishedAt === undefined) ids.add(id);
+  if (ids.size === 0) {
+    throw new RelightError("NO_STREAMS", "the site had no accounts and no streams at that time", {
+      hint: "Name an earlier snapshot or time. See them with: relight snapshots",
+    });
+  }
+  // An earlier JWT would let users in that were revoked since.
+  const jwts = new Map(newest?.accounts.map((account) => [account.id, account]));
+  const chosen = new Set(states.map(({ entry }) => keyOf(entry)));
+  const others = all.filter(({ entry }) => !chosen.has(keyOf(entry)));
+  return {
+    ...{ record, states, others: others.filter(isThere) },
+    accounts: [...ids].sort().map((id) => jwts.get(id) ?? { id, name: id, jwt: null }),
+    gone: isWhole ? others.map(({ entry }) => entry) : [],
+    neverBackedUp: isWhole ? neverBackedUp([...known.values()], all) : [],
+  };
+}
+
+/**
+ * The time before a backup found every account gone. An agent that reaches the new, empty servers makes such a backup,
+ * and `latest` must not mean that one. Undefined if an account is left. Throws the repository's read errors.
+ */
+export async function timeBeforeLoss(repository: Repository): Promise<Date | undefined> {
+  const record = await readSiteRecord(repository);
+  const own = record?.accounts.filter(({ id }) => id !== record.systemAccount) ?? [];
+  if (own.length === 0 || own.some(({ vanishedAt }) => vanishedAt === undefined)) return undefined;
+  return new Date(own.reduce((last, { vanishedAt = "" }) => Math.max(last, Date.parse(vanishedAt)), 0) - 1);
+}
+
+const lastLook = (states: readonly StreamState[]): Date =>
+  new Date(states.reduce((last, { entry }) => Math.max(last, Date.parse(entry.takenAt)), 0));
+
+function neverBackedUp(accounts: readonly RecordedAccount[], states: readonly StreamState[]): string[] {
+  const stored = new Set(states.map(({ entry }) => keyOf(entry)));
+  return accounts
+    .filter(({ vanishedAt }) => vanishedAt === undefined)
+    .flatMap(({ id, domains }) =>
+      domains.flatMap(({ domain, streams }) =>
+        streams.map((stream) => keyOf({ account: accountIdentity(id, domain), stream })),
+      ),
+    )
+    .filter((key) => !stored.has(key));
+}

@@ -1,0 +1,187 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { isRelightError } from "../../errors.ts";
+import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { splitIdentity } from "../../jetstream/accounts/site.ts";
+import type { SystemLink } from "../../jetstream/accounts/system-requests.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
+import { readMergeReports, unfinishedMerges } from "../../repository/merge-notes.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { type RestoreRecord, readRestores } from "../../repository/restore-records.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
+import type { StreamState } from "../../source/choose-state.ts";
+import { RepositorySource } from "../../source/repository-source.ts";
+import type { LostMessages } from "../../source/stream-reader.ts";
+import type { JobProgress } from "../job-meter.ts";
+import { observeTarget } from "../plan/observe-target.ts";
+import type { RestoreOptions, RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
+import type { StreamRestoreResult } from "../restore-run.ts";
+import { withHosts } from "./account-target.ts";
+import { judgeStream, type Verdict } from "./judge-stream.ts";
+import type { Host } from "./plan-room.ts";
+import type { SiteBackup } from "./select-site.ts";
+import type { PlannedStream, SitePlan } from "./site-plan.ts";
+import type { SiteStream } from "./site-streams.ts";
+
+export interface RestoreSiteOptions extends Omit<RestoreOptions, "ifExists" | "as" | "config" | "cut"> {
+  readonly repository: Repository;
+  /** See `selectSite`. */
+  readonly backup: SiteBackup;
+  /** For a stream that exists, and is not the restored backup. */
+  readonly ifExists: "fail" | "skip" | "merge";
+  /** Old and new accounts: see `AccountMap`. */
+  readonly accountMap?: readonly (readonly [string, string])[] | undefined;
+  /** Restore the streams that the site can hold, also if it cannot hold all. */
+  readonly whatFits?: boolean | undefined;
+  readonly dryRun?: boolean | undefined;
+  /** When the interrupted run began that this one continues; RFC 3339. Then it clears up what that has left. */
+  readonly continues?: string | undefined;
+  /** This process restores only some of the streams. It pushes all JWTs. */
+  readonly part?: SitePart | undefined;
+  /** False: the repository gets no record of this restore. A merge writes there all the same. */
+  readonly isRecorded?: boolean | undefined;
+  /** Changes a backup on its way to the servers. */
+  readonly wrap?: ((source: BackupSource, state: StreamState) => BackupSource) | undefined;
+  /** If set, damaged messages are left out, and reported here. */
+  readonly onLost?: ((lost: LostMessages) => void) | undefined;
+  /** Streams with a higher priority begin first, after their origins. */
+  readonly priority?: ((stream: StreamState["entry"]) => number) | undefined;
+  /** How many streams of one account are restored at once. Then accounts take turns. */
+  readonly parallel?: number | undefined;
+  readonly tool: string;
+  readonly signal?: AbortSignal | undefined;
+  readonly onPlan?: ((plan: SitePlan) => void) | undefined;
+  /** Asked once, if the plan would change something. Default: it goes on. */
+  readonly agree?: ((plan: SitePlan) => Promise<boolean>) | undefined;
+  readonly onEvent?: ((event: StreamRestoreEvent, stream: PlannedStream) => void) | undefined;
+  readonly onProgress?: ((progress: JobProgress) => void) | undefined;
+  readonly onResult?: ((result: SiteStreamResult) => void) | undefined;
+  /** Gets what the repository could not record. */
+  readonly onUnrecorded?: ((warning: string) => void) | undefined;
+}
+
+export interface SitePart {
+  /** `key`: "ACCOUNT/STREAM", as the repository has it. */
+  has(key: string): boolean;
+  /** Resolves when a stream of another part is restored and recorded, or has failed. */
+  before?(origin: string, copy: string, signal: AbortSignal | undefined): Promise<void>;
+}
+
+/** What became of one stream. */
+export interface SiteStreamResult extends Pick<PlannedStream, "key" | "account" | "stream" | "name"> {
+  /** `back`: it was there already. `skipped`: another stream has its name, and stays. */
+  readonly status: "restored" | "back" | "skipped" | "failed";
+  readonly messages: number;
+  readonly error?: Extract<StreamRestoreResult, { error: unknown }>["error"] | undefined;
+  /** Warnings and notes, as sentences. */
+  readonly notes: readonly string[];
+  /** The held snapshot that has the stream as it was before a merge. */
+  readonly safetySnapshot?: string | undefined;
+  /** The engine's result. Only `onResult` gets it, because thousands of them would fill the memory. */
+  readonly detail?: StreamRestoreResult | undefined;
+}
+
+/** How long an account may take to get JetStream after its JWT was pushed. A leaf node has to connect first. */
+const readyMs = 45_000;
+
+/** What the planning, the steps and the comparison of one site restore share. */
+export class SiteRun {
+  readonly access: SiteAccess;
+  readonly options: RestoreSiteOptions;
+  readonly link: SystemLink;
+  /** The JWT that each account of the site will have. */
+  readonly jwts = new Map<string, string>();
+  /** The copies that were saved and deleted ahead of a merge of their origins. */
+  readonly takenAway = new Map<SiteStream, Promise<boolean>>();
+  hosts: readonly Host[] = [];
+  /** How many servers answer the system account. */
+  servers = 1;
+  /** Whether any of them has a full resolver. */
+  hasResolvers = false;
+  #restores: ReadonlyMap<string, readonly RestoreRecord[]> = new Map();
+  #merging: ReadonlyMap<string, unknown> = new Map();
+
+  constructor(access: SiteAccess, options: RestoreSiteOptions) {
+    this.access = access;
+    this.options = options;
+    this.link = access.link(options.signal);
+  }
+
+  /** Reads what earlier restores have recorded. Throws the repository's read errors. */
+  async readRecords(): Promise<void> {
+    const { repository } = this.options;
+    const [restores, reports] = await Promise.all([readRestores(repository), readMergeReports(repository)]);
+    this.#restores = Map.groupBy(restores, keyOf);
+    this.#merging = unfinishedMerges(reports, restores);
+  }
+
+  restoresOf(stream: SiteStream): readonly RestoreRecord[] {
+    return this.#restores.get(keyOf(stream)) ?? [];
+  }
+
+  /** Whether a merge of the stream has begun, and has not ended. */
+  isMerging(stream: SiteStream): boolean {
+    return this.#merging.has(keyOf(stream));
+  }
+
+  isOwn({ key, isMeant }: SiteStream): boolean {
+    return isMeant && (this.options.part?.has(key) ?? true);
+  }
+
+  sourceOf(state: StreamState): BackupSource {
+    const { repository, onLost, wrap } = this.options;
+    const source = new RepositorySource(repository, state, onLost);
+    return wrap ? wrap(source, state) : source;
+  }
+
+  hostsOf(account: string): readonly Host[] {
+    return this.hosts.filter(({ domain }) => domain === splitIdentity(account).domain);
+  }
+
+  /** `streams`: those that the session may restore. The caller closes it. Throws what `SiteAccess.open` throws. */
+  open(account: string, streams: readonly SiteStream[] = []): Promise<Session> {
+    const { signal, storage, ifExists, continues } = this.options;
+    // A merge asks a stream at its own subjects whether it is blocked.
+    const mayMerge = ifExists === "merge" || continues !== undefined || streams.some((one) => this.isMerging(one));
+    const publishes = mayMerge || streams.some(({ backup }) => (storage ?? backup?.config.storage) === "memory");
+    const jwt = this.jwts.get(splitIdentity(account).account);
+    return this.access.open(account, { purpose: "restore", jwt, publishes, signal });
+  }
+
+  /** The same, but it waits until JetStream answers the account. */
+  async openWhenReady(account: string, streams: readonly SiteStream[]): Promise<Session> {
+    for (let pauseMs = 50, until = Date.now() + readyMs; ; pauseMs = Math.min(1_000, 2 * pauseMs)) {
+      let session: Session | undefined;
+      try {
+        session = await this.open(account, streams);
+        await session.api.accountInfo();
+        return session;
+      } catch (error) {
+        await session?.[Symbol.asyncDispose]();
+        // A server has a pushed JWT within moments, so a refused user is not tried for long.
+        const isEarly = isRelightError(error, "AUTH_FAILED") && pauseMs < 1_000;
+        const passes = isEarly || isRelightError(error, "JETSTREAM_UNAVAILABLE", "TIMEOUT", "CONNECT_FAILED");
+        if (!passes || Date.now() > until) throw error;
+      }
+      await sleep(pauseMs, undefined, { signal: this.options.signal });
+    }
+  }
+
+  /** Throws what `observeTarget` throws. */
+  async observe(session: Session, account: string): Promise<RestoreTarget> {
+    return withHosts(await observeTarget(session), this.hostsOf(account));
+  }
+
+  /** `alsoCreated`: the creation time of what this run has restored. Throws what `judgeStream` throws. */
+  judge({ api }: Session, stream: SiteStream, info: StreamInfo, alsoCreated?: string): Promise<Verdict> {
+    const { continues: since, signal } = this.options;
+    const state = stream.states[0] as StreamState;
+    const restored = this.restoresOf(stream)
+      .filter(({ at }) => at >= state.entry.takenAt)
+      .map(({ after }) => after.created);
+    const lastSequence = stream.backup?.lastSequence ?? 0;
+    const evidence = { lastSequence, restored: [...restored, ...(alsoCreated ? [alsoCreated] : [])], since, signal };
+    return judgeStream(api, info, this.sourceOf(state), evidence);
+  }
+}

@@ -1,0 +1,136 @@
+import { asRelightError, type RelightError } from "../../errors.ts";
+import { inParallel } from "../../in-parallel.ts";
+import type { StreamConfig, StreamSource } from "../../jetstream/api-types.ts";
+import { originInHeaders } from "../../jetstream/copies/source-positions.ts";
+import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
+import type { StreamState } from "../../source/choose-state.ts";
+import { highestCopiedOfEach } from "../../source/merge/copied-again.ts";
+import { openHistory } from "../../source/merge/history.ts";
+import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
+import { originsOf } from "../plan/copying-rules.ts";
+import { unlessCancelled } from "../plan/live-copies.ts";
+import { OriginFinder } from "./find-origins.ts";
+import type { SiteBackup } from "./select-site.ts";
+
+/** One stream of the site's backups, and its place among the others. */
+export interface SiteStream {
+  /** "ACCOUNT/STREAM", as the repository has it. */
+  readonly key: string;
+  readonly stream: string;
+  /** The account and domain that get it. */
+  readonly account: string;
+  /** For people. */
+  readonly name: string;
+  /** False: it is not restored by this command. */
+  readonly isMeant: boolean;
+  /** Oldest first. */
+  states: readonly StreamState[];
+  /** As its first backup has them. Undefined if that cannot be read. */
+  backup?: { readonly config: StreamConfig; readonly lastSequence: number; readonly lastTime: string | null };
+  unreadable?: RelightError;
+  readonly origins: Link[];
+  readonly copies: Link[];
+  /** The copy whose backup has seen more of it than its own has. */
+  ahead?: { readonly copy: string; readonly seen: number };
+}
+
+/** A mirror, or one source of a stream. */
+export interface Link {
+  readonly copy: SiteStream;
+  readonly origin: SiteStream;
+  readonly source: StreamSource;
+  /** False: another stream of that name may be the origin. */
+  readonly isCertain: boolean;
+}
+
+export interface SiteStreamsOptions {
+  /** The account and domain that get the streams of one in the backup, and its name. */
+  readonly placeOf: (account: string) => { readonly account: string; readonly name: string };
+  readonly sourceOf: (state: StreamState) => BackupSource;
+  readonly signal?: AbortSignal | undefined;
+}
+
+const atOnce = 16;
+/** The clocks of servers and stores may differ by so much. */
+const skewMs = 5 * 60_000;
+
+/** Reads the configuration of every stream, and links copies with their origins. Throws CANCELLED. */
+export async function readSiteStreams(backup: SiteBackup, options: SiteStreamsOptions): Promise<Map<string, SiteStream>> {
+  const { placeOf, sourceOf, signal } = options;
+  const meant = new Set(backup.states);
+  const streams = new Map<string, SiteStream>();
+  for (const [key, states] of Map.groupBy([...backup.states, ...(backup.others ?? [])], ({ entry }) => keyOf(entry))) {
+    const [first] = states as [StreamState];
+    const { stream } = first.entry;
+    const { account, name } = placeOf(first.entry.account);
+    const isMeant = meant.has(first);
+    streams.set(key, { key, stream, account, name: `${name}/${stream}`, isMeant, states, origins: [], copies: [] });
+  }
+  const garbage = new GarbageNudge({ everyBytes: 200 });
+  await inParallel([...streams.values()], atOnce, async (one) => {
+    signal?.throwIfAborted();
+    garbage.used(1);
+    try {
+      const { config, facts } = await sourceOf(one.states[0] as StreamState).describe(signal);
+      one.backup = { config, lastSequence: facts.streamLastSequence, lastTime: facts.lastTime };
+      // A backup may have seen the temporary stream of a restore.
+      if (restoreLeftover(config)?.kind === "origin") streams.delete(one.key);
+    } catch (error) {
+      unlessCancelled(error);
+      one.unreadable = asRelightError(error);
+    }
+  });
+  const entryOf = ({ states }: SiteStream): StreamState["entry"] => (states[0] as StreamState).entry;
+  const finder = new OriginFinder(backup.record?.accounts ?? backup.accounts, [...streams.values()].map(entryOf));
+  for (const copy of streams.values()) {
+    for (const source of copy.backup ? originsOf(copy.backup.config) : []) {
+      const keys = finder.find(entryOf(copy), source);
+      for (const origin of keys.flatMap((key) => streams.get(key) ?? [])) {
+        const link = { copy, origin, source, isCertain: keys.length === 1 };
+        copy.origins.push(link);
+        origin.copies.push(link);
+      }
+    }
+  }
+  return streams;
+}
+
+/**
+ * Streams are backed up one after another, so a copy's backup may have seen more of an origin than the origin's has. The
+ * copy would skip new messages that got those sequences. So these origins continue after them. Throws CANCELLED.
+ */
+export async function continueAfterCopies(
+  origins: readonly SiteStream[],
+  { sourceOf, signal }: Pick<SiteStreamsOptions, "sourceOf" | "signal">,
+): Promise<void> {
+  const read = new Map<SiteStream, Promise<ReadonlyMap<string, number> | undefined>>();
+  const seenBy = async ({ copy, source }: Link, origin: SiteStream): Promise<number> => {
+    if (!copy.backup) return 0;
+    const { config, lastSequence, lastTime } = copy.backup;
+    if (config.mirror) return lastSequence === Number(source.opt_start_seq ?? 0) - 1 ? 0 : lastSequence;
+    const { entry, until } = origin.states[0] as StreamState;
+    if (!(Date.parse(lastTime ?? "") + skewMs > (until?.getTime() ?? Date.parse(entry.takenAt)))) return 0;
+    const reading =
+      read.get(copy) ??
+      openHistory(sourceOf(copy.states[0] as StreamState), signal)
+        .then((history) => highestCopiedOfEach(history, signal))
+        // A damaged backup is reported when its own stream is restored.
+        .catch(unlessCancelled);
+    read.set(copy, reading);
+    return (await reading)?.get(originInHeaders(source)) ?? 0;
+  };
+  await inParallel(origins, 2, async (origin) => {
+    if (!origin.backup || origin.backup.config.mirror) return;
+    // A mirror has the sequences of its origin, so its copies count too.
+    const links = new Set(origin.copies.filter(({ isCertain }) => isCertain));
+    for (const link of links) {
+      if (link.copy.backup?.config.mirror) for (const next of link.copy.copies) if (next.isCertain) links.add(next);
+      const seen = await seenBy(link, origin);
+      if (seen > (origin.ahead?.seen ?? origin.backup.lastSequence)) origin.ahead = { copy: link.copy.name, seen };
+    }
+    const continuesAfter = origin.ahead?.seen;
+    if (continuesAfter) origin.states = origin.states.map((state, at) => (at === 0 ? { ...state, continuesAfter } : state));
+  });
+}

@@ -1,0 +1,58 @@
+import { ExitCode } from "../errors.ts";
+import type { SiteComparison } from "../restore/site/compare-site.ts";
+import type { RestoredSite, SiteStreamResult } from "../restore/site/restore-site.ts";
+import type { Remainder, SitePlan } from "../restore/site/site-plan.ts";
+import { type ErrorJson, errorJson, type Result } from "./error-json.ts";
+import { exitCodeOf } from "./exit-code-of.ts";
+
+export type SiteResultJson = Result<
+  Pick<SiteStreamResult, "key" | "account" | "stream" | "name" | "status" | "messages" | "notes"> & {
+    readonly error?: ErrorJson | undefined;
+    /** The held snapshot that has the stream as it was before a merge. */
+    readonly safety_snapshot?: string | undefined;
+  }
+>;
+
+/** The first line. Nothing has been changed yet. */
+export type SitePlanJson = { readonly type: "plan" } & SitePlan;
+
+export interface RestoredSiteJson {
+  readonly dry_run: boolean;
+  /** False after a dry run, and if the site cannot hold it all. */
+  readonly carried_out: boolean;
+  /** The names of the accounts whose JWTs were pushed. */
+  readonly pushed: readonly string[];
+  readonly failed_accounts: readonly { readonly name: string; readonly error: ErrorJson }[];
+  readonly streams: readonly SiteResultJson[];
+  /** Null if nothing was carried out, or the run was cancelled. */
+  readonly comparison: SiteComparison | null;
+  /** What is left for a person. */
+  readonly remains: readonly Remainder[];
+}
+
+export function siteResultJson(result: SiteStreamResult): SiteResultJson {
+  const { key, account, stream, name, status, messages, notes, error, safetySnapshot } = result;
+  return { key, account, stream, name, status, messages, notes, error: error && errorJson(error), safety_snapshot: safetySnapshot };
+}
+
+export function restoredSiteJson(restored: RestoredSite, dryRun: boolean): RestoredSiteJson {
+  return {
+    ...{ dry_run: dryRun, carried_out: restored.isCarriedOut, pushed: restored.pushed },
+    failed_accounts: restored.failedAccounts.map(({ name, error }) => ({ name, error: errorJson(error) })),
+    streams: restored.results.map(siteResultJson),
+    ...{ comparison: restored.comparison ?? null, remains: restored.remainders },
+  };
+}
+
+/** 1 if the site cannot hold it all, and 3 if a part is not back or differs. A dry run has the code that its plan promises. */
+export function exitCodeOfSite(restored: RestoredSite, whatFits: boolean): ExitCode {
+  const { plan, isCarriedOut, failedAccounts, results, comparison } = restored;
+  if (!plan.fits && !whatFits) return ExitCode.failed;
+  if (!isCarriedOut) {
+    return [...plan.accounts, ...plan.streams].some(({ action }) => action === "refuse") ? ExitCode.incomplete : ExitCode.ok;
+  }
+  if (!comparison) return ExitCode.cancelled;
+  const errors = [...failedAccounts, ...results].flatMap(({ error }) => error ?? []);
+  const code = exitCodeOf(errors, failedAccounts.length + results.length);
+  return code === ExitCode.ok && comparison.differences.length > 0 ? ExitCode.incomplete : code;
+}
