@@ -1,7 +1,6 @@
 import { accountName } from "../backup/repository/account-name.ts";
 import { ExitCode, type RelightError } from "../errors.ts";
 import { siteOf } from "../jetstream/site-of.ts";
-import type { SnapshotName } from "../repository/catalogue.ts";
 import { type LateShard, lateShards } from "../repository/late-shards.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
@@ -16,6 +15,7 @@ import { lateShardsJson } from "../results/repository-json.ts";
 import { restoreResultJson } from "../results/restore-result-json.ts";
 import type { ShardJson } from "../results/summary-json.ts";
 import type { StreamState } from "../source/choose-state.ts";
+import { latestTime } from "../source/latest-time.ts";
 import { repositorySources } from "../source/repository-source.ts";
 import { selectStreams } from "../source/select-streams.ts";
 import type { LostMessages } from "../source/stream-reader.ts";
@@ -186,20 +186,6 @@ async function restoreStates(
     sources: repositorySources(repository, merged, flags.salvage ? (one) => lost.push(one) : undefined),
     priority: ({ stream }) => priorityOf(entries.get(stream) ?? { account, stream }),
   });
-}
-
-/** "latest" must not mean the state that a replacement took away: the same command is run again after a kill. */
-async function latestTime(repository: Repository, withSafety: boolean): Promise<Date | undefined> {
-  let names: readonly SnapshotName[] = [];
-  for (const newest of [true, false]) {
-    names = (await repository.snapshots({ newest })).toReversed();
-    for (const name of names) {
-      // The restore itself reports a snapshot that cannot be read.
-      if (withSafety || !(await repository.readSnapshot(name).catch(() => undefined))?.beforeReplacing)
-        return name.time;
-    }
-  }
-  return names[0]?.time;
 }
 
 /** The last backup of such a stream is the safety snapshot, which lacks what the merge has brought back. */

@@ -14,7 +14,7 @@ import { openRepository, type RepositoryFlags } from "./options/repository-optio
 import { typedOptions } from "./options/restore-command.ts";
 import { type RestoreFlags, restoreOptionsOf } from "./options/restore-options.ts";
 import type { SiteRestoreFlags } from "./options/site-restore-options.ts";
-import { lostJson, printLost } from "./output/lost-messages.ts";
+import { lostJson, printLost } from "./output/left-out.ts";
 import { printJson, printMessage, printNotice, printSummary, printText } from "./output/print-text.ts";
 import { restoredSiteText, sitePlanText } from "./output/site-restore-report.ts";
 import { showProgress } from "./run-command.ts";
@@ -24,11 +24,16 @@ export interface SiteRestoreCommand {
   readonly command: Command;
   readonly snapshot: string;
   readonly streams: readonly string[];
-  readonly flags: RestoreFlags & RepositoryFlags & SiteRestoreFlags & { readonly at?: Date; readonly salvage?: boolean };
+  readonly flags: RestoreFlags &
+    RepositoryFlags &
+    SiteRestoreFlags & { readonly at?: Date; readonly salvage?: boolean };
 }
 
 /** Restores all accounts as the flags say, and prints the plan, the progress and the result. */
-export async function runSiteRestore({ command, snapshot, flags, ...typed }: SiteRestoreCommand, signal: AbortSignal): Promise<ExitCode> {
+export async function runSiteRestore(
+  { command, snapshot, flags, ...typed }: SiteRestoreCommand,
+  signal: AbortSignal,
+): Promise<ExitCode> {
   const { json = false, dryRun = false, whatFits = false, mapAccount, first = [] } = flags;
   const ifExists = flags.ifExists as "fail" | "skip" | "merge";
   await using access = await openSite(command, signal);
@@ -36,14 +41,26 @@ export async function runSiteRestore({ command, snapshot, flags, ...typed }: Sit
   const names = await readAccountNames(repository);
   const streams = typed.streams.map((stream) => names.streamOf(stream));
   // As typed, because "2h" is another time in each run.
-  const moments = [command.args[0] ?? snapshot, typedOptions(command).find(({ option }) => option.long === "--at")?.value ?? ""];
+  const moments = [
+    command.args[0] ?? snapshot,
+    typedOptions(command).find(({ option }) => option.long === "--at")?.value ?? "",
+  ];
   const words = [moments, streams, ifExists, mapAccount];
-  const found = await findSiteBackup(access, repository, { snapshot, at: flags.at, streams, isMerge: ifExists === "merge", words });
+  const found = await findSiteBackup(access, repository, {
+    snapshot,
+    at: flags.at,
+    streams,
+    isMerge: ifExists === "merge",
+    words,
+  });
   const { backup, continues, lostAt } = found;
   if (continues) for (const word of moments) keepMoment(word, found.at?.toISOString());
   printMoments();
   if (continues) printMessage(`Continuing the restore of ${timeText(continues)}.\n`);
-  if (lostAt) printMessage(`Backups since ${timeText(lostAt.toISOString())} found no account, so "latest" is the one before them.\n`);
+  if (lostAt)
+    printMessage(
+      `Backups since ${timeText(lostAt.toISOString())} found no account, so "latest" is the one before them.\n`,
+    );
   const matchers = first.map((pattern) => {
     const fits = streamMatcher([names.streamOf(pattern)]);
     if (backup.states.some(({ entry }) => fits(entry))) return fits;
@@ -72,7 +89,8 @@ export async function runSiteRestore({ command, snapshot, flags, ...typed }: Sit
     onPlan: (plan) => (json ? printJson({ type: "plan", ...plan }) : printText(`${sitePlanText(plan, dryRun)}\n`)),
     agree: async () => {
       if (!(flags.yes || (await confirmSite(signal)))) return false;
-      if (!(await found.begin())) warn("the repository cannot be written, so a second run does not know that this one began");
+      if (!(await found.begin()))
+        warn("the repository cannot be written, so a second run does not know that this one began");
       began = Date.now();
       return true;
     },
@@ -87,12 +105,19 @@ export async function runSiteRestore({ command, snapshot, flags, ...typed }: Sit
   progress.clear();
   await found.end(restored);
   const exitCode = exitCodeOfSite(restored, whatFits) || (lost.length > 0 ? ExitCode.incomplete : ExitCode.ok);
-  if (json) return printSummary("restore --all-accounts", exitCode, { ...restoredSiteJson(restored, dryRun), lost: lost.map(lostJson) });
+  if (json)
+    return printSummary("restore --all-accounts", exitCode, {
+      ...restoredSiteJson(restored, dryRun),
+      lost: lost.map(lostJson),
+    });
   if (restored.isCarriedOut) printText(restoredSiteText(restored, (Date.now() - began) / 1_000));
   else if (dryRun) printText("Nothing was changed.\n");
   else {
     const refused = countText(restored.plan.streams.filter(({ action }) => action === "refuse").length, "stream");
-    printNotice({ text: "the site cannot hold it all, so nothing was changed", hint: `Follow the hints above. To restore all but ${refused} now, pass --what-fits.` });
+    printNotice({
+      text: "the site cannot hold it all, so nothing was changed",
+      hint: `Follow the hints above. To restore all but ${refused} now, pass --what-fits.`,
+    });
   }
   printLost(lost);
   return exitCode;

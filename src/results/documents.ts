@@ -17,6 +17,7 @@ import type { FollowEventJson } from "./follow-event-json.ts";
 import type { BucketEntryJson, MessageJson } from "./message-json.ts";
 import type { CopiedSnapshotJson, ImportedSetJson, RunResultJson } from "./repository-json.ts";
 import type { AccountRestoreJson, RestoreResultJson } from "./restore-result-json.ts";
+import type { SitePlanJson, SiteResultJson } from "./site-restore-json.ts";
 import type { FailureJson, Summary, SummaryCommand } from "./summary-json.ts";
 import type { VerifiedClusterJson } from "./verified-cluster-json.ts";
 import type { WatchEventJson } from "./watch-event-json.ts";
@@ -75,6 +76,8 @@ export interface Documents {
     | Summary<"key add" | "key remove" | "key list" | "key rotate" | "hold" | "release" | "diff" | "stats" | "import">
     | Summary<"thaw">
     | Ended<"check">;
+  /** The plan, a result for each stream, and a summary last. @title relight restore --all-accounts --json */
+  "site-restore": SitePlanJson | SiteResultJson | Ended<"restore --all-accounts">;
   /** @title relight status --json */
   status: Ended<"status">;
   /** Events, and a summary last. @title relight stream backup --json */

@@ -32,7 +32,17 @@ export interface RestoredSiteJson {
 
 export function siteResultJson(result: SiteStreamResult): SiteResultJson {
   const { key, account, stream, name, status, messages, notes, error, safetySnapshot } = result;
-  return { key, account, stream, name, status, messages, notes, error: error && errorJson(error), safety_snapshot: safetySnapshot };
+  return {
+    key,
+    account,
+    stream,
+    name,
+    status,
+    messages,
+    notes,
+    error: error && errorJson(error),
+    safety_snapshot: safetySnapshot,
+  };
 }
 
 export function restoredSiteJson(restored: RestoredSite, dryRun: boolean): RestoredSiteJson {
@@ -49,7 +59,9 @@ export function exitCodeOfSite(restored: RestoredSite, whatFits: boolean): ExitC
   const { plan, isCarriedOut, failedAccounts, results, comparison } = restored;
   if (!plan.fits && !whatFits) return ExitCode.failed;
   if (!isCarriedOut) {
-    return [...plan.accounts, ...plan.streams].some(({ action }) => action === "refuse") ? ExitCode.incomplete : ExitCode.ok;
+    return [...plan.accounts, ...plan.streams].some(({ action }) => action === "refuse")
+      ? ExitCode.incomplete
+      : ExitCode.ok;
   }
   if (!comparison) return ExitCode.cancelled;
   const errors = [...failedAccounts, ...results].flatMap(({ error }) => error ?? []);

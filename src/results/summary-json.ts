@@ -32,6 +32,7 @@ import type {
 import type { AccountRestoreJson, RestoreResultJson } from "./restore-result-json.ts";
 import type { SalvageJson } from "./salvage-json.ts";
 import type { SiteJson } from "./site-json.ts";
+import type { RestoredSiteJson } from "./site-restore-json.ts";
 import type { StatusJson } from "./status-json.ts";
 
 /** What the summary of each command says, beside the fields that all summaries have. */
@@ -48,6 +49,7 @@ interface Summaries {
     readonly streams: readonly RestoreResultJson[];
     readonly lost?: LostJson;
   };
+  "restore --all-accounts": RestoredSiteJson & { readonly lost: LostJson };
   undo: {
     /** Of all streams, or of the named one. Each stream's last one is first, and that is the one that is undone. */
     readonly accidents: readonly (Accident & { readonly account?: string | undefined })[];

@@ -14,13 +14,17 @@ import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } 
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags } from "../options/restore-options.ts";
 import { addRestoreShardOptions, type RestoreShardFlags } from "../options/shard-option.ts";
-import { addSiteOptions } from "../options/site-options.ts";
+import {
+  addSiteRestoreOptions,
+  checkSiteRestoreFlags,
+  type SiteRestoreFlags,
+} from "../options/site-restore-options.ts";
 import { streamInRepository } from "../options/values.ts";
 import { exitCodeOfSalvage, lostJson, printGone, printLost } from "../output/left-out.ts";
 import { printSummary, printText, printWarnings, warningsOf } from "../output/print-text.ts";
 import { runCommand, runWithSession, showProgress } from "../run-command.ts";
 
-interface Flags extends RestoreFlags, OneStreamFlags, RepositoryFlags, RestoreShardFlags {
+interface Flags extends RestoreFlags, OneStreamFlags, RepositoryFlags, RestoreShardFlags, SiteRestoreFlags {
   readonly at?: Date;
   readonly force?: boolean;
   readonly salvage?: boolean;
@@ -43,7 +47,12 @@ export function registerRepositoryRestore(parent: Command): void {
           )
           .option("--at <time>", "use this time instead of the snapshot's, e.g. '10m ago' or 14:02", parseMoment),
       ),
-      { one: "a stream", all: "the streams", safety: "the current one" },
+      {
+        one: "a stream",
+        all: "the streams",
+        safety: "the current one",
+        yes: "with --if-exists merge or --all-accounts: do not ask",
+      },
     ),
   )
     .addOption(
@@ -58,6 +67,7 @@ export function registerRepositoryRestore(parent: Command): void {
       "\nExamples:\n" +
         "  relight restore latest -r /backups/nats\n" +
         "  relight restore latest --if-exists merge --yes\n" +
+        "  relight restore latest --all-accounts --system-creds sys.creds --signing-keys keys\n" +
         "  relight restore '10m ago' ORDERS --as ORDERS_BEFORE\n" +
         "  relight restore latest ORDERS --at 2026-12-18T03:10:00Z --as ORDERS_CHECK\n" +
         "  relight restore latest ORDERS --until-seq 4711 --subject 'eu.>' --as EU\n" +
@@ -65,9 +75,21 @@ export function registerRepositoryRestore(parent: Command): void {
         "\nExit codes: as relight stream restore, and 10 no repository, 12 wrong password. After 1, 11, 14 and 130,\n" +
         "run a shard again. After 3, it has restored all that it can.\n",
     );
-  addSiteOptions(addConnectionOptions(addRestoreShardOptions(command))).action(
+  addSiteRestoreOptions(addConnectionOptions(addRestoreShardOptions(command))).action(
     async (snapshot: string, streams: readonly string[], flags: Flags) => {
       keepHeapSmall();
+      const validate = (): void => {
+        checkSiteRestoreFlags(command);
+        if (flags.shard || ["restoreId", "waitForShards"].every((name) => command.getOptionValueSource(name) !== "cli"))
+          return;
+        throw new RelightError("USAGE", "--restore-id and --wait-for-shards need --shard");
+      };
+      if (flags.allAccounts) {
+        return await runCommand(command, { validate, printsMoments: true }, async ({ signal }) => {
+          const { runSiteRestore } = await import("../run-site-restore.ts");
+          return await runSiteRestore({ command, snapshot, streams, flags }, signal);
+        });
+      }
       // The key from a password takes as long as connecting. A question for it waits until the server has answered.
       let opening = flags.passwordFile || process.env.RELIGHT_PASSWORD ? openRepository(flags) : undefined;
       opening?.catch(() => {});
@@ -77,11 +99,6 @@ export function registerRepositoryRestore(parent: Command): void {
       // A shard continues with the same command.
       const repeated: typeof words = (from, mode, isAll) =>
         words(from, isAll && flags.shard ? flags.ifExists : mode, isAll);
-      const validate = (): void => {
-        if (flags.shard || ["restoreId", "waitForShards"].every((name) => command.getOptionValueSource(name) !== "cli"))
-          return;
-        throw new RelightError("USAGE", "--restore-id and --wait-for-shards need --shard");
-      };
       const restores = async () => {
         opening ??= openRepository(flags);
         return { repository: await opening, snapshot, at: flags.at, streams };

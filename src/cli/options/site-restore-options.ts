@@ -12,7 +12,10 @@ export interface SiteRestoreFlags {
 /** Adds the ways into all accounts, and the flags that only their restore has. */
 export function addSiteRestoreOptions(command: Command): Command {
   const options = [
-    new Option("--map-account <old=new>", "Restore an account into another one, by names or keys; may be repeated. '*=*' pairs equal names").argParser(addPair),
+    new Option(
+      "--map-account <old=new>",
+      "Restore an account into another one, by names or keys; may be repeated. '*=*' pairs equal names",
+    ).argParser(addPair),
     new Option("--what-fits", "If the servers cannot hold it all, restore what they can hold"),
   ];
   addSiteOptions(command);
@@ -20,7 +23,10 @@ export function addSiteRestoreOptions(command: Command): Command {
   return command;
 }
 
-function addPair(text: string, earlier: SiteRestoreFlags["mapAccount"] = []): NonNullable<SiteRestoreFlags["mapAccount"]> {
+function addPair(
+  text: string,
+  earlier: SiteRestoreFlags["mapAccount"] = [],
+): NonNullable<SiteRestoreFlags["mapAccount"]> {
   const [from = "", to = "", ...rest] = text.split("=");
   if (from === "" || to === "" || rest.length > 0 || (from === "*") !== (to === "*") || text.includes("@")) {
     throw new InvalidArgumentError("Give two accounts without their domains, as in SHOP=SHOP2, or '*=*'.");
@@ -29,7 +35,18 @@ function addPair(text: string, earlier: SiteRestoreFlags["mapAccount"] = []): No
 }
 
 /** These change what a stream holds or is called, so its copies would no longer fit it. */
-const forOneAccount = ["--as", "--config", "--subject", "--subject-map", "--from-seq", "--until-seq", "--until-time", "--safety-dir", "--safety-snapshot"];
+const forOneAccount = [
+  "--as",
+  "--config",
+  "--subject",
+  "--subject-map",
+  "--from-seq",
+  "--until-seq",
+  "--until-time",
+  "--shard",
+  "--safety-dir",
+  "--safety-snapshot",
+];
 
 /** Throws USAGE. */
 export function checkSiteRestoreFlags(command: Command): void {

@@ -1,6 +1,13 @@
 import { formatSeconds } from "../../duration.ts";
 import type { RestoredSite } from "../../restore/site/restore-site.ts";
-import { type DomainRoom, isLackOfRoom, isSent, type PlannedStream, type Remainder, type SitePlan } from "../../restore/site/site-plan.ts";
+import {
+  type DomainRoom,
+  isLackOfRoom,
+  isSent,
+  type PlannedStream,
+  type Remainder,
+  type SitePlan,
+} from "../../restore/site/site-plan.ts";
 import { countText, formatBytes, groupDigits, shortCommaList, timeText } from "../../text.ts";
 import { suggest } from "./suggest.ts";
 import { renderTable } from "./table.ts";
@@ -13,9 +20,12 @@ const shown = { findings: 12, accounts: 20 };
 /** The plan for a person: first whether it fits, then what happens. `isWhole`: a dry run, which lists every account. */
 export function sitePlanText(plan: SitePlan, isWhole: boolean): string {
   const refusals = plan.streams.flatMap(({ name, refusals }) => refusals.map((one) => ({ ...one, name })));
-  const ofAccounts = plan.accounts.flatMap(({ name, action, refusal }) => (action === "refuse" && refusal ? { ...refusal, name } : []));
+  const ofAccounts = plan.accounts.flatMap(({ name, action, refusal }) =>
+    action === "refuse" && refusal ? { ...refusal, name } : [],
+  );
   const told = new Set(ofAccounts.map(({ text }) => text));
-  const findings = (all: typeof refusals): Finding[] => joined(all.map(({ name, text, cure }) => ({ about: [name], text, hint: cure })));
+  const findings = (all: typeof refusals): Finding[] =>
+    joined(all.map(({ name, text, cure }) => ({ about: [name], text, hint: cure })));
   const sentences = (pick: (one: PlannedStream) => readonly string[]): Finding[] =>
     plan.streams.flatMap((one) => pick(one).map((text) => ({ about: [one.name], text })));
   const warnings = plan.accounts.flatMap(({ name, warnings }) => warnings.map((text) => ({ about: [name], text })));
@@ -24,7 +34,10 @@ export function sitePlanText(plan: SitePlan, isWhole: boolean): string {
     listText("It lacks:", findings(refusals.filter(isLackOfRoom))),
     `${accountsText(plan)}${streamsText(plan)}`,
     accountTable(plan, isWhole),
-    listText("Cannot be restored:", findings([...ofAccounts, ...refusals.filter((one) => !isLackOfRoom(one) && !told.has(one.text))])),
+    listText(
+      "Cannot be restored:",
+      findings([...ofAccounts, ...refusals.filter((one) => !isLackOfRoom(one) && !told.has(one.text))]),
+    ),
     listText("Changes:", joined(sentences(({ changes }) => changes))),
     listText("Warnings:", joined([...warnings, ...sentences(({ warnings }) => warnings)])),
   ]
@@ -33,7 +46,8 @@ export function sitePlanText(plan: SitePlan, isWhole: boolean): string {
 }
 
 function roomText({ domain, servers, file, memory }: DomainRoom, isNamed: boolean): string {
-  const space = ({ needed, free }: DomainRoom["file"], where: string): string => `${formatBytes(needed)} of ${formatBytes(free)} free ${where}`;
+  const space = ({ needed, free }: DomainRoom["file"], where: string): string =>
+    `${formatBytes(needed)} of ${formatBytes(free)} free ${where}`;
   const needs = [space(file, "on disk"), ...(memory.needed > 0 ? [space(memory, "in memory")] : [])].join(", and ");
   const where = domain === null ? (isNamed ? "No domain: " : "") : `Domain ${domain}: `;
   return `  ${where}${servers.length === 0 ? "no server" : `${countText(servers.length, "server")}; the restore needs ${needs}`}\n`;
@@ -77,15 +91,22 @@ function streamsText({ streams }: SitePlan): string {
   return head + lines.map((line) => `          ${line}\n`).join("");
 }
 
-const sum = (streams: readonly PlannedStream[], field: "messages" | "bytes"): number => streams.reduce((all, one) => all + one[field], 0);
+const sum = (streams: readonly PlannedStream[], field: "messages" | "bytes"): number =>
+  streams.reduce((all, one) => all + one[field], 0);
 
 function accountTable({ streams }: SitePlan, isWhole: boolean): string {
   const accounts = [...Map.groupBy(streams.filter(isSent), ({ name, stream }) => name.slice(0, -stream.length - 1))];
   if (accounts.length === 0) return "";
-  if (accounts.length > shown.accounts && !isWhole) return `--dry-run lists the ${groupDigits(accounts.length)} accounts with streams.\n`;
+  if (accounts.length > shown.accounts && !isWhole)
+    return `--dry-run lists the ${groupDigits(accounts.length)} accounts with streams.\n`;
   const rows = accounts
     .sort(([a], [b]) => a.localeCompare(b))
-    .map(([name, own]) => [name, groupDigits(own.length), groupDigits(sum(own, "messages")), formatBytes(sum(own, "bytes"))]);
+    .map(([name, own]) => [
+      name,
+      groupDigits(own.length),
+      groupDigits(sum(own, "messages")),
+      formatBytes(sum(own, "bytes")),
+    ]);
   return renderTable(["Account", "Streams", "Messages", "Size"], rows);
 }
 
@@ -104,12 +125,16 @@ export function restoredSiteText({ pushed, results, comparison, remainders }: Re
   if (comparison) {
     const { accounts, streams, copies, differences, waiting } = comparison;
     const found = differences.length === 0 ? "no difference" : countText(differences.length, "difference");
-    lines.push(`Compared ${countText(accounts, "account")} and ${countText(streams, "stream")} with their backups: ${found}.`);
+    lines.push(
+      `Compared ${countText(accounts, "account")} and ${countText(streams, "stream")} with their backups: ${found}.`,
+    );
     const reached = copies - new Set(waiting.map(({ about }) => about)).size;
-    if (copies > 0) lines.push(`Copies that have reached their origins: ${groupDigits(reached)} of ${groupDigits(copies)}.`);
+    if (copies > 0)
+      lines.push(`Copies that have reached their origins: ${groupDigits(reached)} of ${groupDigits(copies)}.`);
   }
   const kinds = [...Map.groupBy(remainders, ({ code }) => code).values()];
-  const left = remainders.length === 0 ? "Nothing remains to do.\n" : `\nWhat remains for you:\n${kinds.map(itemsText).join("")}`;
+  const left =
+    remainders.length === 0 ? "Nothing remains to do.\n" : `\nWhat remains for you:\n${kinds.map(itemsText).join("")}`;
   return `${lines.join("\n")}\n${left}`;
 }
 
@@ -118,7 +143,8 @@ function joined(findings: readonly Finding[]): Finding[] {
   return groups.map((group) => ({ ...(group[0] as Finding), about: group.flatMap(({ about }) => about).sort() }));
 }
 
-const listText = (title: string, findings: readonly Finding[]): string => (findings.length === 0 ? "" : `${title}\n${itemsText(findings)}`);
+const listText = (title: string, findings: readonly Finding[]): string =>
+  findings.length === 0 ? "" : `${title}\n${itemsText(findings)}`;
 
 function itemsText(findings: readonly Finding[]): string {
   const items = findings.slice(0, shown.findings).map(({ about, text, hint }, at) => {

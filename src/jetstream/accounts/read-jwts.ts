@@ -38,12 +38,19 @@ export async function readJwts(link: SystemLink, servers: readonly ServerSurvey[
 
 /**
  * The JWT of one account: the newest that a full resolver has, else that of the first of `serverIds` that has loaded
- * the account. Throws PERMISSION_DENIED.
+ * the account. `holders`: how many resolvers have it, if that is known. Throws PERMISSION_DENIED.
  */
-export async function readJwt(link: SystemLink, id: string, serverIds: readonly string[]): Promise<string | undefined> {
-  const answers = await gather(link, `$SYS.REQ.ACCOUNT.${id}.CLAIMS.LOOKUP`, (so) =>
-    so.some(({ data }) => data.length > 0) ? 20 : othersMs,
-  );
+export async function readJwt(
+  link: SystemLink,
+  id: string,
+  serverIds: readonly string[],
+  holders?: number,
+): Promise<string | undefined> {
+  const answers = await gather(link, `$SYS.REQ.ACCOUNT.${id}.CLAIMS.LOOKUP`, (so) => {
+    const given = so.filter(({ data }) => data.length > 0).length;
+    if (holders !== undefined) return given >= holders ? 0 : link.timeoutMs;
+    return given > 0 ? 20 : othersMs;
+  });
   const found = answers.map((answer) => answer.string()).filter((jwt) => claimsOf(jwt).sub === id);
   if (found.length > 0) return found.reduce((one, other) => (isOlderJwt(one, other) ? other : one));
   for (const server of serverIds) {

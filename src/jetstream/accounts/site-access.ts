@@ -83,7 +83,7 @@ export class SiteAccess implements AsyncDisposable {
   async survey(signal?: AbortSignal): Promise<SiteSurvey> {
     if (this.#system.isClosed()) this.#system = await connectSystem(this.#options.system, signal);
     if (this.#survey) await this.#ways.refresh();
-    this.#survey = await surveySite(this.#link(signal));
+    this.#survey = await surveySite(this.link(signal));
     this.#names = new AccountNames(this.#survey.accounts);
     this.#options.onNames?.(this.#names);
     return this.#survey;
@@ -145,12 +145,13 @@ export class SiteAccess implements AsyncDisposable {
   async #jwtOf(id: string, signal: AbortSignal | undefined): Promise<string | undefined> {
     const seen = this.#survey?.accounts.find((account) => account.id === id)?.jwt;
     if (seen || !/^A[A-Z2-7]{55}$/.test(id)) return seen ?? undefined;
-    return await readJwt(this.#link(signal), id, [this.#system.info?.server_id ?? ""]).catch(
+    return await readJwt(this.link(signal), id, [this.#system.info?.server_id ?? ""]).catch(
       ignoring("PERMISSION_DENIED"),
     );
   }
 
-  #link(signal: AbortSignal | undefined): SystemLink {
+  /** For requests of the system account. */
+  link(signal: AbortSignal | undefined): SystemLink {
     return { system: this.#system, timeoutMs: this.#options.system.timeoutMs, signal };
   }
 

@@ -42,11 +42,12 @@ export async function gather(
   { system, timeoutMs, signal }: SystemLink,
   subject: string,
   waitMs: (answers: readonly Msg[]) => number,
+  body = "",
 ): Promise<readonly Msg[]> {
   const answers: Msg[] = [];
   let timer: NodeJS.Timeout | undefined;
   try {
-    const replies = await system.requestMany(subject, "", { strategy: "timer", maxWait: 20 * timeoutMs });
+    const replies = await system.requestMany(subject, body, { strategy: "timer", maxWait: 20 * timeoutMs });
     // Answers that arrived while this process was busy are read first.
     const stopAfter = (ms: number): void => {
       const count = answers.length;

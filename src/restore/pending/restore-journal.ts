@@ -35,6 +35,7 @@ const validMs = 24 * 3_600_000;
 const retryMs = 3_600_000;
 /** After these, the user runs the command again. */
 const interruptions: readonly string[] = ["CANCELLED", "CONNECTION_LOST", "CONNECT_FAILED", "TIMEOUT", "STORE_FAILED"];
+export const isInterruption = ({ code }: RelightError): boolean => interruptions.includes(code);
 
 /**
  * The journal of a restore on this host. The server has the last word on each stream.
@@ -134,7 +135,7 @@ export class RestoreJournal implements Journal {
 
   /** Removes the journal, unless the run was interrupted. */
   async end(results: readonly { readonly error?: RelightError; readonly stream: string }[]): Promise<void> {
-    const isInterrupted = results.some(({ error }) => error && interruptions.includes(error.code));
+    const isInterrupted = results.some(({ error }) => error && isInterruption(error));
     if (this.#path && !isInterrupted) await rm(this.#path, { force: true }).catch(() => {});
   }
 

@@ -26,7 +26,10 @@ export function accountWith(jwt: string, live: AccountInfo = unlimitedAccount): 
   const tiers = Object.entries(given.tiered_limits ?? {}).filter(([, tier]) => isEnabled(tier));
   if (tiers.length === 0) return isEnabled(given) ? { ...live, tiers: {}, limits: limitsOf(given) } : undefined;
   const used = (name: string): object => live.tiers?.[name] ?? unlimitedAccount;
-  return { ...live, tiers: Object.fromEntries(tiers.map(([name, tier]) => [name, { ...used(name), limits: limitsOf(tier) }])) };
+  return {
+    ...live,
+    tiers: Object.fromEntries(tiers.map(([name, tier]) => [name, { ...used(name), limits: limitsOf(tier) }])),
+  };
 }
 
 const limitsOf = (given: JwtLimits): AccountLimits => ({

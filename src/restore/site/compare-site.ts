@@ -60,10 +60,16 @@ export async function compareSite(
       for (const one of own) {
         const about = one.stream.name;
         let info = targetStreams(target).byName.get(one.stream.stream);
-        const texts = info ? await compareStream(run, session, target, one, info) : ["it is missing, or does not answer"];
+        const texts = info
+          ? await compareStream(run, session, target, one, info)
+          : ["it is missing, or does not answer"];
         differences.push(...texts.map((text) => ({ about, text })));
-        const mayReach = one.stream.origins.length === (info ? linksOf(info).length : 0) && one.stream.origins.every(({ origin }) => isThere(origin));
-        while (info && mayReach && unreached(info).length > 0 && Date.now() < (until ??= Date.now() + reachMs)) {
+        const mayReach =
+          one.stream.origins.length === (info ? linksOf(info).length : 0) &&
+          one.stream.origins.every(({ origin }) => isThere(origin));
+        while (info && mayReach && unreached(info).length > 0) {
+          until ??= Date.now() + reachMs;
+          if (Date.now() > until) break;
           await sleep(250, undefined, { signal: run.options.signal });
           info = await session.api.findStream(one.stream.stream);
         }
@@ -82,7 +88,10 @@ export async function compareSite(
   return { accounts: accounts.length, streams: streams.length, copies: copies.length, differences, waiting };
 }
 
-async function compareJwts(run: SiteRun, accounts: readonly PlannedAccount[]): Promise<SiteComparison["differences"][number][]> {
+async function compareJwts(
+  run: SiteRun,
+  accounts: readonly PlannedAccount[],
+): Promise<SiteComparison["differences"][number][]> {
   if (!run.hasResolvers) return [];
   const resolvers = await Resolvers.ask(run.link, run.servers);
   const jwts = await resolvers.newest(accounts.map(({ target }) => target));
@@ -114,10 +123,14 @@ async function compareStream(
   }
   const fields = differingFields(comparedStream(plan.config), comparedStream(info.config));
   if (fields.length > 0) texts.push(`its configuration differs in ${nameList(fields)}`);
-  const lasting = facts.consumers.filter(({ name, config }) => config.durable_name && !config.inactive_threshold && plan.expected.consumers.includes(name));
+  const lasting = facts.consumers.filter(
+    ({ name, config }) => config.durable_name && !config.inactive_threshold && plan.expected.consumers.includes(name),
+  );
   const names = new Set(lasting.length > 0 ? await session.api.consumerNames(stream.stream) : []);
   const missing = lasting.map(({ name }) => name).filter((name) => !names.has(name));
-  return missing.length > 0 ? [...texts, `it lacks ${missing.length === 1 ? "the consumer" : "the consumers"} ${shortNameList(missing)}`] : texts;
+  return missing.length > 0
+    ? [...texts, `it lacks ${missing.length === 1 ? "the consumer" : "the consumers"} ${shortNameList(missing)}`]
+    : texts;
 }
 
 interface LinkState {
@@ -127,10 +140,13 @@ interface LinkState {
   readonly error?: { readonly description?: string } | null;
 }
 
-const linksOf = ({ mirror, sources }: StreamInfo): readonly LinkState[] => (mirror ? [mirror] : (sources ?? [])) as LinkState[];
+const linksOf = ({ mirror, sources }: StreamInfo): readonly LinkState[] =>
+  (mirror ? [mirror] : (sources ?? [])) as LinkState[];
 
 function unreached(info: StreamInfo): string[] {
   return linksOf(info)
     .filter(({ active = -1 }) => active < 0 && !info.config.sealed)
-    .map(({ name, error }) => `it has not reached its origin ${name}${error?.description ? `: ${error.description}` : ""}`);
+    .map(
+      ({ name, error }) => `it has not reached its origin ${name}${error?.description ? `: ${error.description}` : ""}`,
+    );
 }

@@ -31,12 +31,19 @@ const silent: Refusal = {
  * Says what to do about one stream, from what its account has now. It needs no notes of an earlier run on this host.
  * Throws what the API and the backup throw.
  */
-export async function decideStream(run: SiteRun, session: Session, target: RestoreTarget, one: SiteStream): Promise<Decision> {
+export async function decideStream(
+  run: SiteRun,
+  session: Session,
+  target: RestoreTarget,
+  one: SiteStream,
+): Promise<Decision> {
   const { ifExists, continues } = run.options;
   // Only a merge can tell what it has saved, and which temporary streams it needs.
   if (run.isMerging(one)) return { action: "merge" };
   const info = targetStreams(target).byName.get(one.stream);
-  const leftovers = leftoversOf(target.streams, one.stream).flatMap(({ kind, name }) => (kind === "origin" ? [name] : []));
+  const leftovers = leftoversOf(target.streams, one.stream).flatMap(({ kind, name }) =>
+    kind === "origin" ? [name] : [],
+  );
   const action = ifExists === "merge" ? "merge" : "create";
   const anew: Decision = { action, leftovers: [one.stream, ...leftovers] };
   if (!info && !target.missing.includes(one.stream)) return { action, leftovers };
@@ -50,7 +57,8 @@ export async function decideStream(run: SiteRun, session: Session, target: Resto
     const isOpen = info.config.subjects?.some((subject) => one.backup?.config.subjects?.includes(subject));
     if (!isOpen) return anew;
     if ((await run.judge(session, one, info)) === "back") return { action: "finish", leftovers };
-    const isUnused = info.state.messages === 0 || Date.parse(info.state.last_ts) <= Date.parse(one.backup?.lastTime ?? "");
+    const isUnused =
+      info.state.messages === 0 || Date.parse(info.state.last_ts) <= Date.parse(one.backup?.lastTime ?? "");
     const refusal = { code: "half-made", text: leftoverText(halfMade), cure: "Save its new messages first." };
     return isUnused ? anew : { action: "refuse", refusal };
   }

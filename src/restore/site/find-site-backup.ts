@@ -1,14 +1,13 @@
 import { createHash } from "node:crypto";
-import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
+import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { isOtherSite, siteOf } from "../../jetstream/site-of.ts";
 import { ifWritable, listReports, readIntactReport, writeReport } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { ageOf, timeIn } from "../../repository/times.ts";
 import { latestTime } from "../../source/latest-time.ts";
 import { isInterruption } from "../pending/restore-journal.ts";
-import { Accidents } from "../undo/find-accidents.ts";
-import { readAhead } from "../../in-parallel.ts";
+import { withLosses } from "../undo/find-accidents.ts";
 import type { RestoredSite } from "./restore-site.ts";
 import { type SiteBackup, type SiteSelection, selectSite, timeBeforeLoss } from "./select-site.ts";
 
@@ -47,7 +46,11 @@ const kind = "site-restore";
 const validMs = 24 * 3_600_000;
 
 /** Selects as `selectSite` does, or as an interrupted run of the same command did. Throws what that throws. */
-export async function findSiteBackup(access: SiteAccess, repository: Repository, request: SiteRequest): Promise<FoundSiteBackup> {
+export async function findSiteBackup(
+  access: SiteAccess,
+  repository: Repository,
+  request: SiteRequest,
+): Promise<FoundSiteBackup> {
   const { snapshot, streams, isMerge } = request;
   const api = new JetStreamApi(access.system);
   const own = { command: createHash("sha256").update(JSON.stringify(request.words)).digest("hex"), site: siteOf(api) };
@@ -58,15 +61,14 @@ export async function findSiteBackup(access: SiteAccess, repository: Repository,
   const lostAt = isLatest && !earlier ? await timeBeforeLoss(repository) : undefined;
   const latestAt = dateOf(earlier?.latestAt) ?? (isLatest ? await latestTime(repository, isMerge, lostAt) : undefined);
   const backup = await selectSite(repository, { snapshot, at, latestAt, streams, withGone: isLatest && isMerge });
-  const accidents = isLatest && isMerge ? await Accidents.open(repository, { api }) : undefined;
-  const states = accidents && (await Array.fromAsync(readAhead(backup.states, 16, (one) => accidents.latestStates(one))));
+  const states = isLatest && isMerge ? await withLosses(repository, { api }, backup.states) : backup.states;
   const write = (hasEnded: boolean): Promise<boolean> => {
     const report: RunReport = { ...own, at: at?.toISOString(), latestAt: latestAt?.toISOString(), hasEnded };
     return ifWritable(writeReport(repository, kind, report));
   };
   let isOpen = earlier !== undefined;
   return {
-    ...{ backup: states ? { ...backup, states: states.flat() } : backup, at, lostAt, continues: earlier?.since },
+    ...{ backup: { ...backup, states }, at, lostAt, continues: earlier?.since },
     begin: async () => (isOpen ||= await write(false)),
     end: async ({ isCarriedOut, comparison, results, failedAccounts }) => {
       const isInterrupted = [...results, ...failedAccounts].some(({ error }) => error && isInterruption(error));

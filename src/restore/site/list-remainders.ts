@@ -24,7 +24,8 @@ export function listRemainders(backup: SiteBackup, { plan, streams, map }: Plann
     const slash = key.lastIndexOf("/");
     return `${map.placeOf(key.slice(0, slash)).name}${key.slice(slash)}`;
   };
-  const each = (names: readonly string[], finding: Omit<Finding, "about">): Finding[] => names.map((about) => ({ ...finding, about }));
+  const each = (names: readonly string[], finding: Omit<Finding, "about">): Finding[] =>
+    names.map((about) => ({ ...finding, about }));
   const ahead = results.flatMap(({ key, name, status }): Finding | [] => {
     const { ahead, backup } = streams.get(key) ?? {};
     if (!ahead || !backup || status !== "restored") return [];
@@ -36,25 +37,38 @@ export function listRemainders(backup: SiteBackup, { plan, streams, map }: Plann
       error ? { code: "not-restored", about: name, text: error.message, hint: error.hint || undefined } : [],
     ),
     ...(comparison?.differences ?? []).map((one): Finding => ({ ...one, code: "differs" })),
-    ...each((backup.neverBackedUp ?? []).map(nameOf), { code: "no-backup", text: "the old site had it, but no backup has it" }),
+    ...each((backup.neverBackedUp ?? []).map(nameOf), {
+      code: "no-backup",
+      text: "the old site had it, but no backup has it",
+    }),
     ...each((backup.gone ?? []).map(keyOf).map(nameOf), {
       ...{ code: "gone", text: "it is left out, because the last backup found it deleted" },
       hint: "To get its last backup, name it after the snapshot in this command.",
     }),
-    ...each(results.filter(({ status }) => status === "skipped").map(({ name }) => name), {
-      ...{ code: "not-restored", text: "another stream has its name, and was left as it is" },
-      hint: "Pass --if-exists merge to bring the backup's messages into it.",
-    }),
-    ...(comparison?.waiting ?? []).map((one): Finding => ({
-      ...{ ...one, code: "copy-waits" },
-      hint: "Check that the origin is there, and that imports and leaf connections lead to it.",
-    })),
+    ...each(
+      results.filter(({ status }) => status === "skipped").map(({ name }) => name),
+      {
+        ...{ code: "not-restored", text: "another stream has its name, and was left as it is" },
+        hint: "Pass --if-exists merge to bring the backup's messages into it.",
+      },
+    ),
+    ...(comparison?.waiting ?? []).map(
+      (one): Finding => ({
+        ...{ ...one, code: "copy-waits" },
+        hint: "Check that the origin is there, and that imports and leaf connections lead to it.",
+      }),
+    ),
     ...ahead,
-    ...each(plan.accounts.filter(({ id, target }) => id !== target).map(({ name }) => name), {
-      code: "new-users",
-      text: "it is another account than in the backup, so applications need credentials for it",
-    }),
-    ...plan.accounts.flatMap(({ name, warnings }) => warnings.map((text): Finding => ({ code: "warning", about: name, text }))),
+    ...each(
+      plan.accounts.filter(({ id, target }) => id !== target).map(({ name }) => name),
+      {
+        code: "new-users",
+        text: "it is another account than in the backup, so applications need credentials for it",
+      },
+    ),
+    ...plan.accounts.flatMap(({ name, warnings }) =>
+      warnings.map((text): Finding => ({ code: "warning", about: name, text })),
+    ),
     ...results.flatMap(({ name, notes }) => notes.map((text): Finding => ({ code: "warning", about: name, text }))),
     ...results.flatMap(({ name, safetySnapshot: id }): Finding | [] => {
       if (id === undefined) return [];

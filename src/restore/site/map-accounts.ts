@@ -26,10 +26,13 @@ export class AccountMap {
     for (const [from, to] of pairs.filter(([from]) => from !== "*")) {
       const id = this.#names.old.identityOf(from);
       if (!oldIds.has(id)) throw unknown("the backup", from, old);
-      const target = (fresh.some(({ name }) => name === to) ? new AccountNames(fresh) : this.#names.site).identityOf(to);
+      const target = (fresh.some(({ name }) => name === to) ? new AccountNames(fresh) : this.#names.site).identityOf(
+        to,
+      );
       const isKnown = site.accounts.some((one) => one.id === target) || (!site.listsAll && /^A[A-Z2-7]{55}$/.test(to));
       if (!isKnown) throw unknown("the site", to, site.accounts);
-      if ((this.#ids.get(id) ?? target) !== target) throw new RelightError("USAGE", `--map-account names ${from} twice`);
+      if ((this.#ids.get(id) ?? target) !== target)
+        throw new RelightError("USAGE", `--map-account names ${from} twice`);
       this.#ids.set(id, target);
     }
     if (pairs.some(([from]) => from === "*")) {
@@ -64,7 +67,9 @@ export class AccountMap {
 function unknown(where: string, typed: string, accounts: Accounts): RelightError {
   const names = shortNameList(accounts.map(({ name }) => name).sort());
   const push = where === "the site" ? " Push the new account to the servers first." : "";
-  return new RelightError("USAGE", `--map-account: ${where} has no account ${typed}`, { hint: `It has ${names}.${push}` });
+  return new RelightError("USAGE", `--map-account: ${where} has no account ${typed}`, {
+    hint: `It has ${names}.${push}`,
+  });
 }
 
 const ambiguous = (name: string): RelightError =>

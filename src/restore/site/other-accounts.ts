@@ -37,7 +37,8 @@ export class OtherAccounts implements Elsewhere, AsyncDisposable {
       const session = await this.#open(copy).catch(unlessCancelled);
       const info = await session?.api.findStream(copy.stream).catch(unlessCancelled);
       if (!session || !info || (this.#isDone(copy) && !isMerge)) continue;
-      const isMeant = (source: StreamSource): boolean => own.some((link) => originInHeaders(link.source) === originInHeaders(source));
+      const isMeant = (source: StreamSource): boolean =>
+        own.some((link) => originInHeaders(link.source) === originInHeaders(source));
       const home = { api: session.api, account: copy.name.slice(0, -copy.stream.length - 1) };
       this.copies.push(...(await copiesIn(home, info, isMeant, run.options.signal)));
     }
@@ -59,7 +60,8 @@ export class OtherAccounts implements Elsewhere, AsyncDisposable {
   /** A copy that was created again would copy the restored messages behind its newer ones. Its own copies go first. */
   #takeAway(copy: SiteStream, isRenumbered: boolean, path: ReadonlySet<SiteStream>): Promise<boolean> {
     const run = this.#run;
-    if (path.has(copy) || !copy.isMeant || this.#isDone(copy) || run.options.ifExists !== "merge") return Promise.resolve(false);
+    if (path.has(copy) || !copy.isMeant || this.#isDone(copy) || run.options.ifExists !== "merge")
+      return Promise.resolve(false);
     const take = async (): Promise<boolean> => {
       const session = await this.#open(copy).catch(unlessCancelled);
       const info = await session?.api.findStream(copy.stream).catch(unlessCancelled);
@@ -88,6 +90,7 @@ export class OtherAccounts implements Elsewhere, AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const opening of this.#sessions.values()) await (await opening.catch(() => undefined))?.[Symbol.asyncDispose]();
+    for (const opening of this.#sessions.values())
+      await (await opening.catch(() => undefined))?.[Symbol.asyncDispose]();
   }
 }

@@ -61,7 +61,10 @@ function decide(
     const action = target === id && jwt !== null && there !== jwt ? "keep-newer" : "keep";
     return { action, refusal: expiry(there, now) };
   }
-  const refuse = (code: string, text: string, cure: string) => ({ action: "refuse" as const, refusal: { code, text, cure } });
+  const refuse = (code: string, text: string, cure: string) => ({
+    action: "refuse" as const,
+    refusal: { code, text, cure },
+  });
   // A memory or URL resolver shows an account only once somebody has used it.
   if (target !== id || (jwt === null && (isListed || !site.listsAll))) return { action: "keep" };
   if (jwt === null) {
@@ -72,7 +75,11 @@ function decide(
     );
   }
   if (site.operators.length === 0) {
-    return refuse("no-operator", "the servers have no operator, so they take no JWT", `Put the operator into their configuration, or pass ${mapping}.`);
+    return refuse(
+      "no-operator",
+      "the servers have no operator, so they take no JWT",
+      `Put the operator into their configuration, or pass ${mapping}.`,
+    );
   }
   if (!isTrusted(jwt, site.operators)) {
     return refuse(

@@ -109,7 +109,11 @@ function place(demand: Demand, hosts: readonly Host[]): Refusal | undefined {
       .find(({ length }) => length === replicas);
   const inCluster = hosts.filter((host) => !cluster || host.cluster === cluster);
   if (inCluster.length === 0) {
-    return { code: "site-cluster", text: `no server is in the cluster ${cluster}`, cure: "Give the cluster that name, or pass --cluster." };
+    return {
+      code: "site-cluster",
+      text: `no server is in the cluster ${cluster}`,
+      cure: "Give the cluster that name, or pass --cluster.",
+    };
   }
   if (!choose(inCluster)) {
     const text = `${countText(replicas, "replica")} need as many servers in one cluster${hosts[0]?.uniqueTag ? ", each with its own unique_tag" : ""}`;
@@ -118,7 +122,11 @@ function place(demand: Demand, hosts: readonly Host[]): Refusal | undefined {
   const tagged = inCluster.filter((host) => tags.every((tag) => hasTag(host, tag)));
   if (!choose(tagged)) {
     const text = `it needs ${countText(replicas, "server")} with ${nameList(tags.map((tag) => `the tag ${tag}`))}, and the site has ${tagged.length}`;
-    return { code: "site-tags", text, cure: "Add the tags to server_tags, or pass --tag with one that the servers have." };
+    return {
+      code: "site-tags",
+      text,
+      cure: "Add the tags to server_tags, or pass --tag with one that the servers have.",
+    };
   }
   const holds = ({ [kind]: { most, used, reserved } }: Host): boolean =>
     used + demand.bytes <= most && reserved + reserveOf(demand) <= most;

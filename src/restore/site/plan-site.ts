@@ -28,23 +28,35 @@ export async function planSite(run: SiteRun): Promise<PlannedSite> {
   const map = new AccountMap(accountMap, backup.accounts, survey);
   run.servers = survey.servers.length;
   run.hosts = await readHosts(run.link, run.servers);
-  const reading = { placeOf: (id: string) => map.placeOf(id), sourceOf: (state: StreamState) => run.sourceOf(state), signal };
+  const reading = {
+    placeOf: (id: string) => map.placeOf(id),
+    sourceOf: (state: StreamState) => run.sourceOf(state),
+    signal,
+  };
   const streams = await readSiteStreams(backup, reading);
   const own = [...streams.values()].filter((one) => run.isOwn(one));
   await continueAfterCopies(own, reading);
-  const accounts = await accountsOf(run, survey, map, new Set(own.map(({ account }) => splitIdentity(account).account)));
+  const accounts = await accountsOf(
+    run,
+    survey,
+    map,
+    new Set(own.map(({ account }) => splitIdentity(account).account)),
+  );
   const byTarget = new Map(accounts.map((account) => [account.target, account]));
   const live = streamsOfSite(survey);
   const garbage = new GarbageNudge({ everyBytes: 200 });
   const planAccount = async ([identity, streams]: [string, SiteStream[]]): Promise<PlannedWithDemand[]> => {
     const account = byTarget.get(splitIdentity(identity).account) as PlannedAccount;
-    const isKnown = account.action === "push" || (survey.listsAll && run.jwts.has(account.target) && survey.gaps.length === 0);
+    const isKnown =
+      account.action === "push" || (survey.listsAll && run.jwts.has(account.target) && survey.gaps.length === 0);
     const isLookedAt = (live.has(identity) || !isKnown) && !isDomainMissing(run, splitIdentity(identity).domain);
     garbage.used(streams.length);
     const planned = await planStreams(run, { account, streams, isLookedAt });
     return survey.listsAll ? planned : planned.map(withResolverHint);
   };
-  const all = (await Array.fromAsync(readAhead([...Map.groupBy(own, ({ account }) => account)], 4, planAccount))).flat();
+  const all = (
+    await Array.fromAsync(readAhead([...Map.groupBy(own, ({ account }) => account)], 4, planAccount))
+  ).flat();
   const { room, planned } = withRoom(run, all);
   const work = planned.filter(({ action }) => action !== "refuse" && action !== "skip");
   const steps = planSteps(
@@ -60,7 +72,12 @@ export async function planSite(run: SiteRun): Promise<PlannedSite> {
 }
 
 /** Also notes the JWT that each account will have. `withStreams`: the accounts that need a user. */
-async function accountsOf(run: SiteRun, site: SiteSurvey, map: AccountMap, withStreams: ReadonlySet<string>): Promise<PlannedAccount[]> {
+async function accountsOf(
+  run: SiteRun,
+  site: SiteSurvey,
+  map: AccountMap,
+  withStreams: ReadonlySet<string>,
+): Promise<PlannedAccount[]> {
   const { backup } = run.options;
   const targets = backup.accounts.map(({ id }) => map.targetOf(id));
   run.hasResolvers = site.operators.length > 0 && site.listsAll;
@@ -93,7 +110,11 @@ function withRoom(run: SiteRun, all: readonly PlannedWithDemand[]): { room: Doma
   for (const [domain, own] of Map.groupBy(all, ({ planned }) => splitIdentity(planned.account).domain)) {
     const hosts = run.hosts.filter((host) => host.domain === domain);
     if (hosts.length === 0 && !isDomainMissing(run, domain)) continue;
-    const placed = planRoom(domain, hosts, own.flatMap(({ demand }) => demand ?? []));
+    const placed = planRoom(
+      domain,
+      hosts,
+      own.flatMap(({ demand }) => demand ?? []),
+    );
     room.push(placed.room);
     for (const [key, refusal] of placed.refusals) refusals.set(key, refusal);
   }

@@ -39,7 +39,8 @@ export function planSteps(streams: readonly Ordered[], keepsRelatives: boolean):
   const earlier = new Map<Group, readonly Group[]>();
   for (const group of ordered) {
     const origins = originsOf(group).filter(({ depth }) => depth !== undefined);
-    const depthAfter = (origin: Group): number => (origin.depth ?? 0) + (accountOf(origin) === accountOf(group) ? 0 : 1);
+    const depthAfter = (origin: Group): number =>
+      (origin.depth ?? 0) + (accountOf(origin) === accountOf(group) ? 0 : 1);
     group.depth = Math.max(group.streams.some(({ waits }) => waits) ? 1 : 0, ...origins.map(depthAfter));
     earlier.set(group, origins);
   }

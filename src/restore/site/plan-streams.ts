@@ -43,14 +43,22 @@ const noJetStream: Refusal = {
 };
 
 /** Plans them as the engine will, from the limits in the JWT where the site lacks the account. Throws CANCELLED. */
-export async function planStreams(run: SiteRun, { account, streams, isLookedAt }: AccountStreams): Promise<PlannedWithDemand[]> {
+export async function planStreams(
+  run: SiteRun,
+  { account, streams, isLookedAt }: AccountStreams,
+): Promise<PlannedWithDemand[]> {
   const refuseAll = (refusal: Refusal): PlannedWithDemand[] => streams.map((one) => refused(one, refusal));
   const identity = streams[0]?.account ?? "";
   const jwt = run.jwts.get(splitIdentity(identity).account);
   if (account.refusal) return refuseAll(account.refusal);
   if (jwt !== undefined && !accountWith(jwt)) return refuseAll(noJetStream);
   await using opened = new AsyncDisposableStack();
-  const empty = { ...serverOf(new JetStreamApi(run.access.system)), account: unlimitedAccount, streams: [], missing: [] };
+  const empty = {
+    ...serverOf(new JetStreamApi(run.access.system)),
+    account: unlimitedAccount,
+    streams: [],
+    missing: [],
+  };
   let seen = withHosts(empty, run.hostsOf(identity));
   let session: Session | undefined;
   try {
@@ -61,7 +69,11 @@ export async function planStreams(run: SiteRun, { account, streams, isLookedAt }
     return refuseAll(refusalOf(error));
   }
   const coming = streams.flatMap(({ backup }) => (backup ? [[backup.config.name, backup.config] as const] : []));
-  let target: RestoreTarget = { ...seen, coming: new Map(coming), account: (jwt && accountWith(jwt, seen.account)) || seen.account };
+  let target: RestoreTarget = {
+    ...seen,
+    coming: new Map(coming),
+    account: (jwt && accountWith(jwt, seen.account)) || seen.account,
+  };
   const all: PlannedWithDemand[] = [];
   for (const one of streams) {
     try {
@@ -80,26 +92,49 @@ export async function planStreams(run: SiteRun, { account, streams, isLookedAt }
   return all;
 }
 
-async function planStream(run: SiteRun, one: SiteStream, decision: Decision, target: RestoreTarget): Promise<PlannedWithDemand> {
+async function planStream(
+  run: SiteRun,
+  one: SiteStream,
+  decision: Decision,
+  target: RestoreTarget,
+): Promise<PlannedWithDemand> {
   const { action, refusal, warning, leftovers = [] } = decision;
   if (refusal) return refused(one, refusal);
   const source = run.sourceOf(one.states[0] as StreamState);
   const backup = await source.describe(run.options.signal);
   const bytes = backup.facts.bytes ?? backup.facts.decodedBytes;
   const changes = leftovers.map((name) => `"${name}", which an interrupted restore has left, is deleted first`);
-  const planned = { ...unplanned(one), action, messages: backup.facts.messages, bytes, changes, warnings: warning ? [warning] : [] };
+  const planned = {
+    ...unplanned(one),
+    action,
+    messages: backup.facts.messages,
+    bytes,
+    changes,
+    warnings: warning ? [warning] : [],
+  };
   if (action !== "create" && action !== "merge") return { planned };
   // A merge is planned exactly when its turn comes, because publishers change the live stream until then.
   const existing = leftovers.includes(one.stream) ? undefined : targetStreams(target).byName.get(one.stream);
-  const ifExists = targetStreams(target).byName.has(one.stream) || target.missing.includes(one.stream) ? "merge" : "fail";
+  const ifExists =
+    targetStreams(target).byName.has(one.stream) || target.missing.includes(one.stream) ? "merge" : "fail";
   const { plan } = prepareRestore(source, backup, target, { ...run.options, ifExists });
   // The plan of the room knows more about replicas.
   const refusals = plan.refusals.filter(({ code }) => code !== "replicas");
   const told = { changes: [...changes, ...plan.changes], warnings: warningsOf(plan), refusals };
-  const lacking = Math.max(0, bytes - (existing && existing.state.first_seq <= backup.facts.firstSequence ? existing.state.bytes : 0));
+  const lacking = Math.max(
+    0,
+    bytes - (existing && existing.state.first_seq <= backup.facts.firstSequence ? existing.state.bytes : 0),
+  );
   return {
-    planned: { ...planned, ...told, action: refusals.length > 0 ? "refuse" : existing || run.isMerging(one) ? "merge" : "create" },
-    demand: refusals.length > 0 ? undefined : { key: one.key, config: plan.config, bytes: lacking, exists: existing !== undefined },
+    planned: {
+      ...planned,
+      ...told,
+      action: refusals.length > 0 ? "refuse" : existing || run.isMerging(one) ? "merge" : "create",
+    },
+    demand:
+      refusals.length > 0
+        ? undefined
+        : { key: one.key, config: plan.config, bytes: lacking, exists: existing !== undefined },
   };
 }
 

@@ -71,7 +71,8 @@ export class Resolvers {
     if (holders === 0) return undefined;
     const jwt = await readJwt(this.#link, id, [], holders);
     // Without an answer, a newer one could be overwritten.
-    if (jwt === undefined) throw new RelightError("TIMEOUT", `a server lists the account ${id}, but none gives its JWT`);
+    if (jwt === undefined)
+      throw new RelightError("TIMEOUT", `a server lists the account ${id}, but none gives its JWT`);
     return jwt;
   }
 }

@@ -1,6 +1,6 @@
 import { RelightError } from "../../errors.ts";
-import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
+import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import { known } from "../restore-run.ts";
@@ -47,9 +47,18 @@ export async function restoreSite(access: SiteAccess, options: RestoreSiteOption
   const { plan } = planned;
   options.onPlan?.(plan);
   if (options.dryRun || (!plan.fits && !options.whatFits)) {
-    return { plan, isCarriedOut: false, pushed: [], failedAccounts: [], results: [], comparison: undefined, remainders: [] };
+    return {
+      plan,
+      isCarriedOut: false,
+      pushed: [],
+      failedAccounts: [],
+      results: [],
+      comparison: undefined,
+      remainders: [],
+    };
   }
-  if (isChanging(plan) && options.agree && !(await options.agree(plan))) throw new RelightError("CANCELLED", "nothing was changed");
+  if (isChanging(plan) && options.agree && !(await options.agree(plan)))
+    throw new RelightError("CANCELLED", "nothing was changed");
   const { pushed, failures } = await pushAccounts(run, plan);
   const tally = new Tally(plan, options);
   for (const { key, account, action, refusals } of plan.streams) {
@@ -62,7 +71,9 @@ export async function restoreSite(access: SiteAccess, options: RestoreSiteOption
   const there = plan.accounts.filter(({ target }) => !failures.has(target));
   const isThere = (origin: SiteStream): boolean => tally.outcomeOf(origin)?.status !== "failed";
   const end = {
-    failedAccounts: plan.accounts.flatMap(({ target, name }) => (failures.has(target) ? [{ name, error: failures.get(target) as RelightError }] : [])),
+    failedAccounts: plan.accounts.flatMap(({ target, name }) =>
+      failures.has(target) ? [{ name, error: failures.get(target) as RelightError }] : [],
+    ),
     results: [...tally.results.values()],
     comparison: options.signal?.aborted ? undefined : await compareSite(run, there, tally.compared, isThere),
   };
@@ -76,7 +87,10 @@ function errorOf(refusals: readonly Refusal[]): RelightError {
 }
 
 /** The resolvers are asked again, because somebody may have pushed a newer JWT since the plan was made. */
-async function pushAccounts(run: SiteRun, plan: SitePlan): Promise<{ pushed: string[]; failures: Map<string, RelightError> }> {
+async function pushAccounts(
+  run: SiteRun,
+  plan: SitePlan,
+): Promise<{ pushed: string[]; failures: Map<string, RelightError> }> {
   const resolvers = run.hasResolvers ? await Resolvers.ask(run.link, run.servers) : undefined;
   const pushed: string[] = [];
   const failures = new Map<string, RelightError>();

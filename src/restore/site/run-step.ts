@@ -28,7 +28,13 @@ export interface StepContext {
 /** A server gives up a restore after 5 s without data. Only then is it clear what a killed one has left. */
 const settleMs = 6_000;
 /** After these, the stream may be there, or a second try may work. */
-const passing: readonly string[] = ["STREAM_EXISTS", "RESTORE_FAILED", "TIMEOUT", "CONNECTION_LOST", "JETSTREAM_UNAVAILABLE"];
+const passing: readonly string[] = [
+  "STREAM_EXISTS",
+  "RESTORE_FAILED",
+  "TIMEOUT",
+  "CONNECTION_LOST",
+  "JETSTREAM_UNAVAILABLE",
+];
 
 export const failed = (error: RelightError): StreamOutcome => ({ status: "failed", messages: 0, notes: [], error });
 
@@ -58,7 +64,12 @@ export async function runStep(run: SiteRun, streams: readonly SiteStream[], cont
   }
 }
 
-async function restoreOnce(run: SiteRun, session: Session, streams: readonly SiteStream[], context: StepContext): Promise<void> {
+async function restoreOnce(
+  run: SiteRun,
+  session: Session,
+  streams: readonly SiteStream[],
+  context: StepContext,
+): Promise<void> {
   const { signal, repository, isRecorded = true, continues } = run.options;
   const account = streams[0]?.account ?? "";
   let target = await run.observe(session, account);
@@ -86,10 +97,15 @@ async function restoreOnce(run: SiteRun, session: Session, streams: readonly Sit
     const byName = new Map(own.map((one) => [one.stream, one]));
     await using elsewhere = new OtherAccounts(run, own, (one) => context.outcomeOf(one) !== undefined);
     await elsewhere.look(isMerge);
-    const { replicas, cluster, tags, storage, liftMaxAge, liftInactiveThreshold, parallel, tool, onUnrecorded } = run.options;
+    const { replicas, cluster, tags, storage, liftMaxAge, liftInactiveThreshold, parallel, tool, onUnrecorded } =
+      run.options;
     await restoreStreams(session, {
       ...{ replicas, cluster, tags, storage, liftMaxAge, liftInactiveThreshold, parallel, tool, onUnrecorded, signal },
-      ...{ elsewhere, ifExists: isMerge ? "merge" : "fail", repository: isMerge || isRecorded ? repository : undefined },
+      ...{
+        elsewhere,
+        ifExists: isMerge ? "merge" : "fail",
+        repository: isMerge || isRecorded ? repository : undefined,
+      },
       sources: own.flatMap(({ states }) => states.map((state) => run.sourceOf(state))),
       target: isChanged ? await run.observe(session, account) : target,
       restored: restoredOrigins(own, context),
@@ -115,13 +131,16 @@ function restoredOrigins(streams: readonly SiteStream[], { outcomeOf }: StepCont
   const isAnother = (origin: SiteStream): boolean =>
     outcomeOf(origin)?.status === "skipped" || outcomeOf(origin)?.error?.code === "STREAM_EXISTS";
   const links = streams.flatMap(({ origins }) => origins).filter(({ origin }) => !isAnother(origin));
-  return new Map(links.map(({ source }) => [source.external ? originInHeaders(source) : source.name, Number.MAX_SAFE_INTEGER]));
+  return new Map(
+    links.map(({ source }) => [source.external ? originInHeaders(source) : source.name, Number.MAX_SAFE_INTEGER]),
+  );
 }
 
 /** A live copy has to follow the new sequences of its origin, which only that origin's merge finds. */
 function requireOrigins(run: SiteRun, one: SiteStream, target: RestoreTarget, { outcomeOf }: StepContext): void {
   const origin = one.origins.find((link) => outcomeOf(link.origin)?.status === "failed")?.origin;
-  if (!origin || !(targetStreams(target).byName.has(one.stream) || run.isMerging(one) || run.takenAway.has(one))) return;
+  if (!origin || !(targetStreams(target).byName.has(one.stream) || run.isMerging(one) || run.takenAway.has(one)))
+    return;
   throw new RelightError("RESTORE_REFUSED", `it can be merged only after its origin ${origin.name}`, {
     hint: "Mend what stops the origin, and run this command again. No message is lost.",
   });
@@ -136,7 +155,9 @@ async function withoutSending(
   { action, refusal, warning }: Decision,
 ): Promise<StreamOutcome> {
   if (refusal) {
-    throw new RelightError(refusal.code === "exists" ? "STREAM_EXISTS" : "RESTORE_REFUSED", refusal.text, { hint: refusal.cure });
+    throw new RelightError(refusal.code === "exists" ? "STREAM_EXISTS" : "RESTORE_REFUSED", refusal.text, {
+      hint: refusal.cure,
+    });
   }
   const info = targetStreams(target).byName.get(one.stream);
   const outcome = { messages: info?.state.messages ?? 0, notes: warning ? [warning] : [] };
@@ -153,9 +174,15 @@ async function withoutSending(
 
 function outcomeOf(detail: StreamRestoreResult): StreamOutcome {
   if ("error" in detail) return { ...failed(detail.error), detail };
-  if (detail.status !== "restored") return { status: "back", messages: detail.plan.expected.messages, notes: [], detail };
+  if (detail.status !== "restored")
+    return { status: "back", messages: detail.plan.expected.messages, notes: [], detail };
   const { info, outcome, safetySnapshot } = detail.done;
   const inexact = outcome.consumers.filter((one) => one.outcome === "behind").map(({ text }) => text);
-  const notes = [...warningsOf(detail.plan), ...outcome.notes.filter((text) => outcome.arrived === 0 || inexact.includes(text) || !text.startsWith(`${outcome.arrived} `))];
+  const notes = [
+    ...warningsOf(detail.plan),
+    ...outcome.notes.filter(
+      (text) => outcome.arrived === 0 || inexact.includes(text) || !text.startsWith(`${outcome.arrived} `),
+    ),
+  ];
   return { status: "restored", messages: info.state.messages, notes, safetySnapshot, detail };
 }

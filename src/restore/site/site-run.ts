@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError } from "../../errors.ts";
+import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
+import type { SystemLink } from "../../jetstream/accounts/system-requests.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { splitIdentity } from "../../jetstream/accounts/site.ts";
-import type { SystemLink } from "../../jetstream/accounts/system-requests.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import { readMergeReports, unfinishedMerges } from "../../repository/merge-notes.ts";
 import type { Repository } from "../../repository/repository.ts";

@@ -57,7 +57,10 @@ const atOnce = 16;
 const skewMs = 5 * 60_000;
 
 /** Reads the configuration of every stream, and links copies with their origins. Throws CANCELLED. */
-export async function readSiteStreams(backup: SiteBackup, options: SiteStreamsOptions): Promise<Map<string, SiteStream>> {
+export async function readSiteStreams(
+  backup: SiteBackup,
+  options: SiteStreamsOptions,
+): Promise<Map<string, SiteStream>> {
   const { placeOf, sourceOf, signal } = options;
   const meant = new Set(backup.states);
   const streams = new Map<string, SiteStream>();
@@ -131,6 +134,7 @@ export async function continueAfterCopies(
       if (seen > (origin.ahead?.seen ?? origin.backup.lastSequence)) origin.ahead = { copy: link.copy.name, seen };
     }
     const continuesAfter = origin.ahead?.seen;
-    if (continuesAfter) origin.states = origin.states.map((state, at) => (at === 0 ? { ...state, continuesAfter } : state));
+    if (continuesAfter)
+      origin.states = origin.states.map((state, at) => (at === 0 ? { ...state, continuesAfter } : state));
   });
 }

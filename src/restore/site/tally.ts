@@ -31,8 +31,16 @@ export class Tally implements StepContext {
     const { detail, ...kept } = outcome;
     this.results.set(key, { key, account, stream, name, ...kept });
     if (outcome.status === "restored" || outcome.status === "back") {
-      const isMerged = Boolean(detail?.plan?.keys) || (detail?.plan?.merge?.found ?? "missing") !== "missing" || this.#planned.get(key)?.action === "merge" || one.states.length > 1;
-      this.compared.push({ stream: one, isMerged, created: detail?.status === "restored" ? detail.done.info.created : undefined });
+      const isMerged =
+        Boolean(detail?.plan?.keys) ||
+        (detail?.plan?.merge?.found ?? "missing") !== "missing" ||
+        this.#planned.get(key)?.action === "merge" ||
+        one.states.length > 1;
+      this.compared.push({
+        stream: one,
+        isMerged,
+        created: detail?.status === "restored" ? detail.done.info.created : undefined,
+      });
     }
     this.#options.onResult?.({ key, account, stream, name, ...outcome });
     const planned = this.#planned.get(key) as PlannedStream;
@@ -45,7 +53,8 @@ export class Tally implements StepContext {
   readonly onEvent = ({ key }: SiteStream, event: StreamRestoreEvent): void => {
     const planned = this.#planned.get(key) as PlannedStream;
     this.#options.onEvent?.(event, planned);
-    if (event.kind === "sending" && isSent(planned)) this.#advance(planned, event.bytes / Math.max(1, event.totalBytes));
+    if (event.kind === "sending" && isSent(planned))
+      this.#advance(planned, event.bytes / Math.max(1, event.totalBytes));
   };
 
   #advance({ key, bytes }: PlannedStream, part: number): void {

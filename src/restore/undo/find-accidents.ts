@@ -273,12 +273,15 @@ function lossSince(
   return retention === "limits" && info.state.first_seq > after.lastSequence ? "purged" : undefined;
 }
 
-/** The last backups of streams, each after those from before its losses. Throws the repository's read errors. */
+/**
+ * The last backups of streams, each after those from before its losses. It sends no request, so `session` may be
+ * that of any account of the site. Throws the repository's read errors.
+ */
 export async function withLosses(
   repository: Repository,
-  session: Session,
+  session: Pick<Session, "api">,
   latest: readonly StreamState[],
 ): Promise<StreamState[]> {
-  const accidents = await Accidents.open(repository, session);
+  const accidents = await Accidents.open(repository, session as Session);
   return (await Array.fromAsync(readAhead(latest, 16, (state) => accidents.latestStates(state)))).flat();
 }

@@ -1,0 +1,35 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { jsRequest } from "../../../test/support/js-request.ts";
+import { addMirror, addSourced, addStream, awaitMessages, publishTo } from "../../../test/support/site/fill-site.ts";
+import { compareSites, readSite } from "../../../test/support/site/read-site.ts";
+import { SiteStory } from "../../../test/support/site/site-story.ts";
+
+it("brings a wiped site back with one command, and changes nothing when that is repeated", async () => {
+  await using story = await SiteStory.start({
+    accounts: [{ name: "SHOP", exports: true }, { name: "AUDIT", key: "scoped", importsFrom: ["SHOP"] }, "IDLE"],
+  });
+  const { site } = story;
+  await addStream(site, "SHOP/ORDERS", 5);
+  await jsRequest(await site.connect("SHOP"), "CONSUMER.DURABLE.CREATE.ORDERS.packer", {
+    ...{ stream_name: "ORDERS", config: { durable_name: "packer", ack_policy: "explicit" } },
+  });
+  await addMirror(site, "AUDIT/COPY", "SHOP/ORDERS");
+  await addSourced(site, "AUDIT/ALL", ["SHOP/ORDERS"]);
+  for (const copy of ["AUDIT/COPY", "AUDIT/ALL"] as const) await awaitMessages(site, copy, 5);
+  await story.backUp();
+  const before = await readSite(site);
+  await site.wipe();
+
+  const asked = await story.restore(2);
+  assert.match(asked.stdout, /^The site can hold it all\.\n.*Accounts: 3 to push, 1 there already\nStreams: {2}3 to create/s);
+  assert.equal((await readSite(site)).jwts.size, 0);
+  const { stdout } = await story.restore(0, "--yes");
+  assert.match(stdout, /Restored 3 accounts and 3 streams with 15 messages.*no difference.*Nothing remains to do/s);
+  assert.deepEqual(compareSites(before, await readSite(site)), []);
+
+  await publishTo(site, "SHOP/ORDERS", 2);
+  for (const copy of ["AUDIT/COPY", "AUDIT/ALL"] as const) await awaitMessages(site, copy, 7);
+  const again = await story.restoreJson(0);
+  assert.deepEqual([again.pushed, again.streams.map(({ status }) => status)], [[], ["back", "back", "back"]]);
+});
