@@ -22,7 +22,10 @@ it("brings a wiped site back with one command, and changes nothing when that is 
   await site.wipe();
 
   const asked = await story.restore(2);
-  assert.match(asked.stdout, /^The site can hold it all\.\n.*Accounts: 3 to push, 1 there already\nStreams: {2}3 to create/s);
+  assert.match(
+    asked.stdout,
+    /^The site can hold it all\.\n.*Accounts: 3 to push, 1 there already\nStreams: {2}3 to create/s,
+  );
   assert.equal((await readSite(site)).jwts.size, 0);
   const { stdout } = await story.restore(0, "--yes");
   assert.match(stdout, /Restored 3 accounts and 3 streams with 15 messages.*no difference.*Nothing remains to do/s);

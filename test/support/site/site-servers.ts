@@ -90,7 +90,7 @@ export async function startServers(directory: string, choices: ServerChoices, tr
   return { hub: started.slice(0, size), leaf: started[size] };
 }
 
-async function awaitCluster(servers: readonly LocalServer[]): Promise<void> {
+export async function awaitCluster(servers: readonly LocalServer[]): Promise<void> {
   for (const until = Date.now() + 60_000; ; await sleep(100)) {
     const problem = await findClusterProblem(servers, 0);
     if (problem === undefined) return;

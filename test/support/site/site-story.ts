@@ -45,7 +45,10 @@ export class SiteStory implements AsyncDisposable {
   /** The same with `--json`. Every line has to match the schema. */
   async restoreJson(code: number, ...args: readonly string[]): Promise<RestoredSiteJson & { readonly plan: SitePlan }> {
     const { stdout } = await this.restore(code, ...args, "--json");
-    const documents = stdout.trimEnd().split("\n").map((line) => JSON.parse(line));
+    const documents = stdout
+      .trimEnd()
+      .split("\n")
+      .map((line) => JSON.parse(line));
     const schemas = new ShippedSchemas();
     for (const document of documents) schemas.check("site-restore", document);
     return { ...documents.at(-1), plan: documents[0] };
@@ -56,7 +59,10 @@ export class SiteStory implements AsyncDisposable {
   }
 
   /** Starts a restore, and kills it `afterMs` after it has printed so many lines of JSON. Returns whether it was killed. */
-  async killRestore({ lines, afterMs = 0 }: { readonly lines: number; readonly afterMs?: number }, ...args: readonly string[]): Promise<boolean> {
+  async killRestore(
+    { lines, afterMs = 0 }: { readonly lines: number; readonly afterMs?: number },
+    ...args: readonly string[]
+  ): Promise<boolean> {
     const { child, ended } = await this.startRestore(...args, "--json");
     let seen = 0;
     let timer: NodeJS.Timeout | undefined;

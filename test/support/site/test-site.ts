@@ -8,7 +8,7 @@ import { eventually } from "../eventually.ts";
 import { answerMs, jsRequest } from "../js-request.ts";
 import { type AccountChoices, externalOf, SiteAccount } from "./site-account.ts";
 import { signJwt, writeSeed } from "./site-keys.ts";
-import { resolverDirectory, type ServerChoices, type SiteServers, startServers } from "./site-servers.ts";
+import { awaitCluster, resolverDirectory, type ServerChoices, type SiteServers, startServers } from "./site-servers.ts";
 
 export interface SiteChoices extends ServerChoices {
   /** A name alone is an account with a signing key and without limits. */
@@ -186,11 +186,20 @@ export class TestSite implements AsyncDisposable {
     await this.launch(changes);
   }
 
+  /** Wipes only the hub, whose servers come back on their old ports. The leaf keeps running. */
+  async wipeHub(): Promise<void> {
+    const { hub } = this.#servers;
+    await this.#disconnect();
+    await Promise.all(hub.map((server) => server.kill()));
+    for (const { name } of hub) await rm(join(this.directory, "servers", name), { recursive: true, force: true });
+    await Promise.all(hub.map((server) => server.launch()));
+    if (hub.length > 1) await awaitCluster(hub);
+    await this.#awaitLeaf();
+  }
+
   /** Kills all servers. Stores and resolvers stay. */
   async halt(): Promise<void> {
-    const connections = await Promise.allSettled(this.#connections.values());
-    this.#connections.clear();
-    await Promise.all(connections.map((result) => (result.status === "fulfilled" ? result.value.close() : undefined)));
+    await this.#disconnect();
     await Promise.all(this.servers.map((server) => server.kill().then(() => server.stop())));
     this.#servers = { hub: [], leaf: undefined };
   }
@@ -206,6 +215,16 @@ export class TestSite implements AsyncDisposable {
     const preload = new Map(preloaded.map(({ key, jwt }) => [key, jwt]));
     const trust = { operatorJwt: this.operatorJwt, systemAccount: this.system.key, preload, remotes };
     this.#servers = await startServers(join(this.directory, "servers"), this.#choices, trust);
+    await this.#awaitLeaf();
+  }
+
+  async #disconnect(): Promise<void> {
+    const connections = await Promise.allSettled(this.#connections.values());
+    this.#connections.clear();
+    await Promise.all(connections.map((result) => (result.status === "fulfilled" ? result.value.close() : undefined)));
+  }
+
+  async #awaitLeaf(): Promise<void> {
     if (this.#servers.leaf === undefined) return;
     const system = await this.connect("SYS");
     await eventually(() => system.request("$SYS.REQ.SERVER.PING", '{"server_name":"leaf"}', { timeout: 500 }));
