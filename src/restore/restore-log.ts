@@ -18,6 +18,8 @@ export interface LogOptions {
 export interface LoggedStream extends Omit<RestoredStream, "account" | "site"> {
   /** The account that `backups` are of, if it may be another one. */
   readonly backupsOf?: string | undefined;
+  /** The `takenAt` of safety snapshots that it brought back whole. They are always of the restored account. */
+  readonly saved?: readonly string[] | undefined;
 }
 
 /** Streams that are complete within this time share a report, so that 1,000 streams need only a few. */
@@ -74,10 +76,10 @@ export class RestoreLog implements AsyncDisposable {
       await this.#write((repository, place) =>
         recordRestore(
           repository,
-          streams.map(({ backupsOf = place.account, ...one }) => ({
+          streams.map(({ backupsOf = place.account, saved = [], ...one }) => ({
             ...one,
             ...place,
-            backups: backupsOf === place.account ? one.backups : [],
+            backups: [...(backupsOf === place.account ? one.backups : []), ...saved],
           })),
         ),
       );

@@ -41,6 +41,8 @@ export interface MergeSafety {
   save(info: StreamInfo, merge: BegunMerge): Promise<SavedStream>;
   /** Notes that this is the merged stream. A queue whose consumers have emptied it no longer shows that. */
   complete?(info: StreamInfo, merge: BegunMerge): Promise<void>;
+  /** The `takenAt` of each snapshot in the note of a merge, oldest first. Call it before {@link end}. */
+  savedTimes?(stream: string): readonly string[];
   /** The stream is complete, or as it was before the merge: its note is not needed any more. */
   end(stream: string): Promise<void>;
   /** Removes the notes that are not needed any more. Never throws. */

@@ -106,8 +106,9 @@ for (const [version, isCluster] of [
       const scene = await sceneOf("NACK");
       const old = await scene.publish(10);
       await scene.backUp();
+      await scene.publish(1);
       await purgeStream(scene.nc, "NACK");
-      const taken: string[] = [];
+      const taken = await scene.publish(2);
       let times = 2;
       const { api } = session;
       const deleteStream = async (name: string): Promise<void> => {
@@ -123,7 +124,12 @@ for (const [version, isCluster] of [
         },
       });
       mergeOf(await new UndoScene("NACK", { ...session, api: watched }, scene.repository).undo());
-      assert.deepEqual([taken.length, await scene.texts()], [6, [...old, ...taken]]);
+      assert.deepEqual([taken.length, await scene.texts()], [8, [...old, ...taken]]);
+      assert.equal((await scene.mergeLatest()).status, "skipped");
+      // No backup has followed, so only the three safety snapshots have the newer messages.
+      await purgeStream(scene.nc, "NACK");
+      mergeOf(await scene.undo());
+      assert.deepEqual(await scene.texts(), [...old, ...taken]);
     });
 
     it("MG-07: leaves a work queue alone whose consumer has taken the messages, and undoes its purge", async () => {

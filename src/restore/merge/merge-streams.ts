@@ -105,7 +105,7 @@ export async function mergeStreams(session: Session, options: MergeStreamsOption
       const isWhole = options.endsLoss && action === "skip" && merge?.removedAgain.length === 0;
       if (one.unfinished) restored.set(stream, one.merged.lastSequence);
       await related.end(stream, async () => {
-        if (one.live && (one.unfinished || isWhole)) log.add(mergedStream(one, one.live));
+        if (one.live && (one.unfinished || isWhole)) log.add(mergedStream(one, one.live, safety));
         // A killed merge may have opened its stream, and not have said so.
         if (one.unfinished) await safety.end(stream);
       });
@@ -230,7 +230,7 @@ async function carryOut(
     : made;
   try {
     await related.end(plan.stream, async () => {
-      log.add(mergedStream(away ? shown : planned, done));
+      log.add(mergedStream(away ? shown : planned, done, options.safety));
       await options.safety.end(plan.stream);
     });
     return done;

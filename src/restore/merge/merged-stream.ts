@@ -2,6 +2,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { restoredState } from "../../repository/restore-records.ts";
 import type { LoggedStream } from "../restore-log.ts";
 import { sourceText } from "../restored-stream.ts";
+import type { MergeSafety } from "./merge-safety.ts";
 import type { PlannedMerge } from "./plan-merge.ts";
 
 export interface MergeEnd {
@@ -9,8 +10,12 @@ export interface MergeEnd {
   readonly safetySnapshot?: string | undefined;
 }
 
-/** What a merge did, for the repository. Pure. */
-export function mergedStream({ backups, merge, prepared, renumbering }: PlannedMerge, done: MergeEnd): LoggedStream {
+/** What a merge did, for the repository. */
+export function mergedStream(
+  { backups, merge, prepared, renumbering }: PlannedMerge,
+  done: MergeEnd,
+  safety: Pick<MergeSafety, "savedTimes">,
+): LoggedStream {
   const { stream } = prepared.plan;
   const whole = prepared.options.cut ? [] : backups.flatMap(({ whole }) => whole ?? []);
   return {
@@ -21,6 +26,8 @@ export function mergedStream({ backups, merge, prepared, renumbering }: PlannedM
       source: backups[0] && sourceText(backups[0], stream),
     },
     ...{ backups: whole.map(({ takenAt }) => takenAt), backupsOf: whole[0]?.account },
+    // The last one is the stream's last backup, which an undo takes anyway.
+    saved: safety.savedTimes?.(stream).slice(0, -1),
     ...{ safety: done.safetySnapshot, after: restoredState(done.info) },
     ...(renumbering && { renumbered: { ...renumbering, since: String(renumbering.since) } }),
   };

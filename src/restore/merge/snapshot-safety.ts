@@ -107,6 +107,10 @@ export class SnapshotSafety implements MergeSafety {
     await this.#note([merge], [], created);
   }
 
+  savedTimes(stream: string): readonly string[] {
+    return this.#noteOf(stream)?.saved.map(({ takenAt }) => takenAt) ?? [];
+  }
+
   async end(stream: string): Promise<void> {
     this.#ended.add(this.#keyOf(stream));
   }

@@ -86,8 +86,9 @@ async function sharedByTime(older: History, newer: History): Promise<Shared> {
       const ahead = pair.newer + shared.newer.last - pair.older - shared.older.last;
       // Only one of them may have messages of its own between two runs.
       const own = await firstFrom(older, next.sequence + shared.newer.last - shared.older.last);
-      if (!isFirst && (ahead < 0 ? pair.newer !== next.sequence : own?.sequence !== pair.older))
-        throw outOfOrder(newer.source.stream);
+      // A gap in the newer one can put `next` beyond the place of the pair in the older one.
+      const olderHasOwn = own !== undefined && own.sequence < pair.older;
+      if (!isFirst && (ahead < 0 ? pair.newer !== next.sequence : olderHasOwn)) throw outOfOrder(newer.source.stream);
       const [olderFrom, newerFrom] = isFirst ? [0, 0] : [pair.older, pair.newer];
       shared = { ...shared, older: shared.older.with(olderFrom, ahead), newer: shared.newer.with(newerFrom, -ahead) };
       next = await firstFrom(newer, pair.newer);

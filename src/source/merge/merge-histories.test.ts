@@ -79,6 +79,8 @@ async function messagesIn({ source }: History): Promise<Modelled[]> {
 const steps = fc.array(
   fc.record({
     accident: fc.constantFrom("none", "purge", "purge-subject", "purge-old", "create-again", "go-back"),
+    /** So many sequences are used and lost before the accident, without a backup. */
+    unseen: fc.nat(2),
     published: fc.nat(9),
     acknowledged: fc.nat(9),
   }),
@@ -93,6 +95,7 @@ describe("merged histories", () => {
       const acknowledged = new Set<number>();
       const moments: Moment[] = [];
       for (const step of all) {
+        now = { ...now, last: now.last + step.unseen };
         const half = Math.floor(now.last / 2);
         const keeping = (stays: (one: Modelled) => boolean): Modelled[] => now.messages.filter(stays);
         if (step.accident === "purge") now = { ...now, messages: [], floor: now.last };
@@ -136,7 +139,10 @@ describe("merged histories", () => {
         [],
       );
       assert.ok(messages.every((one) => one.id % 2 === 0 || !pending.stream.includes(one.sequence)));
-      for (const older of [first, ...later, merged]) assert.equal((await findMerge(older, merged)).returning.count, 0);
+      // A second undo may know only some of the backups that the first one has merged.
+      const some = await Array.fromAsync(later, (one) => mergeHistories([first, one]));
+      for (const older of [first, ...later, ...some, merged])
+        assert.equal((await findMerge(older, merged)).returning.count, 0);
     });
     await fc.assert(property, { seed: 25, numRuns: process.env.RELIGHT_LONG ? 1_500 : 60 });
   });
