@@ -25,8 +25,10 @@ describe("relight agent with further repositories", () => {
     assert.equal((await story.restored({}, offsite)).messages.length, 20);
     await agent.says("trouble", /^copy to lost failed: .*lost is not a repository$/);
     await agent.says("alarm", /^nothing was ever copied to lost\. Cause: .*lost is not a repository$/);
-    const metrics = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
-    assert.match(metrics, /^relight_copy_age_seconds\{copy="offsite"\} \d/m);
+    await eventually(async () => {
+      const metrics = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
+      assert.match(metrics, /^relight_copy_age_seconds\{copy="offsite"\} \d/m);
+    });
     // Backups go on.
     await story.publish("ORDERS", 5);
     await eventually(async () => assert.equal((await story.restored({})).messages.length, 25), 500);

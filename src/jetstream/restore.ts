@@ -13,6 +13,7 @@ import {
   type SenderOptions,
 } from "./restore-sender.ts";
 import { tryFor } from "./try-for.ts";
+import { isUnusedName } from "./unused-name.ts";
 import type { Wire } from "./wire/wire.ts";
 
 export { defaultInFlight, type RestoreProgress } from "./restore-sender.ts";
@@ -123,7 +124,7 @@ async function freeName(api: JetStreamApi<Wire>, stream: string): Promise<boolea
   // The servers are removing what the request left, and may not answer at once.
   for (let attempt = 1; attempt <= 3; attempt++) {
     try {
-      if (await api.findStream(stream)) return false;
+      if (!(await isUnusedName(api, stream))) return false;
       await api.deleteStream(stream);
       return true;
     } catch {

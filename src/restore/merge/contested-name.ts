@@ -1,21 +1,15 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { ignoring } from "../../errors.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
-import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
-import type { ApiErrorBody, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { type Answer, askReplicas, isMissing, isRefusal } from "../../jetstream/unused-name.ts";
 import { awaitLeaders } from "../send/read-back.ts";
 import { isUnopened } from "./swap-checks.ts";
-
-type Refusal = { readonly error: ApiErrorBody };
-type Answer = StreamInfo | Refusal;
-
-const isRefusal = (answer: Answer): answer is Refusal => "error" in answer;
 
 /** A new stream gets its first leader in this time. */
 const electionMs = 3_000;
 const longestMs = 20_000;
-const answerMs = 1_500;
 
 /**
  * The stream that has a name in a cluster after a restore failed, or undefined if the name is free.
@@ -48,16 +42,8 @@ export async function findOrFree(api: JetStreamApi, config: StreamConfig): Promi
 
 /** Whether the answers show that no publisher got an acknowledgement from a stream without a leader. Pure. */
 export function holdsNothing(answers: readonly Answer[], replicas: number): boolean {
-  const isMissing = (one: Answer): boolean => isRefusal(one) && one.error.err_code === ApiErrorCode.streamNotFound;
   const isEmpty = (one: Answer): boolean => !isRefusal(one) && (one.state.last_seq === 0 || isUnopened(one.config));
   if (answers.length > 0 && answers.every(isMissing)) return true;
   const expected = Math.max(replicas, ...answers.map((one) => (isRefusal(one) ? 1 : (one.config.num_replicas ?? 1))));
   return answers.length >= expected && answers.every((one) => isMissing(one) || isEmpty(one));
-}
-
-/** Without a leader, every replica answers with what it has. */
-async function askReplicas({ connection, prefix }: JetStreamApi, stream: string): Promise<readonly Answer[]> {
-  const options = { strategy: "timer", maxWait: answerMs } as const;
-  const replies = await connection.requestMany(`${prefix}.STREAM.INFO.${stream}`, "", options);
-  return await Array.fromAsync(replies, (reply) => reply.json<Answer>());
 }

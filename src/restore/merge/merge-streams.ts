@@ -17,11 +17,11 @@ import type { RestoreLog } from "../restore-log.ts";
 import type { RunOptions, StreamRestoreResult } from "../restore-run.ts";
 import { known } from "../restore-run.ts";
 import { Connections } from "../send/connections.ts";
-import { openStream } from "./block-publishers.ts";
 import { claimStreams } from "./claim-streams.ts";
 import { DirectorySafety } from "./directory-safety.ts";
 import type { MergeSafety } from "./merge-safety.ts";
 import { mergedStream } from "./merged-stream.ts";
+import { openOnly } from "./open-only.ts";
 import type { PlannedMerge } from "./plan-merge.ts";
 import { RelatedMerges } from "./related-merges.ts";
 import { SnapshotSafety } from "./snapshot-safety.ts";
@@ -219,11 +219,10 @@ async function carryOut(
 ): Promise<ExecutedRestore> {
   const { planned, away, blockedAt } = await related.prepare(shown.config.name, isReady);
   const { plan } = planned.prepared;
-  const outcome = { mismatches: [], notes: [], consumers: [], arrived: 0 };
   const made: ExecutedRestore =
     planned.work === "swap"
       ? await new Swap(session, planned, { ...options, blockedAt, signal: away ? undefined : options.signal }).run()
-      : { plan, outcome, doubts: [], seconds: 0, info: await openStream(session, planned.config) };
+      : await openOnly(session, planned, options);
   // The second plan of a stream that was taken away does not know that it was there.
   const done = away
     ? { ...made, ...placeFields(away), plan: { ...shown.prepared.plan, expected: made.plan.expected } }

@@ -83,5 +83,5 @@ async function restoreFiles(
   const created = new Date().toISOString();
   const encoding = { format: "v1", config, created, cut, watch, signal, consumerEdit: { leaveOutConsumers } } as const;
   const archive = ({ isNear, inUse }: Link) => encodeArchive(source, { ...encoding, inUse, compress: !isNear });
-  await sendArchive(session, { config, archive, isInChunks: true }, { signal });
+  await sendArchive(session, { config, archive, size: await source.describe(signal), isInChunks: true }, { signal });
 }

@@ -3,6 +3,7 @@ import { isRelightError, RelightError } from "../../errors.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { isUnusedName } from "../../jetstream/unused-name.ts";
 import { shellCommand } from "../../shell-command.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 
@@ -30,7 +31,6 @@ export async function removeHalfMade(
   );
   const until = Date.now() + (unknown ? settleMs : 1_500);
   let looked = false;
-  let seen = false;
   let failure = "";
   for (;;) {
     try {
@@ -40,11 +40,9 @@ export async function removeHalfMade(
         return `a stream "${plan.stream}" exists that this run did not create; it was not touched`;
       }
       const stub = found === undefined && (await isStub(session, plan.stream));
-      // Only after two checks: somebody else may be creating the stream right now.
-      if (found || (stub && seen)) await session.api.deleteStream(plan.stream);
+      if (found || stub) await session.api.deleteStream(plan.stream);
       // If the server refused the restore, any leftover exists at once.
-      else if (!unknown && !stub) return undefined;
-      seen = stub;
+      else if (!unknown) return undefined;
     } catch (cleanUpError) {
       failure = cleanUpError instanceof Error ? cleanUpError.message : String(cleanUpError);
     }
@@ -72,7 +70,7 @@ export async function removeHalfMade(
  */
 export async function isStub({ api }: Session, stream: string): Promise<boolean> {
   if (!api.connection.info?.cluster) return false;
-  return (await api.streamNames()).includes(stream) && !(await api.findStream(stream));
+  return (await api.streamNames()).includes(stream) && (await isUnusedName(api, stream));
 }
 
 /**

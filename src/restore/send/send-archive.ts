@@ -2,6 +2,7 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { isWireNear } from "../../jetstream/is-near.ts";
 import { defaultInFlight, restoreStream } from "../../jetstream/restore.ts";
 import type { Session } from "../../jetstream/session.ts";
+import type { BackupDescription } from "../../source/backup-source.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { type Connections, Turn } from "./connections.ts";
 import { PaddedArchive } from "./padded-archive.ts";
@@ -21,9 +22,17 @@ export interface ToSend {
   readonly archive: (link: Link) => AsyncIterable<Uint8Array>;
   /** The archive waits and fails only between two S2 chunks. */
   readonly isInChunks: boolean;
+  /** It sets the time that the server gets to build it. */
+  readonly size: Pick<BackupDescription, "facts" | "storedBytes">;
   readonly onProgress?: (bytes: number) => void;
   /** Called when the server has everything, and builds the stream. */
   readonly onSent?: () => void;
+}
+
+/** A server that dies after the last chunk never answers, and publishers may wait meanwhile. This allows for a slow disk. */
+function finishMs({ facts, storedBytes }: ToSend["size"]): number {
+  const bytes = Math.max(facts.decodedBytes, facts.bytes ?? 0, storedBytes);
+  return Math.min(2 ** 30, 60_000 + bytes / 2_000 + facts.messages / 10 + facts.consumers.length * 1_000);
 }
 
 export interface SendOptions {
@@ -67,7 +76,7 @@ export async function sendArchive(session: Session, toSend: ToSend, options: Sen
     const garbage = connection.transient ? undefined : new GarbageNudge();
     await restoreStream(connection, {
       ...session.apiOptions,
-      ...{ config, archive, chunkSize: options.chunkSize, inFlight, signal },
+      ...{ config, archive, chunkSize: options.chunkSize, inFlight, signal, finishTimeoutMs: finishMs(toSend.size) },
       onProgress: ({ bytes }) => {
         garbage?.used(bytes - acknowledged);
         acknowledged = bytes;

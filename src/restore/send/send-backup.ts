@@ -108,12 +108,13 @@ export async function sendBackup(
   };
   const path = isSentUnchanged(prepared) ? archive?.path : undefined;
   const onSent = (): void => options.onEvent?.({ kind: "finishing", stream });
+  const size = { facts: prepared.content.facts, storedBytes: totalBytes };
   try {
     await sendArchive(
       session,
       path === undefined
-        ? { config, onSent, isInChunks: true, archive: encoded }
-        : { config, onSent, isInChunks: false, archive: (link) => unchanged(path, link), onProgress: report },
+        ? { config, size, onSent, isInChunks: true, archive: encoded }
+        : { config, size, onSent, isInChunks: false, archive: (link) => unchanged(path, link), onProgress: report },
       options,
     );
   } catch (error) {

@@ -11,7 +11,7 @@ export interface RestoreOutcome {
   readonly consumers: readonly ConsumerOutcome[];
   /** New messages that arrived after the restore. */
   readonly arrived: number;
-  /** Consumers that have delivered less than the archive says: somebody else was quicker to create them. */
+  /** Consumers that have done less than the archive says: somebody else was quicker to create them. */
   readonly overtaken?: readonly string[];
 }
 
@@ -58,12 +58,16 @@ export function verifyRestored(
     else if (outcome.outcome !== "exact" && (outcome.outcome !== "ahead" || plan.action !== "merge"))
       notes.push(outcome.text);
   }
-  const archived = new Map(facts.consumers.map(({ name, state }) => [name, state?.delivered]));
+  const archived = new Map(facts.consumers.map(({ name, state }) => [name, state]));
   const inexact = new Set(outcomes.filter(({ outcome }) => outcome !== "exact").map(({ name }) => name));
   const overtaken = consumers
-    .filter(({ name, delivered: { consumer_seq, stream_seq } }) => {
+    .filter(({ name, delivered, ack_floor }) => {
       const was = !anew && inexact.has(name) && archived.get(name);
-      return was && (consumer_seq < was.consumer_seq || stream_seq < was.stream_seq);
+      if (!was) return false;
+      const isBehind =
+        delivered.consumer_seq < was.delivered.consumer_seq || delivered.stream_seq < was.delivered.stream_seq;
+      // A new consumer with a busy client has soon delivered as much.
+      return isBehind || (ack_floor.consumer_seq === 0 && ack_floor.stream_seq < was.ack_floor.stream_seq);
     })
     .map(({ name }) => name);
   return { mismatches, notes, consumers: outcomes, arrived, ...(overtaken.length > 0 && { overtaken }) };

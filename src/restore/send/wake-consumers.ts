@@ -42,7 +42,8 @@ interface StuckConsumer {
 }
 
 /**
- * Consumers that report no pending messages although the stream has some for them, and those that do not answer yet.
+ * Consumers that report no pending messages although the stream has some for them, those whose leader stores nothing,
+ * and those that do not answer yet.
  */
 async function stuckConsumers(api: JetStreamApi, stream: string): Promise<readonly StuckConsumer[]> {
   const info = await api.streamInfo(stream);
@@ -52,10 +53,25 @@ async function stuckConsumers(api: JetStreamApi, stream: string): Promise<readon
   const stuck: StuckConsumer[] = missing.map((name) => ({ name, led: false }));
   for (const consumer of consumers) {
     const idle = consumer.num_pending === 0 && consumer.delivered.stream_seq < state.last_seq;
-    if (idle && (await hasNext(api, info, consumer))) stuck.push({ name: consumer.name, led: true });
+    const isStuck = idle ? await hasNext(api, info, consumer) : await storesNothing(api, stream, consumer);
+    if (isStuck) stuck.push({ name: consumer.name, led: true });
   }
   return stuck;
 }
+
+/**
+ * Whether a leader has more messages pending than it has stored deliveries, and stays so. A replica gets that way if a
+ * controller creates the consumer just before the restore does. Seen on 2.14.
+ */
+async function storesNothing(api: JetStreamApi, stream: string, first: ConsumerInfo): Promise<boolean> {
+  if (!hasUnstored(first)) return false;
+  await sleep(4 * pauseMs);
+  const later = await api.request<ConsumerInfo>(`CONSUMER.INFO.${stream}.${first.name}`);
+  return hasUnstored(later) && later.delivered.consumer_seq === first.delivered.consumer_seq;
+}
+
+const hasUnstored = ({ num_ack_pending, delivered, ack_floor }: ConsumerInfo): boolean =>
+  num_ack_pending > delivered.consumer_seq - ack_floor.consumer_seq;
 
 async function hasNext(api: JetStreamApi, info: StreamInfo, { config, delivered }: ConsumerInfo): Promise<boolean> {
   const { filter_subject: one, filter_subjects: several } = config;

@@ -4,6 +4,9 @@ import { AgentProcess } from "../agent-process.ts";
 import { type RelightRun, runRelight, startRelight } from "../relight-process.ts";
 import { type KillPoint, runUntil } from "./run-until.ts";
 
+/** An undo that takes longer hangs. */
+const commandMs = 150_000;
+
 /** Runs the commands of a round, each as on another host, and notes what they say. */
 export class Operator {
   readonly story: string[] = [];
@@ -46,7 +49,10 @@ export class Operator {
 
   /** Returns whether it has restored a stream. Throws unless it ends with 0. */
   async undo(words: readonly string[]): Promise<boolean> {
-    const run = await startRelight(await this.#home(), [...words, "--yes", "--json", ...this.#flags]).ended;
+    const { child, ended } = startRelight(await this.#home(), [...words, "--yes", "--json", ...this.#flags]);
+    const limit = setTimeout(() => child.kill("SIGKILL"), commandMs);
+    const run = await ended.finally(() => clearTimeout(limit));
+    if (run.signal) throw new Error(`${words[0]} did not end; it had said: ${run.stderr} ${run.stdout.slice(-2_000)}`);
     this.#notePlan(run);
     this.#check(words, run, [0]);
     return run.stdout.includes('"status":"restored"');

@@ -1,3 +1,4 @@
+import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "@nats-io/transport-node";
 import type { LocalServer } from "../../../src/drill/servers/local-server.ts";
@@ -113,5 +114,13 @@ export async function playRound(
   }
   const acknowledged = application.sent.filter(({ seq }) => seq > 0).length;
   const wasOvertaken = operator.overtaken.length > 0;
-  return { round, faults, story: operator.story, wasKilled, neededTime, wasOvertaken, acknowledged };
+  const story = [...operator.story, ...(faults.length > 0 ? await logLines(servers, account) : [])];
+  return { round, faults, story, wasKilled, neededTime, wasOvertaken, acknowledged };
+}
+
+/** What the servers have logged about an account, in the order of time. */
+async function logLines(servers: readonly LocalServer[], account: string): Promise<readonly string[]> {
+  const logs = await Promise.all(servers.map(({ logPath }) => readFile(logPath, "utf8")));
+  const own = logs.map((log) => log.split("\n").filter((line) => line.includes(`${account} >`)));
+  return own.flatMap((lines, at) => lines.map((line) => line.replace(/^\S+ \S+ (\S+)/, `$1 server ${at + 1}`))).sort();
 }

@@ -1,0 +1,16 @@
+import type { Session } from "../../jetstream/session.ts";
+import { type ExecutedRestore, type ExecuteOptions, replicaNotes } from "../execute-restore.ts";
+import { replicaWait } from "../plan/replicas-behind.ts";
+import { openStream } from "./block-publishers.ts";
+import type { PlannedMerge } from "./plan-merge.ts";
+
+/** Opens the complete stream of a killed merge, which may not have looked after its replicas. Throws what the API throws. */
+export async function openOnly(
+  session: Session,
+  { prepared: { plan }, config }: PlannedMerge,
+  options: Pick<ExecuteOptions, "signal" | "onEvent">,
+): Promise<ExecutedRestore> {
+  const info = await openStream(session, config);
+  const notes = await replicaNotes(session, info, { ...options, wait: replicaWait() });
+  return { plan, info, doubts: [], seconds: 0, outcome: { mismatches: [], notes, consumers: [], arrived: 0 } };
+}
