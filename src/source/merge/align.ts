@@ -1,5 +1,5 @@
 import { RelightError } from "../../errors.ts";
-import { firstFrom, firstSince, type History, type Stamp } from "./history.ts";
+import { around, firstFrom, firstSince, type History, type Stamp } from "./history.ts";
 import { Shifts } from "./shifts.ts";
 
 /** Where the messages of two histories lie in the merged stream. A message that both have gets one place. */
@@ -31,6 +31,8 @@ export interface AlignOptions {
 interface Shared extends Pick<Alignment, "older" | "newer"> {
   /** The last message of the newer one that belongs to the older one; 0 if there is none. */
   readonly last: number;
+  /** The sequence of the first message that was found after it, or the next one that the stream gives. */
+  readonly younger?: number;
   readonly overlapsInTime?: boolean;
 }
 
@@ -45,9 +47,13 @@ const upTo = (last: number): Shared => ({ last, older: new Shifts(), newer: new 
 export async function align(older: History, newer: History, options: AlignOptions = {}): Promise<Alignment> {
   const shared =
     (options.mayHaveNewTimes && (await sharedByContent(older, newer))) || (await sharedByTime(older, newer));
-  const fork = newer.sequences.above(shared.last).first || newer.lastSequence + 1;
-  const [forkPlace, olderEnd] = [shared.newer.place(fork), shared.older.place(older.lastSequence)];
   const isSameStream = shared.last > 0 || options.isRestored || isSameTime(older, newer);
+  const listed = newer.sequences.above(shared.last).first || newer.lastSequence + 1;
+  // Messages that consumers take from a live queue meanwhile are listed, but show no rollback.
+  const { younger = listed } = shared;
+  const isBeyond = shared.newer.place(younger) > shared.older.place(older.sequences.last);
+  const fork = isSameStream && isBeyond ? younger : listed;
+  const [forkPlace, olderEnd] = [shared.newer.place(fork), shared.older.place(older.lastSequence)];
   const goesOn =
     forkPlace > shared.older.place(older.sequences.last) && shared.newer.place(newer.lastSequence) >= olderEnd;
   const relation = !isSameStream ? "created-anew" : goesOn ? "continued" : "went-back";
@@ -69,16 +75,15 @@ const isSameTime = ({ description: one }: History, { description: other }: Histo
 async function sharedByTime(older: History, newer: History): Promise<Shared> {
   const first = await firstFrom(newer, 1);
   const end = first && (await firstFrom(older, older.sequences.last));
-  if (!first || !end || first.time > end.time) return upTo(0);
+  if (!first || !end || first.time > end.time)
+    return { ...upTo(0), younger: first?.sequence ?? newer.lastSequence + 1 };
   // The usual case: the last message of the backup is still there, and vouches for all before it.
   const same = await firstFrom(newer, end.sequence);
   if (same?.sequence === end.sequence && same.time === end.time) return upTo(end.sequence);
-  const younger = await firstSince(newer, end.time + 1n);
-  const lastSequence = newer.sequences.upTo((younger?.sequence ?? newer.lastSequence + 1) - 1).last;
-  const last = (await firstFrom(newer, lastSequence)) ?? first;
+  const { before: last = first, since: younger } = await around(newer, end.time + 1n);
   const since = await firstSince(newer, (await firstFrom(older, 1))?.time ?? 0n);
   let next: Stamp | undefined = since && since.sequence <= last.sequence ? since : last;
-  let shared = upTo(last.sequence);
+  let shared: Shared = { ...upTo(last.sequence), younger: younger?.sequence ?? newer.lastSequence + 1 };
   // Each round follows one run of messages that lie the same distance apart. A merge after a rollback ends a run.
   for (let isFirst = true; next; isFirst = false) {
     const pair = (await fits(older, next, shared)) ? undefined : await pairFrom(older, newer, next);

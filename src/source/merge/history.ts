@@ -71,18 +71,32 @@ export function firstFrom({ source, sequences }: History, sequence: number): Pro
 
 /** The first message that was stored at or after a time. Times ascend. */
 export async function firstSince(history: History, time: bigint): Promise<Stamp | undefined> {
-  const { source, description, sequences } = history;
+  const { source, description } = history;
   // An archive is always read from its start, so one pass is quicker than a search.
   if (description.archive)
     return await firstOf((take, kernels) => source.read(take, { kernels, select: { after: time } }));
-  let found: Stamp | undefined;
+  return (await around(history, time)).since;
+}
+
+/** The last message before a time, and the first one since. A live stream may have removed listed ones between them. */
+export async function around(
+  history: History,
+  time: bigint,
+): Promise<{ readonly before: Stamp | undefined; readonly since: Stamp | undefined }> {
+  const { description, sequences, lastSequence } = history;
+  if (description.archive) {
+    const since = await firstSince(history, time);
+    const { last } = sequences.upTo((since?.sequence ?? lastSequence + 1) - 1);
+    return { before: last > 0 ? await firstFrom(history, last) : undefined, since };
+  }
+  let [before, since]: (Stamp | undefined)[] = [];
   for (let [low, high] = [sequences.first, sequences.last]; low <= high && sequences.count > 0; ) {
     const middle = Math.floor((low + high) / 2);
     const stamp = await firstFrom(history, middle);
-    if (stamp && stamp.time < time) low = stamp.sequence + 1;
-    else [found, high] = [stamp ?? found, middle - 1];
+    if (stamp && stamp.time < time) [before, low] = [stamp, stamp.sequence + 1];
+    else [since, high] = [stamp ?? since, middle - 1];
   }
-  return found;
+  return { before, since };
 }
 
 async function firstOf(

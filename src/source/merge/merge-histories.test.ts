@@ -146,4 +146,23 @@ describe("merged histories", () => {
     });
     await fc.assert(property, { seed: 25, numRuns: process.env.RELIGHT_LONG ? 1_500 : 60 });
   });
+
+  it("MG-03: see the same stream in a queue whose messages are taken while it is read", async () => {
+    const queueOf = (ids: readonly number[], last: number): History =>
+      historyOf({ created: 1, messages: ids.map((id) => ({ sequence: id, id })), last, floor: 0 });
+    const backup = queueOf([1, 2, 3, 4, 5, 6, 7, 8], 8);
+    const listed = [1, 3, 5, 7, 9, 10];
+    for (const left of [[1, 3, 5, 7], [1, 3, 5], [1, 3, 10], [3], [10], []]) {
+      const { alignment } = await findMerge(backup, { ...queueOf(listed, 10), source: queueOf(left, 10).source });
+      assert.deepEqual([alignment.relation, alignment.newer.last], ["continued", 0], `with ${left}`);
+    }
+    const anew = historyOf({
+      created: 2,
+      messages: listed.map((at) => ({ sequence: at, id: 20 + at })),
+      last: 10,
+      floor: 0,
+    });
+    const left = historyOf({ created: 2, messages: [{ sequence: 10, id: 30 }], last: 10, floor: 0 });
+    assert.equal((await findMerge(backup, { ...anew, source: left.source })).returning.count, 8);
+  });
 });
