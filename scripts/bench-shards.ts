@@ -1,12 +1,12 @@
-// npm run bench:shards -- [--streams 2000] [--messages 1000] [--later 20] [--shards 1,2,4,8,16] [--requests 1,16]:
+// npm run bench:shards -- [--streams 1000] [--messages 5000] [--later 20] [--shards 1,2,4,8,16]:
 // backs up and restores the same streams with each number of shards, and prints their processor time together over that
 // of one process. `--messages`: of 1 KB, in each stream. `--later`: the percentage that is added before the later backup.
 //
-// All shards of a command run at once, as processes of the built program. The repositories are directories with an age
-// key. Requests are counted in further runs. Servers and repositories lie in TMPDIR.
+// The shards are processes of the built program, one for each core at a time, as pods would be. The repositories are
+// directories with an age key. Servers and repositories lie in TMPDIR, which needs 20 GB.
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { inParallel } from "../src/in-parallel.ts";
@@ -21,7 +21,7 @@ import { createStream } from "../test/support/stream-setup.ts";
 import { buildIfStale } from "./build-if-stale.ts";
 import { measure, median } from "./measure-command.ts";
 
-const defaults = { streams: "2000", messages: "1000", later: "20", shards: "1,2,4,8,16", requests: "1,16" };
+const defaults = { streams: "1000", messages: "5000", later: "20", shards: "1,2,4,8,16" };
 const { values } = parseArgs({
   options: Object.fromEntries(
     Object.entries(defaults).map(([name, usual]) => [name, { type: "string", default: usual }] as const),
@@ -31,9 +31,7 @@ const numbersOf = (name: keyof typeof defaults): number[] =>
   String(values[name]).split(",").filter(Boolean).map(Number);
 const [streams = 0, messages = 0, later = 0] = (["streams", "messages", "later"] as const).flatMap(numbersOf);
 const counts = [...new Set([1, ...numbersOf("shards")])];
-if (
-  ![streams, messages, later, ...counts, ...numbersOf("requests")].every((one) => Number.isSafeInteger(one) && one > 0)
-) {
+if (![streams, messages, later, ...counts].every((one) => Number.isSafeInteger(one) && one > 0)) {
   console.error("Each flag takes whole numbers above 0.");
   process.exit(2);
 }
@@ -48,7 +46,6 @@ writeFileSync(join(scratch, "identity"), identity);
 /** One repository, and how many shards work on it. */
 interface Pass {
   readonly count: number;
-  readonly countsRequests: boolean;
   readonly place: string;
 }
 
@@ -59,25 +56,19 @@ interface Used {
   readonly peak: number;
 }
 
-async function newPass(count: number, countsRequests = false): Promise<Pass> {
+async function newPass(count: number): Promise<Pass> {
   const place = mkdtempSync(join(scratch, "repository-"));
   await Repository.init(new DiskStore(place), { recipients: [recipient] });
-  return { count, countsRequests, place };
+  return { count, place };
 }
 
-async function runShards(
-  { count, countsRequests, place }: Pass,
-  words: string,
-  { server }: StoryServer,
-): Promise<Used> {
-  const program = countsRequests ? join(import.meta.dirname, "../test/support/relight-from-source.ts") : builtRelight;
-  const node = [process.execPath, "--import", new URL("bench-shards/probe.ts", import.meta.url).href, program];
+async function runShards({ count, place }: Pass, words: string, { server }: StoryServer): Promise<Used> {
+  const node = [process.execPath, "--import", new URL("bench-shards/probe.mjs", import.meta.url).href, builtRelight];
   const flags = ["-r", place, "--identity", join(scratch, "identity"), "-s", server.url, "--timeout", "2m"];
   const env = {
     ...process.env,
     HOME: scratch,
     XDG_CONFIG_HOME: scratch,
-    BENCH_COUNTS_REQUESTS: countsRequests ? "1" : "",
   };
   const run = async (index: number): Promise<Used> => {
     const shard = count > 1 ? ["--shard", `${index}/${count}`] : [];
@@ -85,7 +76,8 @@ async function runShards(
     assert.equal(code, 0, said);
     return { ...JSON.parse(/^used (.*)$/m.exec(said)?.[1] ?? assert.fail(said)), peak };
   };
-  const all = await Promise.all(Array.from({ length: count }, (_, index) => run(index)));
+  const all: Used[] = [];
+  await inParallel([...Array(count).keys()], availableParallelism(), async (index) => void all.push(await run(index)));
   const sum = (field: keyof Used): number => all.reduce((total, one) => total + one[field], 0);
   return {
     cpu: sum("cpu"),
@@ -129,28 +121,19 @@ async function fixedCosts(): Promise<{ readonly backup: number; readonly restore
 }
 
 const printRow = (...cells: readonly (string | number)[]): void =>
-  console.log(cells.map((one) => String(one).padStart(13)).join(""));
+  console.log(cells.map((one) => String(one).padStart(10)).join(""));
 
 async function compare(title: string, fixed: number, run: (pass: Pass) => Promise<Used>): Promise<void> {
   console.log(`\n${title}`);
-  printRow("shards", "processor", "over one", "less fixed", "memory");
+  printRow("shards", "processor", "over one", "w/o start", "reads", "writes", "memory");
   let alone = 0;
   for (const pass of passes) {
-    const { count, countsRequests } = pass;
+    const { count } = pass;
     const { cpu, reads, writes, peak } = await run(pass);
     alone ||= cpu;
     const [ratio, net] = [cpu / alone, (cpu - count * fixed) / (alone - fixed)];
-    if (countsRequests)
-      printRow(count, ` requests: ${groupDigits(reads)} reads, ${groupDigits(writes)} writes and listings`);
-    else
-      printRow(
-        count,
-        `${cpu.toFixed(1)} s`,
-        ratio.toFixed(2),
-        net.toFixed(2),
-        formatBytes(peak),
-        ratio > goal ? `above ${goal}` : "",
-      );
+    const verdict = ratio > goal ? `above ${goal}` : "";
+    printRow(count, `${cpu.toFixed(1)} s`, ratio.toFixed(2), net.toFixed(2), reads, writes, formatBytes(peak), verdict);
   }
 }
 
@@ -158,10 +141,7 @@ const fixed = await fixedCosts();
 console.log(
   `Fixed cost of a process: ${fixed.backup.toFixed(2)} s for a backup, ${fixed.restore.toFixed(2)} s for a restore`,
 );
-const passes = await Promise.all([
-  ...counts.map((count) => newPass(count)),
-  ...numbersOf("requests").map((count) => newPass(count, true)),
-]);
+const passes = await Promise.all(counts.map(newPass));
 const names = Array.from({ length: streams }, (_, index) => `S${index}`);
 const added = Math.ceil((messages * later) / 100);
 const sizeOf = (count: number): string => formatBytes(streams * count * 1_000);
