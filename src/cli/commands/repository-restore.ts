@@ -20,6 +20,7 @@ import {
   type SiteRestoreFlags,
 } from "../options/site-restore-options.ts";
 import { streamInRepository } from "../options/values.ts";
+import { printShardOnly } from "../output/late-shards.ts";
 import { exitCodeOfSalvage, lostJson, printGone, printLost } from "../output/left-out.ts";
 import { printSummary, printText, printWarnings, warningsOf } from "../output/print-text.ts";
 import { runCommand, runWithSession, showProgress } from "../run-command.ts";
@@ -143,6 +144,7 @@ export function registerExportDirectory(parent: Command): void {
       const { selectStreams } = await import("../../source/select-streams.ts");
       const repository = await openRepository(flags);
       const states = await selectStreams(repository, { snapshot, at: flags.at, streams, onGone: printGone });
+      if (!flags.at && streams.length === 0) await printShardOnly(repository, snapshot);
       const { dryRun = false, force } = flags;
       const names = states.map(({ entry }) => entry.stream);
       const lost: LostMessages[] = [];
