@@ -52,9 +52,9 @@ export class BuildArea {
     return copy;
   }
 
-  /** Like `take`, but the result is the caller's own. */
-  takeCopy(): Uint8Array {
-    const built = this.#kernels.bytes.slice(this.#at, this.#at + this.#used);
+  /** Like `take`, but the result is valid only until the kernels' memory is used again. */
+  takeView(): Uint8Array {
+    const built = this.#kernels.bytes.subarray(this.#at, this.#at + this.#used);
     this.#used = 0;
     return built;
   }

@@ -4,14 +4,14 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { asideStage } from "../../jetstream/aside.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { SegmentReader } from "../../repository/segment-reader.ts";
 import type { MessageSink } from "../repository/read-messages.ts";
-import { entriesOf, readEntries } from "./message-buffer.ts";
+import { EntryStore } from "./entry-store.ts";
 import { allowsTail, Tail } from "./tail.ts";
 
 /** What the early tails of a follower may hold together. */
 export const earlyBytes = 16 * 1024 * 1024;
-/** About what a buffer costs besides its content. */
-const partBytes = 256;
+let reader: SegmentReader | undefined;
 
 /** What is left of `earlyBytes`. */
 export interface EarlyRoom {
@@ -25,8 +25,7 @@ export class EarlyTail {
   /** The first sequence that it asked for. */
   readonly from: number;
   readonly #room: EarlyRoom;
-  #parts: Uint8Array[] = [];
-  #bytes = 0;
+  readonly #entries = new EntryStore();
   #isClosed = false;
   #sink: MessageSink | undefined;
 
@@ -36,7 +35,7 @@ export class EarlyTail {
       messages: (batch) => (this.#sink ? this.#sink.messages(batch) : this.#keep(batch)),
       room: async () => await this.#sink?.room(),
     };
-    this.tail = new Tail(session, config, { from: this.from, sink, isHeavy: false });
+    this.tail = new Tail(session, config, { from: this.from, sink, lane: "api" });
   }
 
   /** It still reads, and has dropped nothing. */
@@ -49,17 +48,13 @@ export class EarlyTail {
       this.close();
       throw new RelightError("CANCELLED", "no more messages are wanted now");
     }
-    const part = entriesOf(batch, 0);
-    this.#parts.push(part);
-    this.#bytes += part.length + partBytes;
-    this.#room.bytes -= part.length + partBytes;
+    this.#room.bytes -= this.#entries.add(batch, 0);
   }
 
   /** Passes on the messages so far. */
   replay(take: (batch: EntryBatch) => void): void {
-    for (let at = 0; at < this.#parts.length; at += 256) {
-      readEntries(Buffer.concat(this.#parts.slice(at, at + 256)), take);
-    }
+    reader ??= new SegmentReader();
+    reader.read(this.#entries.entries, take);
   }
 
   /** The sink gets all messages, so far and from now on. Throws what it throws. */
@@ -79,8 +74,7 @@ export class EarlyTail {
   }
 
   #forget(): void {
-    this.#room.bytes += this.#bytes;
-    [this.#parts, this.#bytes] = [[], 0];
+    this.#room.bytes += this.#entries.take().length;
   }
 }
 

@@ -1,36 +1,17 @@
 import { RelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
-import type { Kernels } from "../../formats/kernels/kernels.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { BuildArea } from "../../repository/build-area.ts";
 import { type KeyedHash, lastMarks, marked, markOf } from "../../repository/keyed-hash.ts";
 import type { Change } from "../../repository/log/change.ts";
 import type { LogSegment } from "../../repository/log/log-object.ts";
 import { OutlineBuilder } from "../../repository/segment-outline.ts";
 import { firstRowAfter, SegmentReader } from "../../repository/segment-reader.ts";
 import type { MessageMark, StreamRecord } from "../../repository/stream-record.ts";
-import { freeMemory } from "../../system/free-memory.ts";
 import { placeInBatch } from "../repository/unfinished-writes.ts";
+import { EntryStore } from "./entry-store.ts";
 
-/** All streams share these: memory for each of hundreds would add up. */
-const areas = new WeakMap<Kernels, BuildArea>();
+/** All streams share it. */
 let scanner: SegmentReader | undefined;
-
-/** The messages of a batch from a row on, in the form of a segment. */
-export function entriesOf({ kernels, rows, count }: EntryBatch, from: number): Uint8Array {
-  const area = areas.get(kernels) ?? new BuildArea(kernels);
-  areas.set(kernels, area);
-  area.build(rows, from, count);
-  return area.takeCopy();
-}
-
-/** `take` may cut a buffer, which uses the shared reader. */
-let replayer: SegmentReader | undefined;
-
-export function readEntries(entries: Uint8Array, take: (batch: EntryBatch) => void): void {
-  replayer ??= new SegmentReader();
-  replayer.read(entries, take);
-}
 
 export type CutMessages = Pick<Change<LogSegment>, "after" | "came" | "segments" | "marks">;
 
@@ -38,11 +19,10 @@ export type CutMessages = Pick<Change<LogSegment>, "after" | "came" | "segments"
 export class MessageBuffer {
   readonly #hash: KeyedHash;
   readonly #stream: string;
-  #parts: Uint8Array[] = [];
+  readonly #entries = new EntryStore();
   #after: number;
   /** The messages that more of their atomic batch follow. */
   #open = new SequenceRanges();
-  bytes = 0;
   /** Nothing up to this sequence is taken any more. */
   last: number;
   /** Of the last messages that were cut. */
@@ -60,6 +40,10 @@ export class MessageBuffer {
     this.hasBatches = config.allow_atomic === true;
   }
 
+  get bytes(): number {
+    return this.#entries.bytes;
+  }
+
   /** Takes the new messages, and compares the others. Returns the size it took. Throws HISTORY_DIVERGED. */
   take(batch: EntryBatch): number {
     const { rows, count } = batch;
@@ -68,11 +52,10 @@ export class MessageBuffer {
     for (let row = fresh; this.hasBatches && row < count; row++) {
       if (placeInBatch(batch, row).isOpen) this.#open.append(rows.sequence[row] as number);
     }
-    const part = entriesOf(batch, fresh);
-    this.#parts.push(part);
-    this.last = rows.sequence[count - 1] as number;
-    this.bytes += part.length;
-    return part.length;
+    const last = rows.sequence[count - 1] as number;
+    const bytes = this.#entries.add(batch, fresh);
+    this.last = last;
+    return bytes;
   }
 
   /** Compares the messages that are not new, and returns how many those are. Throws HISTORY_DIVERGED. */
@@ -101,9 +84,8 @@ export class MessageBuffer {
 
   /** Empties the buffer into a segment. */
   cut(): CutMessages {
-    const [after, came, content] = [this.#after, new SequenceRanges(), Buffer.concat(this.#parts)];
-    for (const part of this.#parts) freeMemory(part);
-    [this.#after, this.#parts, this.bytes] = [this.last, [], 0];
+    const [after, came, content] = [this.#after, new SequenceRanges(), this.#entries.take()];
+    this.#after = this.last;
     if (content.length === 0) return { after, came, segments: [], marks: [] };
     const outline = new OutlineBuilder();
     let firstTime: number | undefined;

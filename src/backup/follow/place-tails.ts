@@ -1,12 +1,13 @@
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { FollowedStream } from "./followed-stream.ts";
+import { lanes } from "./tail.ts";
 
 /** The most consumers that Relight keeps open in an account, and how many of them get a connection of their own. */
 export const mostTails = 256;
-const mostHeavyTails = 4;
-/** Messages in a second from which a connection pays. */
-const heavyMessages = 1_000;
+const mostOwnLanes = 4;
+/** Messages in a second from which a faster lane pays. */
+const laneMessages = { shared: 20, own: 4_000 };
 /** A stream without a message for this long is quiet. */
 export const quietMs = 60_000;
 
@@ -27,15 +28,17 @@ export function placeTails(
   const all = [...streams].filter((one) => !one.end && (one.feed.hasTail || isBusy(one) || overwrites(one)));
   const wanting = all.filter((one) => (isBusy(one) || overwrites(one)) && one.feed.mayTail(session, one.info));
   const chosen = new Set(wanting.sort((a, b) => rank(b) - rank(a)).slice(0, Math.max(0, free)));
-  let heavy = all.filter(({ feed }) => feed.tail?.isHeavy).length;
+  let own = all.filter(({ feed }) => feed.tail?.lane === "own").length;
   for (const stream of all) {
     const { feed, info, activity, isStepping } = stream;
     if (isStepping || feed.needsProof) continue;
-    const isHeavy = isBusy(stream) && activity.messages >= heavyMessages && heavy < mostHeavyTails;
+    const messages = isBusy(stream) ? activity.messages : 0;
+    const mayOwn = messages >= laneMessages.own && own < mostOwnLanes;
+    const lane = mayOwn ? "own" : messages >= laneMessages.shared ? "shared" : "api";
     if (!chosen.has(stream)) feed.closeTail();
-    else if (!feed.tail || (isHeavy && !feed.tail.isHeavy)) {
-      feed.openTail(session, info, isHeavy);
-      if (isHeavy) heavy++;
+    else if (!feed.tail || lanes.indexOf(lane) > lanes.indexOf(feed.tail.lane)) {
+      feed.openTail(session, info, lane);
+      if (mayOwn) own++;
     }
   }
   return chosen;

@@ -6,7 +6,7 @@ import { type MessageSink, readFromSequence } from "../repository/read-messages.
 import type { EarlyTail } from "./early-tails.ts";
 import type { LogWriter } from "./log-writer.ts";
 import type { MessageBuffer } from "./message-buffer.ts";
-import { allowsTail, Tail } from "./tail.ts";
+import { allowsTail, type Lane, Tail } from "./tail.ts";
 
 export interface FeedOptions {
   readonly buffer: MessageBuffer;
@@ -67,10 +67,10 @@ export class StreamFeed {
   }
 
   /** Replaces the tail, unless the server has to confirm the history first. */
-  openTail(session: Session, { config }: Pick<StreamInfo, "config">, isHeavy: boolean): void {
+  openTail(session: Session, { config }: Pick<StreamInfo, "config">, lane: Lane): void {
     this.closeTail();
     if (this.needsProof) return;
-    this.#tail = new Tail(session, config, { from: this.#start(), sink: this.#sink, isHeavy });
+    this.#tail = new Tail(session, config, { from: this.#start(), sink: this.#sink, lane });
   }
 
   closeTail(): void {

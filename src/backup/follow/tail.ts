@@ -7,39 +7,41 @@ import type { CaptureEnd } from "../../jetstream/capture/capture-sink.ts";
 import { chooseMethods, isImported } from "../../jetstream/capture/choose-method.ts";
 import { readByConsumer } from "../../jetstream/capture/read-by-consumer.ts";
 import type { Session } from "../../jetstream/session.ts";
+import type { Wire } from "../../jetstream/wire/wire.ts";
 import { systemClock } from "../../system/clock.ts";
 import type { MessageSink } from "../repository/read-messages.ts";
+import { fewBytes, gatherMs, shareWire } from "./shared-wire.ts";
 
-/** All tails on a shared connection pass their messages through one batcher, one at a time. */
+/** All tails pass single messages through one batcher. */
 let shared: { readonly batcher: EntryBatcher; sink: MessageSink } | undefined;
 
-/** Reading many messages at once costs far less than reading each as it comes. */
-const gatherMs = 20;
-/** A larger batch means that more is waiting, which a pause would hold up. */
-const fewBytes = 8 * 1024;
 /** Three heartbeats. */
 const silenceMs = 15_000;
 
 export const allowsTail = ({ api }: Session, info: Pick<StreamInfo, "config" | "state" | "created">): boolean =>
   chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact: true })[0] === "consumer";
 
+/** The connection of a tail, from the slowest to the fastest: the API's, one for all busy tails, or its own. */
+export const lanes = ["api", "shared", "own"] as const;
+export type Lane = (typeof lanes)[number];
+
 export interface TailOptions {
   readonly from: number;
   readonly sink: MessageSink;
-  /** It gets a connection of its own, which is faster. */
-  readonly isHeavy: boolean;
+  readonly lane: Lane;
 }
 
 /** A consumer on a stream's leader that delivers each message as it comes. */
 export class Tail {
   readonly #stop = new AbortController();
-  readonly isHeavy: boolean;
+  readonly lane: Lane;
   /** Set once nothing more will arrive: how the reading ended, or its error. */
   end: { readonly outcome?: CaptureEnd["outcome"]; readonly error?: unknown } | undefined;
 
-  constructor({ api, apiOptions, dedicate }: Session, config: StreamConfig, { from, sink, isHeavy }: TailOptions) {
+  constructor(session: Session, config: StreamConfig, { from, sink, lane }: TailOptions) {
+    const { api, apiOptions } = session;
     const { signal } = this.#stop;
-    this.isHeavy = isHeavy;
+    this.lane = lane;
     let bytes = 0;
     const take: EntryBatcher["take"] = (...message) => {
       shared ??= { batcher: new EntryBatcher(Kernels.create(), (batch) => shared?.sink.messages(batch)), sink };
@@ -54,11 +56,16 @@ export class Tail {
       sink.messages(messages);
     };
     const room = (): Promise<void> =>
-      isHeavy && bytes < fewBytes ? systemClock.sleep(gatherMs).then(sink.room) : sink.room();
+      lane === "own" && bytes < fewBytes ? systemClock.sleep(gatherMs).then(sink.room) : sink.room();
+    const dedicate = (): Promise<Wire> => (lane === "own" ? session.dedicate() : shareWire(session));
     readByConsumer({
       ...{ api, stream: config.name, config, from, through: Number.MAX_SAFE_INTEGER, isEndless: true },
       ...{ anyCopy: false, fitsThrough: Number.POSITIVE_INFINITY, averageBytes: 0, silenceMs, signal },
-      ...{ inboxPrefix: apiOptions.inboxPrefix, dedicate: isHeavy ? dedicate : undefined, sink: { take, batch, room } },
+      ...{
+        inboxPrefix: apiOptions.inboxPrefix,
+        dedicate: lane === "api" ? undefined : dedicate,
+        sink: { take, batch, room },
+      },
     }).then(
       ({ outcome }) => {
         this.end = { outcome };

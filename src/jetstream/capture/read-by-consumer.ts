@@ -33,7 +33,8 @@ const longestPauseMs = 1_000;
  */
 export async function readByConsumer(range: CaptureRange): Promise<CaptureEnd> {
   const { api } = range;
-  const own = range.sink.batch && (await range.dedicate?.());
+  // An account may have no connection left. The API's is only slower.
+  const own = range.sink.batch && (await range.dedicate?.().catch(() => undefined));
   const nc: Wire = own ?? api.connection;
   const inbox = createInbox(range.inboxPrefix);
   const reading = new OrderedReading(range, nc);

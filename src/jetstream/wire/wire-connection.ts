@@ -3,8 +3,9 @@ import { TLSSocket } from "node:tls";
 import { createInbox } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
 import { refusedSubject, subscriptionError } from "../permission-denied.ts";
+import { BulkSubscriptions } from "./bulk-subscriptions.ts";
 import { Heartbeat } from "./heartbeat.ts";
-import { ProtocolReader } from "./protocol-reader.ts";
+import { type ProtocolHandler, ProtocolReader } from "./protocol-reader.ts";
 import type { Wire, WireMessage } from "./wire.ts";
 
 /** The fields of the server's greeting that are used here. */
@@ -46,13 +47,13 @@ export class WireConnection implements Wire {
   readonly #pongs: (() => void)[] = [];
   readonly #heartbeat: Heartbeat;
   readonly #reader: ProtocolReader;
+  readonly #bulks: BulkSubscriptions;
   readonly #closed = Promise.withResolvers<unknown>();
   readonly #greeting = Promise.withResolvers<Greeting>();
   #socket: Socket | undefined;
   #info: Greeting | undefined;
   #roundTripMs: number | undefined;
   #sid = 0;
-  #bulk: ((bytes: Uint8Array) => number) | undefined;
   #isClosed = false;
   #refusal: Error | undefined;
 
@@ -65,26 +66,25 @@ export class WireConnection implements Wire {
       everyMs: options.pingEveryMs,
     });
     this.#greeting.promise.catch(() => {});
-    this.#reader = new ProtocolReader(
-      {
-        message: (sid, subject, reply, headers, data) => {
-          const message = {
-            subject,
-            reply: reply === "" ? undefined : reply,
-            headers: headers && status(headers),
-            headerBytes: headers,
-            data,
-          };
-          this.#subscriptions.get(sid)?.callback(null, message);
-        },
-        bulk: (bytes) => (this.#bulk && bytes.length > 0 ? this.#bulk(bytes) : 0),
-        ping: () => this.#write("PONG\r\n"),
-        pong: () => this.#pongs.shift()?.(),
-        info: (json) => this.#onInfo(json),
-        error: (text) => this.#onError(text),
+    const handler: ProtocolHandler = {
+      message: (sid, subject, reply, headers, data) => {
+        const message = {
+          subject,
+          reply: reply === "" ? undefined : reply,
+          headers: headers && status(headers),
+          headerBytes: headers,
+          data,
+        };
+        this.#subscriptions.get(sid)?.callback(null, message);
       },
-      { maxMessage: 2 * slack },
-    );
+      bulk: (bytes) => this.#bulks.take(bytes),
+      ping: () => this.#write("PONG\r\n"),
+      pong: () => this.#pongs.shift()?.(),
+      info: (json) => this.#onInfo(json),
+      error: (text) => this.#onError(text),
+    };
+    this.#bulks = new BulkSubscriptions(handler);
+    this.#reader = new ProtocolReader(handler, { maxMessage: 2 * slack });
   }
 
   /** Options for a socket's `onread`, which then reads into the connection's own buffer. */
@@ -186,11 +186,9 @@ export class WireConnection implements Wire {
     ready.then(resume, resume);
   }
 
-  /** Only one subscription at a time may have `bulk`. */
   subscribe(subject: string, { callback, bulk }: Omit<Subscription, "needs">): { unsubscribe(): void } {
     const subscription = this.#subscribe(subject, { needs: [`subscribe ${subject}`], callback });
-    const sid = this.#sid;
-    if (bulk) this.#bulk = (bytes) => bulk(bytes, sid);
+    if (bulk) this.#bulks.add(this.#sid, bulk);
     return subscription;
   }
 
@@ -200,6 +198,7 @@ export class WireConnection implements Wire {
     this.#write(`SUB ${subject} ${sid}\r\n`);
     return {
       unsubscribe: () => {
+        this.#bulks.delete(sid);
         if (this.#subscriptions.delete(sid)) this.#write(`UNSUB ${sid}\r\n`);
       },
     };
