@@ -26,7 +26,6 @@ export class Arrivals implements Disposable {
     let worst = 0;
     for (const object of small.sort((a, b) => a.first - b.first)) {
       worst = Math.max(worst, lossAt(this.#times.get(object.name) ?? end));
-      if (process.env.SERIES) process.stdout.write(`${lossAt(this.#times.get(object.name) ?? end).toFixed(0)} `); //DEBUG
       for (const { stream, seen } of await repository.log.changesIn(object)) {
         if (seen) stored[Number(stream.slice(1))] = seen.through;
       }

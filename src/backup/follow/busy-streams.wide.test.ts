@@ -50,7 +50,7 @@ describe("following several busy streams", () => {
       );
       const before = await Array.fromAsync(names, (name) => readStream(nc, name));
       for (const name of names) await session.api.deleteStream(name);
-      await story.restore({ streams: names }, {}, await story.open());
+      for (const name of names) await story.restore({ streams: [name] });
       for (const [index, one] of before.entries()) assertSameStream(one, await readStream(nc, names[index] as string));
     });
   }

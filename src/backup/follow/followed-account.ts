@@ -6,7 +6,7 @@ import { systemClock } from "../../system/clock.ts";
 import { AccountSize, type Size, sizeOf } from "./account-size.ts";
 import { hearAdvisories } from "./advisories.ts";
 import { type EarlyRoom, EarlyTails } from "./early-tails.ts";
-import type { FollowedStream } from "./followed-stream.ts";
+import type { FollowContext, FollowedStream } from "./followed-stream.ts";
 import { ListPace } from "./list-pace.ts";
 import type { LogWriter } from "./log-writer.ts";
 import { mostTails, placeTails, quietMs } from "./place-tails.ts";
@@ -37,6 +37,7 @@ export interface AccountOptions {
   readonly writer: LogWriter;
   /** The streams that are listed. Default: all. */
   readonly only?: ((stream: string) => boolean) | undefined;
+  readonly now: FollowContext["now"];
   readonly earlyRoom: EarlyRoom;
   readonly pollWithinMs?: number | undefined;
   readonly isWanted: (stream: string) => boolean;
@@ -221,10 +222,10 @@ export class FollowedAccount {
     this.#isListing = true;
     this.#pace.spend();
     try {
-      const askedMs = Date.now();
+      const asked = { ms: Date.now(), at: this.#options.now() };
       const { streams, missing } = await session.api.streams(this.#options.only);
       const infos = new Map(streams.map((info) => [info.config.name, info]));
-      for (const [name, stream] of this.streams) stream.notice(session, infos.get(name), askedMs);
+      for (const [name, stream] of this.streams) stream.notice(session, infos.get(name), asked);
       const waiting = streams.filter(({ config: { name } }) => {
         const known = this.streams.get(name);
         return known ? known.end !== undefined : this.#options.isWanted(name);

@@ -20,9 +20,15 @@ export interface FollowContext {
   readonly hash: KeyedHash;
   readonly writer: LogWriter;
   /** The time by the store's clock; RFC 3339. */
-  readonly now: (agoMs?: number) => string;
+  readonly now: () => string;
   readonly expectPurges: readonly string[];
   readonly signal: AbortSignal;
+}
+
+/** When a list was asked for: by this host's clock in ms, and by the store's. */
+export interface Asked {
+  readonly ms: number;
+  readonly at: string;
 }
 
 /** A step that took longer has left a backlog. After this many, the link is just slow. */
@@ -44,7 +50,7 @@ export class FollowedStream {
   info: Pick<StreamInfo, "config" | "state" | "created">;
   #config: string;
   /** Lists leave out some of the settings, so they are compared with each other. */
-  #listedConfig: string | undefined;
+  #listedConfig: StreamInfo["config"] | undefined;
   #at: string;
   /** The last time that the stream was seen in that state, in ms by the server's clock. */
   #sameUntil: number | undefined;
@@ -101,18 +107,17 @@ export class FollowedStream {
   }
 
   /** Takes what the account's list says. Undefined: the list lacks the stream. */
-  notice(session: Session, info: StreamInfo | undefined, askedMs: number): void {
+  notice(session: Session, info: StreamInfo | undefined, asked: Asked): void {
     if (info) this.#noteAnswerer(session, info);
-    const [before, config] = [this.#listedConfig, JSON.stringify(info?.config)];
-    this.#listedConfig = config;
+    const hasSameConfig = isSameJson(info?.config, this.#listedConfig);
+    if (!hasSameConfig) this.#listedConfig = info?.config;
     const messages = (info?.state.last_seq ?? 0) - this.#buffer.last;
     // It gets its consumer before its first step, and that step comes before those of quiet streams.
     if (messages > 0 && !this.feed.tail) this.activity = { at: performance.now(), messages };
-    if (!info || !this.#hasSameCounts(info) || config !== before || this.feed.needsProof) this.#hasChanged = true;
+    if (!info || !this.#hasSameCounts(info) || !hasSameConfig || this.feed.needsProof) this.#hasChanged = true;
     else if (!this.#hasChanged && !this.isStepping) {
-      this.#sameUntil = Math.max(this.#sameUntil ?? 0, earliestTime(info, askedMs));
-      if (isLed(info) && info.state.last_seq <= this.#live.through)
-        this.#confirmedAt = this.#context.now(Date.now() - askedMs);
+      this.#sameUntil = Math.max(this.#sameUntil ?? 0, earliestTime(info, asked.ms));
+      if (isLed(info) && info.state.last_seq <= this.#live.through) this.#confirmedAt = asked.at;
       if (info.state.consumer_count === this.info.state.consumer_count) return;
       this.info = { ...this.info, state: info.state };
       this.consumers.wake();
@@ -250,6 +255,18 @@ export class FollowedStream {
 const isLed = ({ cluster }: StreamInfo): boolean => !cluster || Boolean(cluster.leader);
 
 type WithState = Pick<StreamInfo, "state">;
+
+/** It runs for every stream of every list, and takes a fraction of the time of `isDeepStrictEqual`. */
+function isSameJson(one: unknown, other: unknown): boolean {
+  if (typeof one !== "object" || typeof other !== "object" || !one || !other) return one === other;
+  const [a, b] = [one as Record<string, unknown>, other as Record<string, unknown>];
+  let keys = 0;
+  for (const key in a) {
+    keys++;
+    if (a[key] !== b[key] && !isSameJson(a[key], b[key])) return false;
+  }
+  return keys === Object.keys(b).length;
+}
 
 const hasSame = (one: WithState, other: WithState, fields: readonly string[]): boolean =>
   fields.every((field) => one.state[field] === other.state[field]);

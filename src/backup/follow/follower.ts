@@ -87,7 +87,7 @@ export class Follower {
       writer,
       signal,
       expectPurges: options.expectPurges ?? [],
-      now: (agoMs = 0) => new Date(now() - Math.max(0, agoMs)).toISOString(),
+      now: () => new Date(now()).toISOString(),
     };
   }
 
@@ -229,6 +229,7 @@ export class Follower {
       new FollowedAccount(session, {
         writer: this.#context.writer,
         only: inShard(account, this.#options.shard),
+        now: this.#context.now,
         earlyRoom: this.#earlyRoom,
         pollWithinMs: this.#options.pollWithinMs,
         isWanted: (stream) => this.#options.isWanted({ account, stream }),

@@ -17,10 +17,10 @@ function lists(streams: number, changes: (second: number) => boolean, withinMs?:
 
 describe("the pace of lists", () => {
   it("lists a quiet account rarely, and at once after a change", () => {
-    assert.equal(lists(300, () => false).length, 120);
+    assert.equal(lists(250, () => false).length, 120);
     assert.deepEqual(
       lists(10_000, (second) => second === 7 || second === 8),
-      [0, 7, 8, 48, 88],
+      [0, 7, 8, 58, 108],
     );
   });
 

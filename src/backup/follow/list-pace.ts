@@ -1,5 +1,5 @@
 /** Each stream adds this to the time between two lists, so that listing takes the same share of a core. */
-const quietMsPerStream = 4;
+const quietMsPerStream = 5;
 /** The same while something changes that no known stream explains. */
 const busyMsPerStream = 1;
 /** So many lists may follow each other at once after a quiet time. */

@@ -110,7 +110,7 @@ export async function backupToRepository(
   const packUsage = new PackUsage(repository, run);
   // A restore waits for its safety backup.
   const mergeBudget = options.listed ? undefined : new MergeBudget();
-  const turns = { large: inTurns(atOnce), small: inTurns(smallAtOnce) };
+  const turns = { heavy: inTurns(1), large: inTurns(atOnce), small: inTurns(smallAtOnce) };
   const visited = await ofRun.visit(run.known, options, (one) => {
     const context = {
       ...{ ...one, repository, signal, started: run.started.toISOString(), now, restores },
@@ -212,7 +212,7 @@ interface AccountInRun extends Pick<AccountStreams, "present" | "vanished" | "bl
 interface AccountOptions extends BackupSelection {
   readonly followed: FollowedLosses;
   /** Shared by all accounts, so that memory does not grow with their number. */
-  readonly turns: { readonly large: Turns; readonly small: Turns };
+  readonly turns: Readonly<Record<"heavy" | "large" | "small", Turns>>;
   readonly onResult?: ((result: StreamInRun) => void) | undefined;
 }
 
@@ -221,6 +221,8 @@ const atOnce = 4;
 /** Streams below this size mostly wait for round trips, so more of them run in parallel. */
 const smallBytes = 256 * 1024;
 const smallAtOnce = 12;
+/** Beside a follower, streams with more new bytes than this take turns, as each holds its segments in memory. */
+const heavyBytes = 4 * 1024 * 1024;
 
 /** Stores the streams of an account. Throws what `accountStreams` throws. */
 async function storeAccount(
@@ -257,12 +259,16 @@ async function storeAccount(
       settle({ account, stream, status: "failed", error: asRelightError(error) });
     }
   };
-  const large = streams.filter(({ state }) => state.bytes > smallBytes);
-  const { turns } = options;
-  await Promise.all([
-    inParallel(large, atOnce, (info) => turns.large(() => store(info))),
-    inParallel(streams.slice(large.length), smallAtOnce, (info) => turns.small(() => store(info))),
-  ]);
+  const kindOf = (info: StreamInfo): keyof typeof lanes => {
+    if (context.run.messages.isLean && newBytes(info) > heavyBytes) return "heavy";
+    return info.state.bytes > smallBytes ? "large" : "small";
+  };
+  const lanes = { heavy: 1, large: atOnce, small: smallAtOnce };
+  await Promise.all(
+    [...Map.groupBy(streams, kindOf)].map(([kind, own]) =>
+      inParallel(own, lanes[kind], (info) => options.turns[kind](() => store(info))),
+    ),
+  );
   return { results, present, vanished, blocked };
 }
 
