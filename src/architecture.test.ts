@@ -18,7 +18,7 @@ const order: Readonly<Record<string, string>> = {
   cli: "correction completion commands options output",
   cluster: "status watch change apply doctor verify plan diagnose observe ledger state",
   "cluster/apply": "steps",
-  drill: "restore cluster servers",
+  drill: "site restore cluster servers",
   formats: "salvage edit directory archive natsarc filestore tar s2 subjects json kernels",
   jetstream: "accounts copies capture connection wire",
   maintenance: "check overview release copy verify inspect",

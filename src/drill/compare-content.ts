@@ -1,4 +1,4 @@
-import { readFromSequence } from "../backup/repository/read-messages.ts";
+import { endingAt, readFromSequence } from "../backup/repository/read-messages.ts";
 import { isRelightError } from "../errors.ts";
 import { compareOutlines, type Outline } from "../formats/compare-outlines.ts";
 import { SequenceRanges } from "../formats/sequence-ranges.ts";
@@ -19,16 +19,17 @@ export interface StreamContent {
   readonly silentConsumers: readonly string[];
 }
 
-/** Reads a whole stream. Throws what reading throws, such as STREAM_NOT_FOUND and SNAPSHOT_STALLED. */
+/** Reads a whole stream, or up to a sequence. Throws what reading throws, such as STREAM_NOT_FOUND and SNAPSHOT_STALLED. */
 export async function readContent(
   session: Session,
   name: string,
   signal: AbortSignal,
   { messages, finish }: Outliner = messageOutliner(),
+  upTo = Number.POSITIVE_INFINITY,
 ): Promise<StreamContent> {
   const info = await session.api.streamInfo(name);
   const { consumers, missing } = await session.api.consumers(name);
-  await readFromSequence(session, info, 0, { sink: { messages, room: async () => {} }, signal });
+  await readFromSequence(session, endingAt(info, upTo), 0, { sink: { messages, room: async () => {} }, signal });
   return { name, info, outline: finish(), consumers, silentConsumers: missing };
 }
 

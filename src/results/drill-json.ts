@@ -6,9 +6,9 @@ import { type PastDrillJson, type Summary, summaryJson } from "./summary-json.ts
 
 /** What a drill restored, and what differed. */
 export function restoreDrillJson(report: RestoreDrillReport): Summary<"drill restore"> {
-  const { passed, snapshot, serverVersion, streams, seconds } = report;
+  const { passed, snapshot, serverVersion, streams, site, seconds } = report;
   const exitCode = passed ? ExitCode.ok : ExitCode.drillFailed;
-  const content = { snapshot, server_version: serverVersion, streams: streams.map(streamJson), seconds };
+  const content = { snapshot, server_version: serverVersion, streams: streams.map(streamJson), site, seconds };
   return summaryJson("drill restore", exitCode, content);
 }
 

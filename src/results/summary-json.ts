@@ -179,7 +179,7 @@ interface Summaries {
   };
   "drill cluster": Drill & Omit<DrillReport, "passed" | "version">;
   "drill restore": Drill &
-    Pick<RestoreDrillReport, "snapshot" | "seconds"> & {
+    Pick<RestoreDrillReport, "snapshot" | "site" | "seconds"> & {
       readonly streams: readonly (Omit<DrilledStream, "takenAt" | "restoreSeconds"> & Restored)[];
     };
   "drill list": {

@@ -6,6 +6,7 @@ import { countText, groupDigits } from "../../text.ts";
 import { snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { type ShardFlags, shardOption } from "../options/shard-option.ts";
+import { addSiteOptions } from "../options/site-options.ts";
 import { parseSize, streamInRepository } from "../options/values.ts";
 import { printJson, printNotice, printText } from "../output/print-text.ts";
 import { renderTable } from "../output/table.ts";
@@ -29,7 +30,9 @@ export function registerDrillRestore(parent: Command): void {
       .description(
         "Starts a nats-server on this machine's loopback and in a temporary directory, and restores the streams of a snapshot into\n" +
           "it. It kills the server, starts it again, and compares every message and consumer with the backup. The repository keeps the\n" +
-          "report: see `relight drill list`. It changes nothing else, and needs no running server.",
+          "report: see `relight drill list`. It changes nothing else, and needs no running server.\n" +
+          "With --all-accounts it rehearses the restore of the whole site, accounts included. Give it the keys that you keep for a\n" +
+          "disaster, and it proves that they are enough. It never connects to your servers.",
       ),
   )
     .option("--server-version <version>", "version of nats-server, fetched if it is missing (default: the backup's)")
@@ -47,31 +50,39 @@ export function registerDrillRestore(parent: Command): void {
       "\nExamples:\n" +
         "  relight drill restore -r /backups/nats\n" +
         "  relight drill restore latest ORDERS --server-version 2.12 -r /backups/nats\n" +
+        "  relight drill restore --all-accounts --system-creds sys.creds \\\n" +
+        "    --signing-keys ./keys -r /backups/nats\n" +
         "\nExit codes: 0 everything came back, 15 something did not, 12 wrong password or a write-only key, 10 no repository,\n" +
         "130 cancelled.\n",
     );
-  command.action(async (snapshot: string, streams: readonly string[], { json, serverVersion, ...flags }: Flags) => {
-    await runCommand(command, {}, async ({ signal }) => {
-      const { drillRestore } = await import("../../drill/restore/drill-restore.ts");
-      const { RestoreDrillPrinter } = await import("../output/restore-drill-printer.ts");
-      const printer = new RestoreDrillPrinter();
-      const report = await drillRestore(await openRepository(flags), {
-        ...{ snapshot, streams, serverVersion, tool, signal, liftMaxAge: flags.liftMaxAge },
-        maxBytes: flags.maxSpace,
-        shard: flags.shard,
-        onUnreported: ({ message }) => {
-          const hint = "The result below holds, but `relight drill list` and the page will not show this drill.";
-          printNotice({ text: `the report was not stored: ${message}`, hint });
-        },
-        onEvent: (event) => {
-          if (!json) printer.take(event);
-        },
+  addSiteOptions(command).action(
+    async (snapshot: string, streams: readonly string[], { json, serverVersion, ...flags }: Flags) => {
+      await runCommand(command, {}, async ({ signal }) => {
+        const { drillRestore } = await import("../../drill/restore/drill-restore.ts");
+        const { RestoreDrillPrinter } = await import("../output/restore-drill-printer.ts");
+        const printer = new RestoreDrillPrinter();
+        const { drillSite } = await import("../../drill/site/drill-site.ts");
+        const { givenKeys } = await import("../given-keys.ts");
+        const keys = givenKeys(command);
+        const report = await (keys ? drillSite : drillRestore)(await openRepository(flags), {
+          keys: keys ?? {},
+          ...{ snapshot, streams, serverVersion, tool, signal, liftMaxAge: flags.liftMaxAge },
+          maxBytes: flags.maxSpace,
+          shard: flags.shard,
+          onUnreported: ({ message }) => {
+            const hint = "The result below holds, but `relight drill list` and the page will not show this drill.";
+            printNotice({ text: `the report was not stored: ${message}`, hint });
+          },
+          onEvent: (event) => {
+            if (!json) printer.take(event);
+          },
+        });
+        if (json) printJson(restoreDrillJson(report));
+        else printer.end(report);
+        return report.passed ? ExitCode.ok : ExitCode.drillFailed;
       });
-      if (json) printJson(restoreDrillJson(report));
-      else printer.end(report);
-      return report.passed ? ExitCode.ok : ExitCode.drillFailed;
-    });
-  });
+    },
+  );
 }
 
 export function registerDrillList(parent: Command): void {

@@ -7,6 +7,7 @@ import { countText, formatBytes } from "../../text.ts";
 import { visibleText } from "../../visible-text.ts";
 import { renderClusterPlan } from "./cluster-plan.ts";
 import { printText, terminalText, terminalWidth } from "./print-text.ts";
+import { shownNames } from "./shown-names.ts";
 import { situationLine } from "./situation-line.ts";
 import { readableTimes, stepName } from "./step-names.ts";
 
@@ -91,10 +92,13 @@ export class RecoveryProgress implements Disposable {
 
   #line(text: string): void {
     this.clear();
-    this.#target.write(terminalText(`${clock(new Date().toISOString())}  ${text}\n`, terminalWidth(this.#target)));
+    this.#target.write(
+      terminalText(`${clock(new Date().toISOString())}  ${shownNames().inText(text)}\n`, terminalWidth(this.#target)),
+    );
   }
 
-  #progress(text: string): void {
+  #progress(withKeys: string): void {
+    const text = shownNames().inText(withKeys);
     if (this.#redraws) {
       const width = Math.max(20, (this.#target.columns ?? 80) - 1);
       this.#target.write(`\r\x1b[K${text.length > width ? `${text.slice(0, width - 1)}…` : text}`);

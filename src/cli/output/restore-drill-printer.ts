@@ -7,6 +7,7 @@ import { printText, useColor } from "./print-text.ts";
 /** Prints a restore drill while it runs. */
 export class RestoreDrillPrinter {
   readonly #out = new Chapters(printText, useColor());
+  #servers = 1;
 
   take(event: RestoreDrillEvent): void {
     switch (event.kind) {
@@ -20,7 +21,10 @@ export class RestoreDrillPrinter {
         this.#out.line(event.text);
         return;
       case "started":
-        this.#out.begin(`Restore into a nats-server ${event.version} on loopback`);
+        this.#servers = event.servers ?? 1;
+        this.#out.begin(
+          `Restore into ${this.#servers === 1 ? "a nats-server" : `${this.#servers} nats-servers`} ${event.version} on loopback`,
+        );
         return;
       case "restored":
         this.#out.line(
@@ -28,8 +32,10 @@ export class RestoreDrillPrinter {
         );
         return;
       case "restarted":
-        this.#out.begin("Kill the server, and start it again");
-        this.#out.line(`  it had recovered after ${formatSeconds(event.seconds)}`);
+        this.#out.begin(
+          this.#servers === 1 ? "Kill the server, and start it again" : "Kill the servers, and start them again",
+        );
+        this.#out.line(`  ${this.#servers === 1 ? "it" : "they"} had recovered after ${formatSeconds(event.seconds)}`);
         return;
       case "compared":
         this.#out.begin("Compare every message and every consumer with the backup");
@@ -38,16 +44,30 @@ export class RestoreDrillPrinter {
     }
   }
 
-  end({ passed, streams, seconds }: RestoreDrillReport): void {
+  end({ passed, streams, site, seconds }: RestoreDrillReport): void {
     const messages = streams.reduce((sum, stream) => sum + stream.messages, 0);
     const failed = streams.filter(({ differences }) => differences.length > 0).length;
+    this.#list("What is wrong with the site", site?.differences);
+    this.#list("What this drill has not proven", site?.unproven);
     this.#out.line("");
+    const accounts = site?.accounts
+      ? `${countText(site.accounts, "account")}, ${countText(streams.length, "stream")}, `
+      : "";
+    const what =
+      failed > 0
+        ? `${failed} of ${countText(streams.length, "stream")} did not come back as they were`
+        : "part of the site would not come back";
     const headline = passed
-      ? `Everything came back: ${countText(messages, "message")}.`
-      : `THE DRILL FAILED: ${failed} of ${countText(streams.length, "stream")} did not come back as they were.`;
+      ? `Everything came back: ${accounts}${countText(messages, "message")}.`
+      : `THE DRILL FAILED: ${what}.`;
     this.#out.line(this.#out.bold(headline));
     this.#out.line(
       `The restore took ${formatSeconds(seconds.restore)}, the whole drill ${formatSeconds(seconds.total)}.`,
     );
+  }
+
+  #list(heading: string, texts: readonly string[] = []): void {
+    if (texts.length > 0) this.#out.begin(heading);
+    for (const text of texts) this.#out.line(`  - ${text}`);
   }
 }

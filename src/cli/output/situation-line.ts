@@ -64,7 +64,10 @@ function problemText({ meta, servers, streams, light }: ClusterStatus, { later }
   const server = servers.find((one) => one.light === "red" || one.light === "yellow");
   const stream = streams.find((one) => one.light === "red" || one.light === "yellow");
   if (light === "green") return null;
-  return server ? `${server.server}: ${server.reason}` : stream ? `${stream.stream}: ${stream.reason}` : null;
+  if (server) return `${server.server}: ${server.reason}`;
+  // A reason may begin with the stream's full name.
+  if (stream?.reason.startsWith(`${stream.account}/${stream.stream} `)) return stream.reason;
+  return stream ? `${stream.stream}: ${stream.reason}` : null;
 }
 
 const streamsOf = (steps: readonly PlanStep[]): string => countText(steps.length, "stream");

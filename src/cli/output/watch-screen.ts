@@ -4,6 +4,7 @@ import { formatSeconds } from "../../duration.ts";
 import { renderClusterStatus } from "./cluster-status.ts";
 import { terminalText } from "./print-text.ts";
 import { type ProposalView, proposalLines } from "./proposal-lines.ts";
+import { shownNames } from "./shown-names.ts";
 import { breakLine } from "./wrap-text.ts";
 
 /** This many lines of past events stay on the screen. */
@@ -89,7 +90,9 @@ export class WatchScreen implements Disposable {
     const height = Math.max(5, (this.#target.rows ?? 24) - 1);
     const { state, proposal } = this.#frame(width);
     const fitWidth = (lines: readonly string[]): readonly string[] =>
-      lines.flatMap((line) => terminalText(line, width).split("\n")).flatMap((line) => breakLine(line, width));
+      lines
+        .flatMap((line) => terminalText(shownNames().inText(line), width).split("\n"))
+        .flatMap((line) => breakLine(line, width));
     const fitHeight = (lines: readonly string[], most: number): readonly string[] =>
       lines.length <= most ? lines : [...lines.slice(0, most - 1), `... ${lines.length - most + 1} more lines`];
     const third = Math.floor(height / 3);
@@ -104,6 +107,6 @@ export class WatchScreen implements Disposable {
     const width = this.#target.columns ?? Number.POSITIVE_INFINITY;
     const { state, proposal } = this.#frame(width);
     const all = [...state, "", ...proposal, ...(this.#events.length === 0 ? [] : ["", ...this.#events])];
-    this.#target.write(`${leave}${terminalText(all.join("\n"), width)}\n`);
+    this.#target.write(`${leave}${terminalText(shownNames().inText(all.join("\n")), width)}\n`);
   }
 }

@@ -77,7 +77,7 @@ function unopenedSteps({ request }: View): readonly PlanStep[] {
     .filter(({ account }) => !request.words.released.includes(`${account}/*`))
     .map(({ account, reason, hint }) =>
       ask(
-        `account:${account}`,
+        `account ${account}`,
         `Relight cannot open account ${account}, so it cannot recover its streams: ${reason}`,
         hint,
       ),

@@ -60,7 +60,8 @@ export function blindSpots({ sight, meta, servers, accounts }: Probe): readonly 
   }
   const { unopened = [] } = sight;
   for (const { account, reason, hint } of unopened) {
-    add(`lost R1 streams of account ${account}`, { unseen: "no-account-credential", detail: reason }, hint);
+    const clause = hint.replace(/^\w/, (letter) => letter.toLowerCase()).replace(/\.$/, "");
+    add(`lost R1 streams of account ${account}`, { unseen: "no-account-credential", detail: reason }, clause);
   }
   const others = accounts
     .filter(({ inventory }) => isUnknown(inventory) && inventory.unseen === "no-account-credential")

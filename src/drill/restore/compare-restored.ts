@@ -7,7 +7,8 @@ import type { KeyedHash } from "../../repository/keyed-hash.ts";
 import { countText } from "../../text.ts";
 import { comparePositions, notCompared, readContent, unreadable } from "../compare-content.ts";
 import { outlinerFor } from "./drill-route.ts";
-import type { RestoredStream } from "./restore-batch.ts";
+import type { RestoredStream } from "./drilled-backup.ts";
+import { isCopy } from "./plan-drill.ts";
 
 /** Compares a restored stream with the repository. Throws CANCELLED. */
 export async function compareRestored(
@@ -21,13 +22,24 @@ export async function compareRestored(
   const notes = [...restored.notes];
   try {
     const outliner = outlinerFor(restored.route, hash);
-    const { outline: after, consumers, silentConsumers } = await readContent(session, stream, signal, outliner);
+    // A mirror or source goes on with what the backup of its origin has beyond its own.
+    const upTo = isCopy(restored.planned) ? restored.outline.sequences.last : undefined;
+    const {
+      outline: after,
+      consumers,
+      silentConsumers,
+      info,
+    } = await readContent(session, stream, signal, outliner, upTo);
+    const hasGoneOn = upTo !== undefined && info.state.last_seq > Math.max(upTo, record.through);
+    if (hasGoneOn) notes.push(`it went on copying, up to sequence ${info.state.last_seq}`);
     const lasting = record.consumers.filter(outlivesRestart);
     const passing = record.consumers.length - lasting.length;
     if (passing > 0) notes.push(`consumers that end with their client or with the server, not compared: ${passing}`);
     const differences = [
       ...restored.differences,
-      ...(isAcknowledged(restored, after, notes) ? [] : compareOutlines(restored.outline, after)),
+      ...(isAcknowledged(restored, after, notes) || (hasGoneOn && hasMadeRoom(restored, after, notes))
+        ? []
+        : compareOutlines(restored.outline, after)),
       // Consumers that are created again count from 1. The restore has compared their positions.
       ...(restored.route
         ? lasting
@@ -57,5 +69,17 @@ function isAcknowledged({ outline, mayDrop }: RestoredStream, after: Outline, no
   const dropped = outline.sequences.difference(after.sequences).count;
   if (dropped === 0 || dropped > mayDrop || after.sequences.difference(outline.sequences).count > 0) return false;
   notes.push(`${countText(dropped, "message")} had been acknowledged by every consumer, and the server removed them`);
+  return true;
+}
+
+/** Whether the limits of a stream explain that only some of its messages are left after it got newer ones. */
+function hasMadeRoom({ outline, planned }: RestoredStream, after: Outline, notes: string[]): boolean {
+  const { max_msgs, max_bytes, max_msgs_per_subject, allow_rollup_hdrs } = planned.record.config;
+  const isLimited = allow_rollup_hdrs || [max_msgs, max_bytes, max_msgs_per_subject].some((most = 0) => most > 0);
+  const dropped = outline.sequences.difference(after.sequences).count;
+  if (!isLimited || dropped === 0 || after.sequences.difference(outline.sequences).count > 0) return false;
+  notes.push(
+    `${countText(dropped, "message")} made room for newer ones, so only the sequences of the rest were compared`,
+  );
   return true;
 }

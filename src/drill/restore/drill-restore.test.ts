@@ -12,7 +12,7 @@ import type { DrilledStream, RestoreDrillReport } from "../../maintenance/overvi
 import type { Repository } from "../../repository/repository.ts";
 import { drillRestore } from "./drill-restore.ts";
 import { checkRoom, findRoom } from "./drill-room.ts";
-import { MessageAges } from "./restore-batch.ts";
+import { MessageAges } from "./message-ages.ts";
 
 const { signal } = new AbortController();
 const drill = (repository: Repository, liftMaxAge = false): Promise<RestoreDrillReport> =>

@@ -21,8 +21,9 @@ import { type FoundServer, findServer } from "../servers/find-server.ts";
 import { LocalServer } from "../servers/local-server.ts";
 import { compareRestored } from "./compare-restored.ts";
 import { checkRoom, findRoom } from "./drill-room.ts";
-import { planDrill } from "./plan-drill.ts";
-import { type RestoredStream, restoreBatch } from "./restore-batch.ts";
+import type { RestoredStream } from "./drilled-backup.ts";
+import { type DrillPlan, planDrill } from "./plan-drill.ts";
+import { restoreBatch } from "./restore-batch.ts";
 
 export interface RestoreDrillOptions extends StreamSelection {
   /** Only the streams that this shard backs up. */
@@ -50,13 +51,22 @@ export interface RestoreDrillOptions extends StreamSelection {
  * where the drill does not fit, SERVER_NOT_FOUND, SERVER_START_FAILED, CANCELLED, and what selecting the streams throws.
  */
 export async function drillRestore(repository: Repository, options: RestoreDrillOptions): Promise<RestoreDrillReport> {
+  return await reportDrill(repository, options, () => runDrill(repository, options));
+}
+
+/** Checks the key, runs a drill, and stores its report. Throws WRONG_KEY, CANCELLED, and what `run` throws. */
+export async function reportDrill(
+  repository: Repository,
+  options: RestoreDrillOptions,
+  run: () => Promise<RestoreDrillReport>,
+): Promise<RestoreDrillReport> {
   if (!repository.readsMessages) {
     throw new RelightError("WRONG_KEY", "this key can write and list backups, but a drill has to read their messages", {
       hint: "Run the drill with a key that can read messages. relight key list shows the keys.",
     });
   }
   try {
-    const report = await runDrill(repository, options);
+    const report = await run();
     await writeReport(repository, restoreDrill, report).catch((error: unknown) => {
       if (!options.onUnreported || !isRelightError(error)) throw error;
       options.onUnreported(error);
@@ -69,12 +79,11 @@ export async function drillRestore(repository: Repository, options: RestoreDrill
   }
 }
 
-async function runDrill(repository: Repository, options: RestoreDrillOptions): Promise<RestoreDrillReport> {
-  const { tool, signal, onEvent, liftMaxAge = false } = options;
-  const begin = performance.now();
-  const states = (await findStreams(repository, options)).filter(({ entry }) => isInShard(entry, options.shard));
-  const plan = await planDrill(repository, states);
+/** Checks that a drill fits, and finds its nats-server. Throws FILE_SYSTEM, SERVER_NOT_FOUND, USAGE. */
+export async function prepareRestoreDrill(plan: DrillPlan, options: RestoreDrillOptions): Promise<FoundServer> {
+  const { signal, onEvent } = options;
   const directory = tmpdir();
+  const states = plan.batches.flat().map(({ state }) => state);
   const messages = states.reduce((sum, { entry }) => sum + entry.messages, 0);
   onEvent({ kind: "planned", streams: states.length, messages, bytes: plan.bytes, directory });
   checkRoom(plan, await findRoom(directory, options.maxBytes));
@@ -84,6 +93,16 @@ async function runDrill(repository: Repository, options: RestoreDrillOptions): P
   );
   signal.throwIfAborted();
   await options.beforeStart?.();
+  return found;
+}
+
+/** {@link drillRestore} without storing its report. */
+export async function runDrill(repository: Repository, options: RestoreDrillOptions): Promise<RestoreDrillReport> {
+  const { tool, signal, onEvent, liftMaxAge = false } = options;
+  const begin = performance.now();
+  const states = (await findStreams(repository, options)).filter(({ entry }) => isInShard(entry, options.shard));
+  const plan = await planDrill(repository, states);
+  const found = await prepareRestoreDrill(plan, options);
   const accounts = [...new Set(states.map(({ entry }) => entry.account))];
   await using server = await startDrillServer(found.path, accounts.length);
   const start = secondsSince(begin);

@@ -31,6 +31,11 @@ const margin = 1.15;
 export async function planDrill(repository: Repository, states: readonly StreamState[]): Promise<DrillPlan> {
   const streams: PlannedStream[] = [];
   for (const state of states) streams.push({ state, record: await repository.readRecord(state.entry.record) });
+  return planOf(streams);
+}
+
+/** Pure. */
+export function planOf(streams: readonly PlannedStream[]): DrillPlan {
   const versions = streams.flatMap(({ record }) => parseServerVersion(record.serverVersion) ?? []);
   const batches = planBatches(streams);
   // The server keeps what it receives in a file before it builds the stream.
@@ -64,9 +69,10 @@ function planBatches(streams: readonly PlannedStream[]): readonly (readonly Plan
   return batches;
 }
 
-const isCopy = ({ record: { config } }: PlannedStream): boolean => Boolean(config.mirror || config.sources?.length);
+export const isCopy = ({ record: { config } }: PlannedStream): boolean =>
+  Boolean(config.mirror || config.sources?.length);
 
-const bytesOf = (streams: readonly PlannedStream[]): number =>
+export const bytesOf = (streams: readonly PlannedStream[]): number =>
   streams.reduce((sum, { record }) => sum + record.state.bytes, 0);
 
 const newer = (one: ServerVersion | undefined, other: ServerVersion): ServerVersion =>

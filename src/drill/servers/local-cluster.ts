@@ -18,6 +18,8 @@ export interface LocalClusterOptions
   readonly size?: 1 | 2 | 3 | 4 | 5 | undefined;
   /** The cluster's name. Default: "relight". */
   readonly name?: string | undefined;
+  /** What the names of the first nodes begin with. Default: "n". */
+  readonly prefix?: string | undefined;
   /** Options of single nodes by their name, including nodes that are added later. */
   readonly node?: ((name: string) => NodeOptions) | undefined;
   /** Default: nodes connect directly to each other. */
@@ -86,7 +88,8 @@ export class LocalCluster implements AsyncDisposable {
   async #startNodes(size: number): Promise<void> {
     // The number of routes is the first size of the meta group, so all ports must be known before a node starts.
     const ports = await freePorts(size);
-    for (const [index, port] of ports.entries()) this.#routePorts.set(`n${index + 1}`, port);
+    for (const [index, port] of ports.entries())
+      this.#routePorts.set(`${this.#options.prefix ?? "n"}${index + 1}`, port);
     const settled = await Promise.allSettled([...this.#routePorts.keys()].map((name) => this.#startNode(name)));
     this.#servers.push(...settled.flatMap((result) => (result.status === "fulfilled" ? [result.value] : [])));
     const failure = settled.find((result) => result.status === "rejected");

@@ -48,7 +48,8 @@ export interface ServerConfig {
 
 /** The server gets a full resolver inside its store directory, so that a wiped store is an empty resolver too. */
 export interface OperatorConfig {
-  readonly jwt: string;
+  /** Of the operators that it trusts. */
+  readonly jwts: readonly string[];
   /** The public key of the system account. */
   readonly systemAccount: string;
   /** The JWTs that the resolver starts with, by public key. The system account must be among them. */
@@ -169,9 +170,9 @@ function accountsText(config: ServerConfig): readonly string[] {
   ];
 }
 
-function operatorText({ jwt, systemAccount, preload }: OperatorConfig, storeDirectory: string): readonly string[] {
+function operatorText({ jwts, systemAccount, preload }: OperatorConfig, storeDirectory: string): readonly string[] {
   return [
-    `operator: ${value(jwt)}`,
+    `operator: ${JSON.stringify(jwts)}`,
     `system_account: ${value(systemAccount)}`,
     // Without a resolver of its own, the server would ask the account server that the operator's JWT names.
     `resolver { type: full, dir: ${value(join(storeDirectory, "resolver"))} }`,

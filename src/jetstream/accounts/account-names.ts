@@ -3,7 +3,10 @@ import { shellCommand } from "../../shell-command.ts";
 import { accountIdentity, type SiteAccount, splitIdentity } from "./site.ts";
 
 /** A key that stands for its account. One in a path, in a stream's name or after the word "key" does not. */
-const publicKey = /(?<=^|[\s"'(])(?<!\bkeys? |--map-account )A[A-Z2-7]{55}(?![\w=-]|\.\w)/g;
+const alone = /(?<=^|[\s"'(])(?<!\bkeys? |--map-account )A[A-Z2-7]{55}(?![\w=-]|\.\w)/;
+/** The id of a recovery's step, such as "restore:KEY/ORDERS". */
+const inStep = /(?<=(?:^|\s)(?:[a-z-]+:)+)A[A-Z2-7]{55}(?=\/)/;
+const publicKey = new RegExp(`${alone.source}|${inStep.source}`, "g");
 type NamedAccount = Pick<SiteAccount, "id" | "name"> & Partial<Pick<SiteAccount, "domains">>;
 
 /** Letters of a key that tell namesakes apart. */

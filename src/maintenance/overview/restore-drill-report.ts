@@ -30,8 +30,6 @@ export interface RestoreDrillReport {
 
 /** What a drill of the whole site has shown besides the streams. */
 export interface DrilledSite {
-  /** "given": the keys that the drill was given had to open the accounts. "own": it made keys of its own. */
-  readonly keys: "given" | "own";
   /** The accounts that were put into an empty resolver. */
   readonly accounts: number;
   /** What went wrong that is not about one stream. Each fails the drill. */
@@ -52,7 +50,8 @@ export type RestoreDrillEvent =
     }
   /** Something that takes time, such as a download of the server. */
   | { readonly kind: "preparing"; readonly text: string }
-  | { readonly kind: "started"; readonly version: string }
+  /** `servers` is only present in a drill of the whole site. */
+  | { readonly kind: "started"; readonly version: string; readonly servers?: number }
   | {
       readonly kind: "restored";
       readonly stream: string;

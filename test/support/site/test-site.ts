@@ -11,6 +11,8 @@ import { signJwt, writeSeed } from "./site-keys.ts";
 import { awaitCluster, resolverDirectory, type ServerChoices, type SiteServers, startServers } from "./site-servers.ts";
 
 export interface SiteChoices extends ServerChoices {
+  /** Further claims of the operator's JWT, such as `account_server_url`. */
+  readonly operator?: object;
   /** A name alone is an account with a signing key and without limits. */
   readonly accounts?: readonly (string | AccountChoices)[];
 }
@@ -30,10 +32,10 @@ export class TestSite implements AsyncDisposable {
   #choices: ServerChoices;
   #servers: SiteServers = { hub: [], leaf: undefined };
 
-  private constructor(directory: string, choices: ServerChoices) {
+  private constructor(directory: string, { operator, ...choices }: Omit<SiteChoices, "accounts">) {
     this.directory = directory;
     this.#choices = choices;
-    const claims = { type: "operator", system_account: this.system.key };
+    const claims = { type: "operator", system_account: this.system.key, ...operator };
     this.operatorJwt = signJwt(this.#operator.getPublicKey(), this.#operator, "test", claims);
     this.system.sign(this.#operator, (name) => name);
   }

@@ -1,0 +1,110 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { asRelightError, ignoring } from "../../errors.ts";
+import { AccountNames } from "../../jetstream/accounts/account-names.ts";
+import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { Session } from "../../jetstream/session.ts";
+import type { DrilledStream } from "../../maintenance/overview/restore-drill-report.ts";
+import { isInShard, type Shard } from "../../repository/shard.ts";
+import type { RestoredSite, RestoreSiteOptions } from "../../restore/site/restore-site.ts";
+import type { SiteBackup } from "../../restore/site/select-site.ts";
+import { SiteRun } from "../../restore/site/site-run.ts";
+import { notCompared } from "../compare-content.ts";
+import { compareRestored } from "../restore/compare-restored.ts";
+import type { RestoredStream } from "../restore/drilled-backup.ts";
+
+/** Adds to each stream what the restore's own comparison has found. `restored` is by key. Pure. */
+export function withFindings(
+  restored: ReadonlyMap<string, RestoredStream>,
+  { plan, comparison }: RestoredSite,
+): readonly RestoredStream[] {
+  const differing = Map.groupBy(comparison?.differences ?? [], ({ about }) => about);
+  const waiting = Map.groupBy(comparison?.waiting ?? [], ({ about }) => about);
+  const textsOf = (found: typeof waiting, name: string): string[] => (found.get(name) ?? []).map(({ text }) => text);
+  return plan.streams.flatMap(({ key, name, origins }) => {
+    const one = restored.get(key);
+    if (one === undefined) return [];
+    const { mirror, sources } = one.planned.record.config;
+    // An origin that no backup has is not in the drill, and one that has failed has its own result.
+    const shouldReach =
+      origins.length >= (mirror ? 1 : (sources?.length ?? 0)) && !origins.some((origin) => restored.get(origin)?.error);
+    const waits = textsOf(waiting, name);
+    return {
+      ...one,
+      differences: [...one.differences, ...textsOf(differing, name), ...(shouldReach ? waits : [])],
+      notes: [...one.notes, ...(shouldReach ? [] : waits)],
+    };
+  });
+}
+
+/** Reads every message of the streams, as the users that restored them. Throws CANCELLED. */
+export async function compareAll(
+  access: SiteAccess,
+  options: RestoreSiteOptions,
+  restored: readonly RestoredStream[],
+): Promise<DrilledStream[]> {
+  const { repository, backup, signal = new AbortController().signal } = options;
+  const run = new SiteRun(access, options);
+  for (const { id, jwt } of backup.accounts) if (jwt !== null) run.jwts.set(id, jwt);
+  const streams: DrilledStream[] = [];
+  for (const [account, own] of Map.groupBy(restored, ({ planned }) => planned.record.account)) {
+    await using opened = new AsyncDisposableStack();
+    const isThere = own.some(({ error }) => !error);
+    const session = isThere
+      ? await run.openWhenReady(account, []).then((one) => opened.use(one), asRelightError)
+      : undefined;
+    for (const one of own) {
+      signal.throwIfAborted();
+      const { stream, takenAt } = one.planned.record;
+      if (session && !(session instanceof Error) && !one.error && session.api.connection.info?.cluster)
+        await awaitLeaders(session, stream, signal);
+      const comparison =
+        session === undefined || session instanceof Error
+          ? notCompared(
+              stream,
+              one.error ? `it was not restored: ${one.error.message}` : `it cannot be read: ${session?.message}`,
+            )
+          : await compareRestored(session, one, { hash: repository.hash, signal });
+      streams.push({ ...comparison, account, takenAt, restoreSeconds: one.seconds });
+    }
+  }
+  return streams;
+}
+
+const electionMs = 60_000;
+
+/** After the kill, each stream and consumer of a cluster elects a leader. The comparison names those that do not. */
+async function awaitLeaders({ api }: Session, stream: string, signal: AbortSignal): Promise<void> {
+  for (const until = Date.now() + electionMs; Date.now() < until; await sleep(250, undefined, { signal })) {
+    const info = await api
+      .request<StreamInfo>(`STREAM.INFO.${stream}`, undefined, { timeoutMs: 2_000 })
+      .catch(ignoring());
+    if (info && (info.config.num_replicas ?? 1) === 1) return;
+    const listed = info?.cluster?.leader ? await api.consumers(stream).catch(ignoring()) : undefined;
+    if (listed?.missing.length === 0) return;
+  }
+}
+
+/** What would be missing after a real restore, and is not about a stream with a backup. Pure. */
+export function siteDifferences(
+  { accounts, neverBackedUp = [] }: SiteBackup,
+  result: RestoredSite | undefined,
+  shard: Shard | undefined,
+): readonly string[] {
+  const names = new AccountNames(accounts);
+  const planned = result?.plan.accounts ?? [];
+  const ofAccounts = new Set(planned.map(({ name }) => name));
+  const isOwn = (key: string): boolean => {
+    const slash = key.lastIndexOf("/");
+    return isInShard({ account: key.slice(0, slash), stream: key.slice(slash + 1) }, shard);
+  };
+  const reasons = [
+    ...planned.flatMap(({ name, refusal }) => (refusal ? [`account ${name}: ${refusal.text}`] : [])),
+    ...(result?.failedAccounts ?? []).map(({ name, error }) => `account ${name}: ${error.message}`),
+    ...(result?.comparison?.differences ?? []).flatMap(({ about, text }) =>
+      ofAccounts.has(about) ? [`account ${about}: ${text}`] : [],
+    ),
+    ...neverBackedUp.filter(isOwn).map((key) => `${names.inText(key)}: the site has it, but no backup has it`),
+  ];
+  return [...new Set(reasons)];
+}

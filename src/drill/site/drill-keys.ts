@@ -1,0 +1,93 @@
+import { mkdir, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import type { SiteAccessOptions } from "../../jetstream/accounts/site-access.ts";
+import type { ConnectionSettings, Credentials } from "../../jetstream/connection/connection-settings.ts";
+import { resolveConnectionSettings } from "../../jetstream/connection/resolve-connection-settings.ts";
+import type { SiteBackup } from "../../restore/site/select-site.ts";
+import type { OperatorConfig } from "../servers/server-config.ts";
+import { DrillOperator } from "./drill-operator.ts";
+import type { SiteLayout } from "./site-layout.ts";
+
+/** A user without its servers, so that a drill cannot reach them. */
+export type GivenUser = Pick<ConnectionSettings, "credentials" | "inboxPrefix">;
+
+/** What people keep outside of their site. A drill makes up for what is missing, and says so. */
+export interface GivenKeys {
+  readonly system?: GivenUser | undefined;
+  readonly users?: readonly GivenUser[] | undefined;
+  readonly signingKeys?: string | undefined;
+  readonly credentialsCommand?: string | undefined;
+}
+
+/** The JWTs that a site's servers start from. */
+export interface SiteTrust {
+  readonly operators: readonly string[];
+  readonly system: { readonly id: string; readonly jwt: string };
+  readonly accounts: SiteBackup["accounts"];
+}
+
+/** The keys and JWTs of one drill. */
+export interface DrillKeys {
+  readonly operator: OperatorConfig;
+  /** With the JWTs that the restore is to push. */
+  readonly accounts: SiteBackup["accounts"];
+  /** As sentences. */
+  readonly unproven: readonly string[];
+  /** The path of the credentials with which a leaf node connects an account to the hub. */
+  linkCreds(account: string): string;
+  accessTo(url: string): SiteAccessOptions;
+}
+
+/**
+ * Leaves each JWT as it is stored, unless the drill needs a user that the given keys do not stand for. That is so for
+ * the connections of leaf nodes, whose users are in the real servers' configuration. It writes only the drill's own
+ * keys into `directory`.
+ */
+export async function makeDrillKeys(
+  { operators, system, accounts }: SiteTrust,
+  { leaves }: SiteLayout,
+  given: GivenKeys,
+  directory: string,
+): Promise<DrillKeys> {
+  const { users = [], signingKeys, credentialsCommand } = given;
+  const hasKeys = users.length > 0 || signingKeys !== undefined || credentialsCommand !== undefined;
+  const own = new DrillOperator(operators);
+  const withUser = new Set([
+    ...leaves.flatMap((leaf) => leaf.accounts),
+    ...(leaves.length > 0 || !given.system ? [system.id] : []),
+  ]);
+  const isAdopted = (id: string): boolean => withUser.has(id) || (!hasKeys && id !== system.id);
+  const systemJwt = isAdopted(system.id) ? await own.adopt(system.jwt) : system.jwt;
+  const pushed = await Array.fromAsync(accounts, async ({ id, name, jwt }) => {
+    return { id, name, jwt: id === system.id ? systemJwt : jwt !== null && isAdopted(id) ? await own.adopt(jwt) : jwt };
+  });
+  const linkCreds = (account: string): string => join(directory, `${encodeURIComponent(account)}.creds`);
+  for (const id of withUser) await writeFile(linkCreds(id), await own.creds(id), { mode: 0o600 });
+  const ownKeys = join(directory, "keys");
+  await mkdir(ownKeys);
+  await writeFile(join(ownKeys, "signing.nk"), own.seed, { mode: 0o600 });
+  const ownSystem: Credentials = { kind: "creds", file: { value: linkCreds(system.id), origin: "the drill" } };
+  return {
+    ...{ linkCreds, accounts: pushed },
+    operator: {
+      jwts: withUser.size > 0 || !hasKeys ? [...operators, await own.jwt()] : operators,
+      ...{ systemAccount: system.id, preload: { [system.id]: systemJwt } },
+    },
+    unproven: [
+      ...(hasKeys ? [] : ["that your keys open the accounts: the drill used a key of its own; pass --signing-keys"]),
+      ...(given.system ? [] : ["that you have a user of the system account: pass --system-creds"]),
+      ...(leaves.length > 0 ? ["that your leaf nodes connect: the drill used users of its own for that"] : []),
+    ],
+    accessTo: (server) => {
+      // Neither the environment nor a context may name another server.
+      const base = resolveConnectionSettings({ server, context: false, timeout: "15s" }, {});
+      const here = ({ credentials, inboxPrefix }: GivenUser): ConnectionSettings => ({
+        ...base,
+        credentials,
+        inboxPrefix,
+      });
+      const ways = hasKeys ? { users: users.map(here), signingKeys, credentialsCommand } : { signingKeys: ownKeys };
+      return { base, system: here(given.system ?? { credentials: ownSystem }), ...ways };
+    },
+  };
+}

@@ -1,0 +1,157 @@
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { isRelightError, RelightError } from "../../errors.ts";
+import { SiteAccess, type SiteAccessOptions } from "../../jetstream/accounts/site-access.ts";
+import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
+import { reportOf } from "../../maintenance/overview/facts.ts";
+import type { RestoreDrillReport } from "../../maintenance/overview/restore-drill-report.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
+import { ifWritable } from "../../repository/reports.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { isInShard } from "../../repository/shard.ts";
+import { readSiteRecord, type SiteRecord } from "../../repository/site-records.ts";
+import { type RestoreSiteOptions, restoreSite } from "../../restore/site/restore-site.ts";
+import { type SiteBackup, selectSite } from "../../restore/site/select-site.ts";
+import { secondsSince } from "../cluster/prepare-drill.ts";
+import { prepareRestoreDrill, type RestoreDrillOptions, reportDrill, runDrill } from "../restore/drill-restore.ts";
+import { DrilledBackup, type RestoredStream } from "../restore/drilled-backup.ts";
+import { compareAll, siteDifferences, withFindings } from "./compare-drilled.ts";
+import { type GivenKeys, makeDrillKeys, type SiteTrust } from "./drill-keys.ts";
+import { planSiteDrill, streamsToDrill } from "./plan-site-drill.ts";
+import { drillReplicas, siteLayout } from "./site-layout.ts";
+import { SiteServers } from "./site-servers.ts";
+
+export interface SiteDrillOptions extends RestoreDrillOptions {
+  readonly keys: GivenKeys;
+}
+
+/**
+ * Proves that a whole site restores. It starts servers on loopback that know only the operator and the system account,
+ * and runs the real restore on them. Then it kills and restarts them, and compares every message and consumer with the
+ * repository, which keeps the report.
+ *
+ * Throws what `drillRestore` throws, USAGE if no backup of all accounts was made, and AUTH_FAILED if the given user of
+ * the system account is refused.
+ */
+export async function drillSite(repository: Repository, options: SiteDrillOptions): Promise<RestoreDrillReport> {
+  const report = await reportDrill(repository, options, async () => {
+    const site = await readSiteRecord(repository);
+    if (site === undefined) {
+      throw new RelightError("USAGE", "the repository has no backup of all accounts, so it cannot bring a site back", {
+        hint: "Pass --all-accounts to relight backup first. To drill only the streams, leave it out here.",
+      });
+    }
+    const backup = await selectSite(repository, options);
+    const { id = "", jwt = null } = site.accounts.find((one) => one.id === site.systemAccount) ?? {};
+    if (site.operators.length === 0 || jwt === null) return await withoutOperator(repository, backup, options);
+    const trust = { operators: site.operators, system: { id, jwt }, accounts: backup.accounts };
+    return await runSiteDrill(repository, { site, backup, trust }, options);
+  });
+  if (report.site?.accounts && report.passed && options.streams.length === 0) {
+    const ofStreams = report.streams.reduce((sum, { restoreSeconds }) => sum + restoreSeconds, 0);
+    const beyondStreamsMs = Math.round(Math.max(0, report.seconds.restore - ofStreams) * 1_000);
+    await ifWritable(reportOf(repository, "drill-site", { beyondStreamsMs }));
+  }
+  return report;
+}
+
+/** No server tells the users, limits and imports of a configuration file, so only the streams can be drilled. */
+async function withoutOperator(
+  repository: Repository,
+  backup: SiteBackup,
+  options: SiteDrillOptions,
+): Promise<RestoreDrillReport> {
+  const report = await runDrill(repository, options);
+  const differences = siteDifferences(backup, undefined, options.shard);
+  const unproven = ["that users, limits and imports come back: they are in the servers' files, which no backup has"];
+  return { ...report, passed: report.passed && differences.length === 0, site: { accounts: 0, differences, unproven } };
+}
+
+interface StoredSite {
+  readonly site: SiteRecord;
+  readonly backup: SiteBackup;
+  readonly trust: SiteTrust;
+}
+
+async function runSiteDrill(
+  repository: Repository,
+  { site, backup, trust }: StoredSite,
+  options: SiteDrillOptions,
+): Promise<RestoreDrillReport> {
+  const { tool, signal, shard, onEvent, liftMaxAge = false } = options;
+  const begin = performance.now();
+  const planned = await streamsToDrill(repository, backup, shard);
+  const replicasOf = drillReplicas(site);
+  const found = await prepareRestoreDrill(planSiteDrill(planned, replicasOf), options);
+  const layout = siteLayout(
+    site,
+    planned.map(({ record }) => record),
+  );
+  await using files = new AsyncDisposableStack();
+  const directory = await mkdtemp(join(tmpdir(), "relight-drill-keys-"));
+  files.defer(() => rm(directory, { recursive: true, force: true }));
+  const keys = await makeDrillKeys(trust, layout, options.keys, directory);
+  await using servers = await SiteServers.start(layout, { ...keys, binary: found.path });
+  await using access = await connect(keys.accessTo(servers.url), signal);
+  await servers.awaitLeaves(access.system, signal);
+  const start = secondsSince(begin);
+  onEvent({ kind: "started", version: found.version, servers: servers.count });
+
+  const restoring = performance.now();
+  const common = { version: parseServerVersion(found.version) as ServerVersion, hash: repository.hash, liftMaxAge };
+  const backups = new Map(
+    planned.map((one) => [keyOf(one.record), new DrilledBackup(one, { ...common, replicas: replicasOf(one.record) })]),
+  );
+  const restored = new Map<string, RestoredStream>();
+  const restoreOptions: RestoreSiteOptions = {
+    ...{ repository, tool, signal, ifExists: "fail", whatFits: true, isRecorded: false, liftInactiveThreshold: true },
+    backup: { ...backup, accounts: keys.accounts, states: planned.map(({ state }) => state), others: [] },
+    wrap: (source, { entry }) => backups.get(keyOf(entry))?.wrap(source) ?? source,
+    onResult: ({ key, messages, error, detail }) => {
+      const seconds = detail?.status === "restored" ? detail.done.seconds : 0;
+      const one = backups.get(key)?.restored(detail ?? { error: error ?? "it was passed over" }, seconds);
+      if (one && isInShard(one.planned.record, shard)) restored.set(key, one);
+      if (!error) onEvent({ kind: "restored", stream: key, messages, seconds });
+    },
+  };
+  const result = await restoreSite(access, restoreOptions);
+  signal.throwIfAborted();
+  const restore = secondsSince(restoring);
+
+  const comparing = performance.now();
+  const all = withFindings(restored, result);
+  const isInMemory = ({ planned: { record } }: RestoredStream): boolean => record.config.storage === "memory";
+  // Streams in memory do not outlive the kill.
+  const streams = await compareAll(access, restoreOptions, all.filter(isInMemory));
+  const killed = performance.now();
+  await servers.crash();
+  const restart = secondsSince(killed);
+  onEvent({ kind: "restarted", seconds: restart });
+  streams.push(
+    ...(await compareAll(
+      access,
+      restoreOptions,
+      all.filter((one) => !isInMemory(one)),
+    )),
+  );
+  for (const one of streams) onEvent({ kind: "compared", comparison: { ...one, stream: keyOf(one) } });
+  const differences = siteDifferences(backup, result, shard);
+  return {
+    passed: differences.length === 0 && streams.every((one) => one.differences.length === 0),
+    ...{ snapshot: options.snapshot, serverVersion: found.version, streams },
+    site: { accounts: result.pushed.length, differences, unproven: keys.unproven },
+    seconds: { start, restore, restart, compare: secondsSince(comparing) - restart, total: secondsSince(begin) },
+  };
+}
+
+async function connect(options: SiteAccessOptions, signal: AbortSignal): Promise<SiteAccess> {
+  return await SiteAccess.connect(options, signal).catch((error: unknown) => {
+    if (!isRelightError(error, "AUTH_FAILED")) throw error;
+    const message = "servers with the stored JWTs refuse the user of the system account, so no restore could begin";
+    throw new RelightError("AUTH_FAILED", message, {
+      cause: error,
+      hint: "Check that the user belongs to this site, has not expired, and may connect from 127.0.0.1.",
+    });
+  });
+}

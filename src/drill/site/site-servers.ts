@@ -1,0 +1,101 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { NatsConnection } from "@nats-io/nats-core";
+import { RelightError } from "../../errors.ts";
+import { gather } from "../../jetstream/accounts/system-requests.ts";
+import { freePorts, LocalCluster } from "../servers/local-cluster.ts";
+import { LocalServer, type LocalServerOptions } from "../servers/local-server.ts";
+import type { OperatorConfig } from "../servers/server-config.ts";
+import type { DrillDomain, SiteLayout } from "./site-layout.ts";
+
+export interface SiteServerOptions {
+  readonly binary: string;
+  readonly operator: OperatorConfig;
+  /** The path of the credentials with which a leaf node connects an account to the hub. */
+  readonly linkCreds: (account: string) => string;
+}
+
+const connectingMs = 60_000;
+
+/** The servers of a drill. Their configuration takes no address from the real site. */
+export class SiteServers implements AsyncDisposable {
+  readonly #stack = new AsyncDisposableStack();
+  /** The hub comes first. */
+  readonly #groups: (LocalServer | LocalCluster)[] = [];
+
+  /** Starts them with empty stores, and resolvers that have only the system account. Throws SERVER_START_FAILED. */
+  static async start({ hub, leaves }: SiteLayout, options: SiteServerOptions): Promise<SiteServers> {
+    await using starting = new AsyncDisposableStack();
+    const site = starting.use(new SiteServers());
+    const ports = await freePorts(leaves.length > 0 ? hub.servers : 0);
+    await site.#start(hub, "hub", options, (index) =>
+      leaves.length > 0 ? `leafnodes { listen: "127.0.0.1:${ports[index]}", authorization { timeout: 60 } }` : "",
+    );
+    const urls = ports.map((port) => `nats://127.0.0.1:${port}`);
+    for (const [index, leaf] of leaves.entries()) {
+      const remotes = [options.operator.systemAccount, ...leaf.accounts].map((account) => {
+        return { urls, account, credentials: options.linkCreds(account) };
+      });
+      await site.#start(leaf, `leaf${index + 1}`, options, () => `leafnodes { remotes: ${JSON.stringify(remotes)} }`);
+    }
+    starting.move();
+    return site;
+  }
+
+  async #start(
+    { domain, servers }: DrillDomain,
+    name: string,
+    { binary, operator }: SiteServerOptions,
+    configOf: (index: number) => string,
+  ): Promise<void> {
+    const shared: LocalServerOptions = {
+      ...{ binary, operator, name, domain: domain ?? undefined },
+      // Large enough for every reservation and message.
+      ...{ maxFileStore: Number.MAX_SAFE_INTEGER, maxMemoryStore: Number.MAX_SAFE_INTEGER },
+      maxPayload: 64 * 1024 * 1024,
+    };
+    const node = (server: string): { config: string } => ({ config: configOf(Number(server.at(-1)) - 1) });
+    const group = await (servers === 1
+      ? LocalServer.start({ ...shared, config: configOf(0) })
+      : LocalCluster.start({ ...shared, size: servers, prefix: `${name}-`, node }));
+    this.#groups.push(this.#stack.use(group));
+  }
+
+  /** Of the hub. */
+  get url(): string {
+    return this.#groups[0]?.url ?? "";
+  }
+
+  get count(): number {
+    return this.#groups.flatMap(serversOf).length;
+  }
+
+  /** Waits until every server answers the system account. Throws SERVER_START_FAILED, PERMISSION_DENIED. */
+  async awaitLeaves(system: NatsConnection, signal: AbortSignal): Promise<void> {
+    const link = { system, signal, timeoutMs: 5_000 };
+    for (const until = Date.now() + connectingMs; this.#groups.length > 1; await sleep(100, undefined, { signal })) {
+      const { length } = await gather(link, "$SYS.REQ.SERVER.PING", (pongs) => (pongs.length >= this.count ? 0 : 500));
+      if (length >= this.count) return;
+      if (Date.now() < until) continue;
+      throw new RelightError(
+        "SERVER_START_FAILED",
+        `only ${length} of the drill's ${this.count} servers are connected`,
+      );
+    }
+  }
+
+  /** Kills all servers, and starts them again with their stores. Throws SERVER_START_FAILED. */
+  async crash(): Promise<void> {
+    await Promise.all(this.#groups.flatMap(serversOf).map((server) => server.kill()));
+    for (const group of this.#groups) {
+      await Promise.all(serversOf(group).map((server) => server.launch()));
+      if (group instanceof LocalCluster) await group.ready();
+    }
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#stack.disposeAsync();
+  }
+}
+
+const serversOf = (group: LocalServer | LocalCluster): readonly LocalServer[] =>
+  group instanceof LocalCluster ? group.servers : [group];
