@@ -13,6 +13,15 @@ groups:
           summary: No Relight agent works
           description: No backups are made and no alarms are sent. Check that the agent is running, and read its log.
 
+      - alert: RelightShardDown
+        # Each agent reports on all shards, so this needs no series of the one that is gone.
+        expr: max by (job, shard) (relight_shard_running) == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Shard {{ $labels.shard }} of Relight is not running"
+          description: Its streams are not backed up. Read the log of its agent, and start it again.
+
       # These two rules forward the agent's alarms. Omit them if the agent sends its own (`alarms` in its
       # configuration).
       - alert: RelightAlarm
