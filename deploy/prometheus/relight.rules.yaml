@@ -25,14 +25,14 @@ groups:
       # These two rules forward the agent's alarms. Omit them if the agent sends its own (`alarms` in its
       # configuration).
       - alert: RelightAlarm
-        expr: max by (job, kind) (relight_alarms{kind!~"slow-restore|no-drill|no-verification|no-copy|no-retention"})
+        expr: max by (job, kind) (relight_alarms{kind!~"not-covered|slow-restore|no-drill|no-verification|no-copy|no-retention"})
         for: 2m
         labels: { severity: critical }
         annotations: &told
           summary: "Relight has an alarm: {{ $labels.kind }}"
           description: The agent's page says what is wrong, and what to do.
       - alert: RelightAlarm
-        expr: max by (job, kind) (relight_alarms{kind=~"slow-restore|no-drill|no-verification|no-copy|no-retention"})
+        expr: max by (job, kind) (relight_alarms{kind=~"not-covered|slow-restore|no-drill|no-verification|no-copy|no-retention"})
         for: 2m
         labels: { severity: warning }
         annotations: *told

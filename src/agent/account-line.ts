@@ -4,6 +4,7 @@ import { backupObstacles } from "../cluster/observe/backup-obstacles.ts";
 import { isRelightError } from "../errors.ts";
 import type { StreamList } from "../jetstream/jetstream-api.ts";
 import type { Session } from "../jetstream/session.ts";
+import { inShard, type Shard } from "../repository/shard.ts";
 import { openAccount } from "./agent-host.ts";
 import type { AccountSettings } from "./configuration/accounts.ts";
 
@@ -25,8 +26,18 @@ export class AccountLine implements AsyncDisposable {
   triedAt: string | undefined;
   #session: Session | undefined;
 
-  constructor(settings: AccountSettings) {
+  readonly #open: (signal: AbortSignal) => Promise<Session>;
+
+  constructor(settings: AccountSettings, open = (signal: AbortSignal) => openAccount(settings, signal)) {
     this.settings = settings;
+    this.#open = open;
+  }
+
+  /** The line to an account that the system account has named. */
+  static ofSite(account: string, open: (signal: AbortSignal) => Promise<Session>): AccountLine {
+    const line = new AccountLine({ label: account, connection: {} }, open);
+    line.name = account;
+    return line;
   }
 
   /** The connection that the last backup has used. */
@@ -37,18 +48,18 @@ export class AccountLine implements AsyncDisposable {
   /** Connects where there is no connection. Throws what `openAccount` throws. */
   async session(signal: AbortSignal): Promise<Session> {
     if (this.#session && !this.#session.api.connection.isClosed()) return this.#session;
-    this.#session = await openAccount(this.settings, signal);
+    this.#session = await this.#open(signal);
     this.name = await accountName(this.#session.api);
     return this.#session;
   }
 
-  /** Throws what connecting and listing the streams throw. */
-  async probe(signal: AbortSignal): Promise<AccountProbe> {
+  /** Of the streams of other shards, it may list only the names. Throws what connecting and listing throw. */
+  async probe(signal: AbortSignal, shard?: Shard): Promise<AccountProbe> {
     const session = await this.session(signal);
-    const list = await session.api.streams().catch(async (error: unknown) => {
+    const list = await session.api.streams(inShard(this.name ?? "", shard)).catch(async (error: unknown) => {
       // The client hides a dead server while it reconnects. A new connection fails with the real cause.
       if (isRelightError(error, "TIMEOUT", "CONNECTION_LOST")) {
-        await using _fresh = await openAccount(this.settings, signal);
+        await using _fresh = await this.#open(signal);
       }
       throw error;
     });

@@ -1,9 +1,10 @@
 import type { RepositoryFacts } from "../maintenance/overview/facts.ts";
 import { storeFlagsOf } from "../repository/store/store-kinds.ts";
 
-import { connectionWords, repositoryWords, type Whereabouts } from "../suggested-commands.ts";
+import { connectionWords, optionWords, repositoryWords, type Whereabouts } from "../suggested-commands.ts";
 import type { AccountSettings } from "./configuration/accounts.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
+import type { Connections } from "./configuration/site.ts";
 
 /** The settings of the account that has this name in the repository. Pure. */
 export function accountSettings(
@@ -24,6 +25,22 @@ export function agentWhereabouts(settings: AgentSettings, facts: RepositoryFacts
   const only = account !== null && isUnnamed && settings.accounts.length === 1 ? settings.accounts[0] : undefined;
   return {
     repository: repositoryWords({ repository, ...storeFlagsOf(settings.repository), passwordFile, identity }),
-    connection: connectionWords({ ...(accountSettings(settings, facts, account) ?? only)?.connection }),
+    connection: settings.site?.allAccounts
+      ? siteWords(settings)
+      : connectionWords({ ...(accountSettings(settings, facts, account) ?? only)?.connection }),
   };
+}
+
+/** The flags for all users that the file names, and for its ways into further accounts. Pure. */
+export function siteWords({ accounts, site }: Connections): readonly string[] {
+  const [first = site?.connection, ...others] = accounts.map(({ connection }) => connection);
+  const further = others.map(({ context, creds }) => ({ accountContext: context || undefined, accountCreds: creds }));
+  const { systemContext, systemCreds, signingKeys, credentialsCommand: command } = site ?? {};
+  // The arguments of a command may be secret. It then has to come from RELIGHT_CONFIG.
+  const credentialsCommand = /^[\w./~-]+$/.test(command ?? "") ? command : undefined;
+  return [
+    ...connectionWords({ ...first }),
+    ...further.flatMap(optionWords),
+    ...optionWords({ systemContext, systemCreds, signingKeys, credentialsCommand }),
+  ];
 }

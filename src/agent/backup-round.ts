@@ -11,6 +11,7 @@ import type { Repository } from "../repository/repository.ts";
 import { isInShard, type Shard } from "../repository/shard.ts";
 import { coverage, type Targets } from "../repository/targets.ts";
 import type { AccountLine, AccountProbe } from "./account-line.ts";
+import { type RoundSite, selectionOf, sourceOf } from "./site-round.ts";
 
 export interface BackupRound {
   readonly repository: Repository;
@@ -20,6 +21,8 @@ export interface BackupRound {
   readonly shard?: Shard | undefined;
   readonly tool: string;
   readonly signal: AbortSignal;
+  /** Set with all accounts. */
+  readonly site?: RoundSite | undefined;
   /** Whether an account may still wait for its cluster to be well. */
   readonly mayWait: (line: AccountLine) => boolean;
   /** Large streams whose first backup is under way. */
@@ -52,16 +55,20 @@ const atOnce = 16;
 export async function backUpRound(lines: readonly AccountLine[], round: BackupRound): Promise<RoundResult> {
   const { repository, facts, targets, shard, tool, signal, giveWay } = round;
   const probes: AccountProbe[] = [];
-  const unreachable: FailedAccount[] = [];
+  const unreachable: FailedAccount[] = [...(round.site?.failed ?? [])];
   const obstacles = new Map<AccountLine, readonly string[]>();
   const waiting = new Set<AccountLine>();
   const listed = new Map<string, readonly string[]>();
   const isCovered = coverage(targets);
   await inParallel(lines, atOnce, async (line) => {
     try {
-      const probe = await line.probe(signal);
+      const probe = await line.probe(signal, shard);
       if (probes.some(({ account }) => account === probe.account)) throw sameAccount(line, probe.account);
-      const names = [...probe.list.streams.map(({ config }) => config.name), ...probe.list.missing];
+      const names = [
+        ...probe.list.streams.map(({ config }) => config.name),
+        ...probe.list.missing,
+        ...(probe.list.others ?? []),
+      ];
       listed.set(
         probe.account,
         names.filter((stream) => isCovered({ account: probe.account, stream })),
@@ -72,6 +79,9 @@ export async function backUpRound(lines: readonly AccountLine[], round: BackupRo
     } catch (error) {
       signal.throwIfAborted();
       unreachable.push({ account: line.name ?? line.settings.label, error: asRelightError(error) });
+      const account = line.name ?? "";
+      const seen = round.site?.streamsOf(account)?.filter((stream) => isCovered({ account, stream }));
+      if (seen) listed.set(account, seen);
     }
   });
   await round.onListed(listed);
@@ -79,12 +89,19 @@ export async function backUpRound(lines: readonly AccountLine[], round: BackupRo
   const { large, count, ...chosen } = chooseStreams(probes, targets, stored, shard);
   const sessions = probes.map(({ session }) => session);
   const { expectPurges, compareWithinMs } = targets;
+  const usual = { tool, signal, shard, expectPurges, compareWithinMs, giveWay };
   const run = (also: Partial<Parameters<typeof backupToRepository>[2]>): Promise<RepositoryBackup> =>
-    backupToRepository(repository, sessions, { tool, signal, shard, expectPurges, compareWithinMs, giveWay, ...also });
+    backupToRepository(repository, sessions, { ...usual, allowEmpty: round.site !== undefined, ...also });
   const fresh = large.filter((name) => !round.underWay.has(name));
   const result = { obstacles, waiting, large: fresh, beginLarge: () => run({ streams: fresh }) };
   if (count === 0 && large.length > 0 && unreachable.length === 0) return { ...result, backup: undefined };
   if (probes.length + unreachable.length === 0) return { ...result, backup: undefined };
+  const source = round.site && sourceOf(round.site, unreachable);
+  if (round.site && source) {
+    const tried = new Set([...probes, ...unreachable].map(({ account }) => account));
+    const selection = selectionOf(round.site, targets, { large, tried });
+    return { ...result, backup: await backupToRepository(repository, source, { ...usual, ...selection }) };
+  }
   try {
     return { ...result, backup: await run({ ...chosen, unreachable }) };
   } catch (error) {

@@ -10,7 +10,9 @@ import { backUpRound } from "./backup-round.ts";
 import { partOfShard } from "./due-work.ts";
 import type { Following } from "./following.ts";
 import type { JobContext, JobName } from "./job-context.ts";
+import { targetsOf } from "./named-targets.ts";
 import { request } from "./notifications/request.ts";
+import type { SiteWatch } from "./site-watch.ts";
 
 /** An account whose cluster is in trouble is looked at again after this time. */
 const obstacleMs = 10_000;
@@ -20,6 +22,7 @@ type BeginJob = (job: JobName, work: () => Promise<boolean>) => void;
 
 interface BackupsOptions {
   readonly following?: Following;
+  readonly site?: SiteWatch | undefined;
   /** Whether this agent does the work for the whole repository. Default: always. */
   readonly isLeading?: () => boolean;
 }
@@ -30,6 +33,7 @@ export class Backups {
   readonly #signal: AbortSignal;
   readonly #begin: BeginJob;
   readonly #following: Following | undefined;
+  readonly #site: SiteWatch | undefined;
   readonly #isLeading: () => boolean;
   /** Accounts whose cluster is in trouble, since when, and whether that was said. */
   readonly #troubled = new Map<AccountLine, { readonly since: number; isSaid: boolean }>();
@@ -48,9 +52,10 @@ export class Backups {
     context: JobContext,
     signal: AbortSignal,
     begin: BeginJob,
-    { following, isLeading }: BackupsOptions = {},
+    { following, site, isLeading }: BackupsOptions = {},
   ) {
     this.#following = following;
+    this.#site = site;
     this.#isLeading = isLeading ?? (() => true);
     this.#context = context;
     this.#signal = signal;
@@ -61,12 +66,15 @@ export class Backups {
     return [...this.#troubled.values()].some(({ isSaid }) => isSaid);
   }
 
-  /** Backs up these accounts. Returns whether all went well. Throws what `backUpRound` throws. */
-  async run(lines: readonly AccountLine[]): Promise<boolean> {
+  /** Backs up these accounts, and those that are new. Returns whether all went well. Throws what `backUpRound` throws. */
+  async run(due: readonly AccountLine[]): Promise<boolean> {
     const { repository, settings, view, tool } = this.#context;
     const [began, since] = [view.now.toISOString(), performance.now()];
+    const site = settings.site?.allAccounts ? this.#site : undefined;
+    const lines = site ? await site.begin(due, this.#signal) : due;
+    if (!site) await this.#lookAround();
     const round = await backUpRound(lines, {
-      ...{ repository, facts: view.facts, targets: settings.targets, tool, signal: this.#signal },
+      ...{ repository, facts: view.facts, targets: targetsOf(this.#context), site, tool, signal: this.#signal },
       shard: settings.shard,
       mayWait: (line) => this.#mayWait(line),
       underWay: this.#first,
@@ -79,10 +87,21 @@ export class Backups {
       },
     });
     for (const line of lines) if (!round.waiting.has(line)) line.triedAt = began;
+    const tried = lines.filter((line) => !round.waiting.has(line));
+    if (site && this.#isLeading()) await site.noteFaults(tried, round.backup?.failedAccounts ?? []);
     this.#sayTrouble(lines, round.obstacles);
     if (round.waiting.size > 0) this.restsUntil = performance.now() + obstacleMs;
     if (round.large.length > 0) this.#begin("first-backup", () => this.#runLarge(round.large, round.beginLarge));
     return round.backup === undefined || (await this.#say(round.backup, since));
+  }
+
+  /** Finds the accounts that the agent leaves out. A backup waits for that only while it lacks their names. */
+  async #lookAround(): Promise<void> {
+    const isKnown = this.#context.view.facts.site !== undefined;
+    if (isKnown && !this.#isLeading()) return;
+    // The backup that follows meets the same fault of the repository, and tells it.
+    const looking = this.#site?.look(this.#signal).catch(() => {});
+    if (!isKnown) await looking;
   }
 
   async #runLarge(streams: readonly string[], begin: () => Promise<RepositoryBackup>): Promise<boolean> {
@@ -137,7 +156,9 @@ export class Backups {
   /** One shard calls the heartbeat for all, so the calls stop when any of them does. */
   #isAllWell(): boolean {
     const { facts, alarms } = this.#context.view;
-    const isLate = alarms.some(({ kind }) => ["no-backup", "stream-not-backed-up", "no-shard"].includes(kind));
+    const isLate = alarms.some(({ kind }) =>
+      ["no-backup", "stream-not-backed-up", "no-shard", "no-access"].includes(kind),
+    );
     const isComplete = this.#first.size === 0 && streamsWithoutBackup(facts).length === 0;
     return this.#isLeading() && isComplete && !isLate && !facts.shards?.some(({ isRunning }) => !isRunning);
   }

@@ -8,6 +8,7 @@ import {
   type StreamDrills,
 } from "../maintenance/overview/facts.ts";
 import type { RepositoryOverview, StreamOverview } from "../maintenance/overview/overview.ts";
+import { wholeSite } from "../maintenance/overview/site-facts.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import { restoresSince } from "../repository/restore-records.ts";
 import { isInShard, type Shard } from "../repository/shard.ts";
@@ -113,10 +114,10 @@ export function nextBackup(
 function wasRestored(
   facts: RepositoryFacts,
   { at: now }: RepositoryOverview,
-  { name, triedAt = "" }: DueAccount,
+  { label, name, triedAt = "" }: DueAccount,
 ): boolean {
   const fresh = facts.restores.filter(
-    ({ account, at, isElsewhere }) => account === name && !isElsewhere && triedAt < at && at <= now,
+    ({ account, at, isElsewhere }) => (account === name || label === wholeSite) && !isElsewhere && triedAt < at && at <= now,
   );
   const since = restoresSince(fresh);
   return fresh.length > 0 && facts.streams.some((entry) => since(entry).length > 0);

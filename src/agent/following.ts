@@ -10,6 +10,7 @@ import { ConfirmationWriter } from "../repository/log/confirmations.ts";
 import { mergeLog } from "../repository/log/merge-log.ts";
 import { coverage, followedBelowMs, strictestLossMs, targetFinder } from "../repository/targets.ts";
 import type { JobContext } from "./job-context.ts";
+import { targetsOf } from "./named-targets.ts";
 
 /** Backups may come every few seconds, which would leave as many merged objects. */
 const mergeEveryMs = 5 * 60_000;
@@ -34,22 +35,30 @@ export class Following {
   #mergedAt = performance.now();
   #merging: Promise<void> | undefined;
 
+  /** Both follow the names of accounts, which each backup may find anew. */
+  #isWanted = (_stream: Record<"account" | "stream", string>): boolean => false;
+  readonly #expectPurges: string[] = [];
+
   constructor(context: JobContext, signal: AbortSignal) {
     const { repository, settings, report } = context;
     this.#context = context;
     this.#signal = signal;
     this.#confirmations = new ConfirmationWriter(repository);
     if (strictestLossMs(settings.targets) >= followedBelowMs) return;
-    const [isCovered, targetOf] = [coverage(settings.targets), targetFinder({ ...settings.targets, accounts: [] })];
     this.#follower = new Follower(repository, {
-      shard: settings.shard,
-      isWanted: (stream) => isCovered(stream) && targetOf(stream).loseAtMostMs < followedBelowMs,
       // A quiet stream counts as safe only up to its last poll.
       pollWithinMs: strictestLossMs(settings.targets) / 2 - 500,
-      expectPurges: settings.targets.expectPurges,
+      ...{ shard: settings.shard, isWanted: (stream) => this.#isWanted(stream), expectPurges: this.#expectPurges },
       onEvent: (event) => report("following", followText(event)),
       onConfirmed: (streams) => this.#confirm(streams),
     });
+  }
+
+  #readTargets(): void {
+    const targets = targetsOf(this.#context);
+    const [isCovered, targetOf] = [coverage(targets), targetFinder({ ...targets, accounts: [] })];
+    this.#isWanted = (stream) => isCovered(stream) && targetOf(stream).loseAtMostMs < followedBelowMs;
+    this.#expectPurges.splice(0, Number.POSITIVE_INFINITY, ...(targets.expectPurges ?? []));
   }
 
   /** Ends with the signal. Never rejects. */
@@ -64,6 +73,7 @@ export class Following {
 
   /** Call it before a backup. Never rejects. */
   async prepare(): Promise<void> {
+    if (this.#follower) this.#readTargets();
     await this.#follower?.prepare(this.#context.lines.flatMap(({ connected }) => connected));
   }
 

@@ -57,7 +57,8 @@ export interface JobContext {
   readonly settings: AgentSettings;
   readonly repository: Repository;
   readonly view: RepositoryView;
-  readonly lines: readonly AccountLine[];
+  /** With all accounts, `SiteWatch` keeps them. */
+  readonly lines: AccountLine[];
   readonly tool: string;
   readonly report: Report;
   readonly origin: AlarmOrigin;

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { reportOf } from "../maintenance/overview/facts.ts";
+import { storedAccounts } from "../maintenance/overview/site-facts.ts";
 import type { Targets } from "../repository/targets.ts";
 import { systemClock } from "../system/clock.ts";
 import { ClusterWatch } from "./cluster-watch.ts";
@@ -7,6 +8,7 @@ import { Copies } from "./copies.ts";
 import type { DueWork } from "./due-work.ts";
 import type { JobContext } from "./job-context.ts";
 import type { Jobs } from "./jobs.ts";
+import { targetsOf } from "./named-targets.ts";
 import { AlarmRound } from "./notifications/alarm-round.ts";
 import { retain, type UpkeepResult, verify } from "./upkeep.ts";
 
@@ -27,7 +29,7 @@ export class RepositoryWork {
     this.#context = context;
     this.#jobs = jobs;
     this.#signal = signal;
-    this.#watch = context.settings.systemContext === undefined ? undefined : new ClusterWatch(context);
+    this.#watch = context.settings.site && new ClusterWatch(context);
     this.#alarms = new AlarmRound(context, this.#watch, signal);
     this.#copies = new Copies(context, signal);
   }
@@ -54,7 +56,16 @@ export class RepositoryWork {
     const { settings, repository, view, lines } = this.#context;
     const provenWithinMs = repository.readsMessages ? settings.targets.provenWithinMs : null;
     const accounts = lines.map(({ name, settings: { label } }) => ({ label, name }));
-    const targets: Targets = { ...settings.targets, accounts, provenWithinMs, shards: settings.shard?.count };
+    const allAccounts = settings.site?.allAccounts || undefined;
+    // Accounts whose streams are all gone have no line, and the page must still show their backups.
+    const all = new Set([
+      ...accounts.map(({ label }) => label),
+      ...storedAccounts(view.facts.site, view.facts.streams),
+    ]);
+    const targets: Targets = {
+      ...{ ...targetsOf(this.#context), allAccounts, provenWithinMs, shards: settings.shard?.count },
+      accounts: allAccounts ? [...all].sort().map((name) => ({ label: name, name })) : accounts,
+    };
     if (isDeepStrictEqual(view.facts.newest.targets?.content, JSON.parse(JSON.stringify(targets)))) return;
     await this.#jobs.record("targets", async () => {
       await reportOf(repository, "targets", targets);

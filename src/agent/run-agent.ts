@@ -45,8 +45,9 @@ const hangingMs = 15 * 60_000;
 export async function runAgent(settings: AgentSettings, host: AgentHost, options: RunOptions): Promise<void> {
   const { signal, onEvent } = options;
   const whereabouts = agentWhereabouts(settings, noFacts, null);
-  const report: Report = (kind, text, given, outcome) => {
-    const hint = given && withWhereabouts(given, whereabouts);
+  let inText = (text: string): string => text;
+  const report: Report = (kind, said, given, outcome) => {
+    const [text, hint] = [inText(said), given && withWhereabouts(inText(given), whereabouts)];
     onEvent({ kind, at: new Date().toISOString(), text, ...(hint === undefined ? {} : { hint }), ...outcome });
   };
   const confirm = async (): Promise<void> => await lease?.confirm();
@@ -87,6 +88,7 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
   const { own, whole } = agentLeases(store, shard, report);
   lease = own;
   const view = new RepositoryView(repository, (facts, account) => agentWhereabouts(settings, facts, account));
+  inText = (text) => view.facts.site?.names.inText(text) ?? text;
   let scheduler: Scheduler | undefined;
   const metrics = new Metrics({
     view,
@@ -138,7 +140,7 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
     },
     async (held) => {
       report("working", `working on ${repository.store.address}${shard ? ` as shard ${shardText(shard)}` : ""}`);
-      const lines = settings.accounts.map((account) => new AccountLine(account));
+      const lines = settings.site?.allAccounts ? [] : settings.accounts.map((account) => new AccountLine(account));
       const context: JobContext = {
         ...{ settings, repository, view, lines, tool: host.tool, report, origin, confirm },
         openRepository: (other) => openConfigured(host, other, (store) => guardedStore(store, confirm)),

@@ -1,6 +1,7 @@
 import { asRelightError, isRelightError } from "../errors.ts";
 import { failureOf } from "../maintenance/overview/alarm.ts";
 import { unfinishedDrills, unfinishedFailure } from "../maintenance/overview/drill-attempts.ts";
+import { wholeSite } from "../maintenance/overview/site-facts.ts";
 import { systemClock } from "../system/clock.ts";
 import type { AgentWork, BackupState } from "./agent-host.ts";
 import { Backups } from "./backups.ts";
@@ -12,6 +13,7 @@ import type { JobContext } from "./job-context.ts";
 import { Jobs } from "./jobs.ts";
 import { RepositoryWork, tickMs } from "./repository-work.ts";
 import { ShardPost } from "./shard-post.ts";
+import { SiteWatch } from "./site-watch.ts";
 
 /** How long jobs may take to clean up when the scheduler ends. */
 const endMs = 6_000;
@@ -23,6 +25,8 @@ export class Scheduler implements AgentWork {
   readonly #jobs: Jobs;
   readonly #backups: Backups;
   readonly #following: Following;
+  /** Undefined without a user of the system account. */
+  readonly #site: SiteWatch | undefined;
   /** Undefined without shards. */
   readonly #post: ShardPost | undefined;
   /** Undefined while another shard does it. */
@@ -37,9 +41,11 @@ export class Scheduler implements AgentWork {
     const { shard } = context.settings;
     this.#jobs = new Jobs(context);
     this.#post = shard && new ShardPost(context, shard);
+    this.#site = context.settings.site && new SiteWatch(context);
     this.#following = new Following(context, signal);
     this.#backups = new Backups(context, signal, (job, work) => this.#jobs.begin({ job, signal }, work), {
       following: this.#following,
+      site: this.#site,
       isLeading: () => this.#whole !== undefined,
     });
   }
@@ -68,7 +74,12 @@ export class Scheduler implements AgentWork {
   }
 
   get #accounts(): readonly DueAccount[] {
-    return this.#context.lines.map(({ name, triedAt, settings: { label } }) => ({ label, name, triedAt }));
+    const { lines, settings } = this.#context;
+    return [
+      ...lines.map(({ name, triedAt, settings: { label } }) => ({ label, name, triedAt })),
+      // New accounts are found by a backup, so one is due also where no account is known.
+      ...(settings.site?.allAccounts ? [{ label: wholeSite, name: null, triedAt: this.#site?.triedAt }] : []),
+    ];
   }
 
   /** Ends when the signal is aborted and all work has ended. Throws WRONG_KEY. */
@@ -81,6 +92,7 @@ export class Scheduler implements AgentWork {
       view.failures = undefined;
       stop.abort();
       await following;
+      await this.#site?.[Symbol.asyncDispose]();
     });
   }
 
@@ -136,11 +148,13 @@ export class Scheduler implements AgentWork {
     const request = await post?.openRequest();
     if (post) await jobs.record("state of the shard", () => post.write(jobs.failures));
     await this.#whole?.promise();
-    if (this.#following.wantsBackup()) this.#isAsked = true;
+    if (this.#following.wantsBackup() || performance.now() > (this.#site?.looksAgainAt ?? Infinity))
+      this.#isAsked = true;
     if (request !== undefined && !jobs.isRunning("backup")) this.backUpNow();
     const { facts, overview } = partOfShard(view, settings.shard);
     const due = dueWork(settings, this.#accounts, facts, overview, view.facts.streams.length > 0);
     const late = lines.filter(({ settings: { label } }) => this.#isAsked || due.backups.includes(label));
+    const isDue = late.length > 0 || due.backups.includes(wholeSite) || (this.#isAsked && lines.length === 0);
     const isResting = !this.#isAsked && performance.now() < this.#backups.restsUntil;
     // A backup that is running may have passed a stream before somebody asked.
     if (!jobs.isRunning("backup")) this.#isAsked = false;
@@ -148,7 +162,7 @@ export class Scheduler implements AgentWork {
       if (!this.isPaused) this.#lastBackup = { at: view.now.toISOString(), ok };
       if (request !== undefined) post?.answer(request, ok && !this.isPaused);
     };
-    if (late.length > 0 && !isResting) jobs.begin({ job: "backup", signal, onEnd }, () => this.#backups.run(late));
+    if (isDue && !isResting) jobs.begin({ job: "backup", signal, onEnd }, () => this.#backups.run(late));
     this.#whole?.begin({ ...due, verification: due.verification || this.#backups.wantsVerification }, () => {
       this.#backups.wantsVerification = false;
     });

@@ -5,7 +5,6 @@ import { probeAsSystem } from "../cluster/observe/system-view.ts";
 import { isKnown } from "../cluster/state/known.ts";
 import { RelightError } from "../errors.ts";
 import { connect } from "../jetstream/connection/connect.ts";
-import { resolveConnectionSettings } from "../jetstream/connection/resolve-connection-settings.ts";
 import { didYouMean } from "../nearest-name.ts";
 import type { Repository } from "../repository/repository.ts";
 import { probeStore } from "../repository/store/probe-store.ts";
@@ -13,10 +12,12 @@ import { coverage, streamMatcher } from "../repository/targets.ts";
 import { nearMisses } from "../source/select-streams.ts";
 import { countText } from "../text.ts";
 import { type AgentHost, openAccount, openConfigured } from "./agent-host.ts";
-import { accountEnvironment } from "./configuration/accounts.ts";
 import type { AgentSettings, RepositorySettings } from "./configuration/settings.ts";
+import { resolveSite, type SiteSettings } from "./configuration/site.ts";
 import { openCopy } from "./copies.ts";
+import { withIdentities } from "./named-targets.ts";
 import { type Attempt, receiverChecks, type Tried, tryAll } from "./try-receivers.ts";
+import { leftOutText, lookAtSite, trySite } from "./try-site.ts";
 
 /** Tries all that the settings name. It makes no backup, raises no alarm, and does not count as a heartbeat. */
 export async function trySettings(
@@ -24,12 +25,18 @@ export async function trySettings(
   host: AgentHost,
   signal: AbortSignal,
 ): Promise<readonly Tried[]> {
-  const { accounts, systemContext, listen, copies } = settings;
+  const { accounts, site, listen, copies } = settings;
   const open = (one: RepositorySettings): Promise<Repository> => openConfigured(host, one);
   let source: Repository | undefined;
   const found: Found[] = [];
-  const patterns = [...(settings.targets.streams ?? []), ...settings.targets.exceptions.map(({ match }) => match)];
-  const { exclude } = settings.targets;
+  const ofSite = site?.allAccounts ? await trySite(settings, signal) : undefined;
+  const seen = ofSite ? ofSite.site : site && (await lookAtSite(settings, signal));
+  const targets = withIdentities(settings.targets, seen);
+  for (const { identity: account, streams } of ofSite?.site?.identities ?? []) {
+    for (const stream of streams) found.push({ account, stream });
+  }
+  const patterns = [...(targets.streams ?? []), ...targets.exceptions.map(({ match }) => match)];
+  const { exclude } = targets;
   const preparing = host.preparePage(settings);
   const attempts: readonly Attempt[] = [
     [
@@ -43,17 +50,28 @@ export async function trySettings(
       const opened = (): Promise<Repository> => (source ? openCopy(source, repository, open) : open(repository));
       return [`copy to ${name}`, async () => await tryRepository(await opened())] as const;
     }),
-    ...accounts.map((account) => {
-      return [account.label, () => tryAccount(settings, account, found, signal)] as const;
+    ...(ofSite?.tried ?? []).map(
+      ({ what, text, error }): Attempt => [what, () => (error ? Promise.reject(error) : Promise.resolve(text))],
+    ),
+    ...(ofSite ? [] : accounts).map((account) => {
+      return [account.label, () => tryAccount({ targets }, account, found, signal)] as const;
     }),
     ...(patterns.length === 0 ? [] : [["stream names", async () => tryNames(patterns, found)] as const]),
     ...(exclude.length === 0 ? [] : [["exclude", async () => tryExclusions(exclude, found)] as const]),
-    ...(systemContext === undefined ? [] : [["system context", () => trySystem(systemContext, signal)] as const]),
+    ...(site && !ofSite
+      ? [
+          [
+            site.systemCreds ? "system creds" : "system context",
+            async () => (await trySystem(site, signal)) + leftOutText(seen, targets, found),
+          ] as const,
+        ]
+      : []),
     ...receiverChecks(settings, (await preparing.catch(() => undefined))?.address(listen.port) ?? "", signal),
     ["listen", () => tryPort(listen)],
     ["page", async () => (await preparing).address(listen.port)],
   ];
-  return await tryAll(attempts, signal);
+  const tried = await tryAll(attempts, signal);
+  return tried.map((one) => ({ ...one, text: seen?.names.inText(one.text) ?? one.text }));
 }
 
 async function tryRepository(repository: Repository): Promise<string> {
@@ -92,7 +110,7 @@ function tryExclusions(patterns: readonly string[], found: readonly Found[]): st
 
 /** Adds the streams of the account to `found`. */
 async function tryAccount(
-  { targets }: AgentSettings,
+  { targets }: Pick<AgentSettings, "targets">,
   account: AgentSettings["accounts"][number],
   found: Found[],
   signal: AbortSignal,
@@ -116,8 +134,8 @@ async function tryAccount(
   );
 }
 
-async function trySystem(context: string, signal: AbortSignal): Promise<string> {
-  const connection = await connect(resolveConnectionSettings({ context }, accountEnvironment()), { signal });
+async function trySystem(site: SiteSettings, signal: AbortSignal): Promise<string> {
+  const connection = await connect(resolveSite(site).system, { signal });
   try {
     const view = await probeAsSystem(connection, { signal });
     if (isKnown(view)) return `sees ${countText(view.servers.length, "server")}`;

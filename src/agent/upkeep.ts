@@ -82,7 +82,7 @@ async function deleteOldReports(repository: Repository): Promise<void> {
   const newest = new Map(reports.map((report) => [report.kind, report]));
   for (const report of reports) {
     const isSuperseded =
-      /^(?:new-streams|backup-request|drill-attempts|copy-)/.test(report.kind) || isShardKind(report.kind);
+      /^(?:new-streams|backup-request|site-faults|drill-attempts|copy-)/.test(report.kind) || isShardKind(report.kind);
     const keptMs = isSuperseded ? supersededMs : reportsMs;
     if (now - report.time.getTime() < keptMs || newest.get(report.kind) === report) continue;
     await repository.store.delete(report.name);

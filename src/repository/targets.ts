@@ -8,6 +8,8 @@ import type { Repository } from "./repository.ts";
 export interface Targets {
   /** The accounts that are backed up. */
   readonly accounts: readonly TargetAccount[];
+  /** Set if the agent finds the accounts by itself, through the system account. */
+  readonly allAccounts?: true | undefined;
   /** Streams that are backed up: names or patterns; null: all. */
   readonly streams: readonly string[] | null;
   readonly exclude: readonly string[];

@@ -17,6 +17,8 @@ export interface StatusJson {
     "id" | "kind" | "state" | "account" | "stream" | "text" | "cure" | "since"
   >[];
   readonly streams: readonly (Pick<StreamRow, "account" | "stream" | "state" | "note" | "messages"> & {
+    /** For people; only where `account` is a key. */
+    readonly account_name?: string | undefined;
     /** The time of its last backup; RFC 3339. */
     readonly backed_up_at: string;
     /** The messages of so many seconds would be lost now. */
@@ -44,8 +46,8 @@ export function statusJson({ state, at, repository, headline, alarms, streams, s
     alarms: alarms.map(({ id, kind, state, account, stream, text, cure, since }) => {
       return { id, kind, state, account, stream, text, cure, since };
     }),
-    streams: streams.map(({ account, stream, state, note, messages, safeUntil, lossMs, provenAt }) => ({
-      ...{ account, stream, state, note, messages },
+    streams: streams.map(({ account, accountName, stream, state, note, messages, safeUntil, lossMs, provenAt }) => ({
+      ...{ account, ...(accountName !== undefined && { account_name: accountName }), stream, state, note, messages },
       ...{ backed_up_at: safeUntil, loss_seconds: lossMs / 1_000, proven_at: provenAt },
     })),
     ...(shards.length > 0 && {

@@ -32,6 +32,8 @@ const titles: Readonly<Record<AlarmKind, (who: string, has: string) => string>> 
   "no-locks": () => "The locks of the backups are not renewed.",
   "no-backup": () => "Backups are overdue.",
   "no-shard": () => "A shard is not backing up.",
+  "no-access": () => "A part of the site cannot be backed up.",
+  "not-covered": () => "Some accounts are not backed up.",
   "stream-not-backed-up": (who, has) => `${who} ${has} no recent backup.`,
   "failed-drill": (who) => `${who} did not come back in a drill.`,
   differed: (who) => `Older backups of ${who} are not right.`,
@@ -45,7 +47,7 @@ const titles: Readonly<Record<AlarmKind, (who: string, has: string) => string>> 
 /** A longer name would fill a phone's screen. The details have it. */
 const longestName = 32;
 
-type Named = Pick<AlarmRow, "id" | "kind" | "account" | "stream">;
+type Named = Pick<AlarmRow, "id" | "kind" | "account" | "accountName" | "stream">;
 
 /** One short sentence about the first alarm and the others of its kind. It has no text of an error. Pure. */
 export function titleOf(worst: Named, alarms: readonly Named[]): string {
@@ -58,6 +60,11 @@ export function titleOf(worst: Named, alarms: readonly Named[]): string {
   if (worst.kind === "no-shard") {
     const shards = same.length > 1 ? `${same.length} shards are` : `Shard ${worst.id.split(" ")[1]} is`;
     return `${shards} not backing up.`;
+  }
+  if (worst.kind === "no-access" && same.every(({ account }) => account !== null)) {
+    const account = worst.accountName ?? worst.account ?? "";
+    const isOne = count === 1 && account.length <= longestName;
+    return `${isOne ? `Account ${account}` : countText(count, "account")} cannot be backed up.`;
   }
   return titles[worst.kind](who, count > 1 ? "have" : "has");
 }

@@ -13,17 +13,26 @@ groups:
           summary: No Relight agent works
           description: No backups are made and no alarms are sent. Check that the agent is running, and read its log.
 
+      - alert: RelightShardDown
+        # Each agent reports on all shards, so this needs no series of the one that is gone.
+        expr: max by (job, shard) (relight_shard_running) == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Shard {{ $labels.shard }} of Relight is not running"
+          description: Its streams are not backed up. Read the log of its agent, and start it again.
+
       # These two rules forward the agent's alarms. Omit them if the agent sends its own (`alarms` in its
       # configuration).
       - alert: RelightAlarm
-        expr: max by (job, kind) (relight_alarms{kind!~"slow-restore|no-drill|no-verification|no-copy|no-retention"})
+        expr: max by (job, kind) (relight_alarms{kind!~"not-covered|slow-restore|no-drill|no-verification|no-copy|no-retention"})
         for: 2m
         labels: { severity: critical }
         annotations: &told
           summary: "Relight has an alarm: {{ $labels.kind }}"
           description: The agent's page says what is wrong, and what to do.
       - alert: RelightAlarm
-        expr: max by (job, kind) (relight_alarms{kind=~"slow-restore|no-drill|no-verification|no-copy|no-retention"})
+        expr: max by (job, kind) (relight_alarms{kind=~"not-covered|slow-restore|no-drill|no-verification|no-copy|no-retention"})
         for: 2m
         labels: { severity: warning }
         annotations: *told

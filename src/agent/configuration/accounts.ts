@@ -23,10 +23,15 @@ export const accountEnvironment = (): NodeJS.ProcessEnv =>
 export const withoutUsers = (servers: string): string =>
   servers.replace(/(^|,)(\s*(?:[a-z]+:\/\/)?)(?:(?!:\/\/)[^@]|@(?=[^,]*@))*@/gi, "$1$2");
 
-/** The accounts that the file names. Notes what is wrong with them in `text`. */
-export function accountsOf(given: Given, text: ConfigurationText): readonly AccountSettings[] {
+/** The accounts that the file names. Notes what is wrong with them in `text`. `mayLack`: it need not name one. */
+export function accountsOf(
+  given: Given,
+  text: ConfigurationText,
+  { mayLack = false } = {},
+): readonly AccountSettings[] {
   const { context, server, creds, user, password, token, nkey } = given;
-  const isPlain = checkKeys(given, text);
+  const isPlain = checkKeys(given, text, mayLack);
+  if (context === undefined && server === undefined) return [];
   const shared = {
     ...{ user, password, token, nkey, jsDomain: given["js domain"] },
     ...{ tlsca: given["tls ca"], tlscert: given["tls cert"], tlskey: given["tls key"], tlsfirst: given["tls first"] },
@@ -60,10 +65,10 @@ const pairs = [
 ] as const;
 
 /** Returns whether the keys fit together. */
-function checkKeys(given: Given, text: ConfigurationText): boolean {
+function checkKeys(given: Given, text: ConfigurationText, mayLack: boolean): boolean {
   const has = (key: keyof Given): boolean => given[key] !== undefined;
   const faults: (readonly [key: keyof Given, text: string])[] = [];
-  if (!has("context") && !has("server")) {
+  if (!has("context") && !has("server") && !mayLack) {
     faults.push(["server", "no account is named: `context`, or `server` with its credentials, is missing"]);
   }
   if (has("context") && has("server")) faults.push(["server", "a context names its servers itself"]);

@@ -1,8 +1,8 @@
-import { type AccountSettings, accountsOf } from "./accounts.ts";
 import type { ConfigurationText } from "./configuration-text.ts";
-import { accountKeys, choiceKeys, copyPlaceKeys, keys, placeKeys } from "./keys.ts";
+import { accountKeys, choiceKeys, copyPlaceKeys, placeKeys, siteKeys } from "./keys.ts";
 import { type Keys, named, optional, section, type Values } from "./kinds.ts";
 import { copyRepositoryOf, type RepositorySettings, repositoryOf } from "./settings.ts";
+import { type Connections, connectionsOf } from "./site.ts";
 
 /**
  * Reads only these keys. A restore must not fail for a key that it does not use, such as a webhook whose variable only
@@ -23,14 +23,11 @@ export function readCopies(text: ConfigurationText): readonly RepositorySettings
   return [...(given.copies?.values() ?? [])].map((copy) => copyRepositoryOf(copy, given));
 }
 
-export function readAccounts(text: ConfigurationText): readonly AccountSettings[] {
-  const accounts = accountsOf(readPart(text, accountKeys), text);
+export function readConnections(text: ConfigurationText): Connections {
+  const connections = connectionsOf(readPart(text, { ...accountKeys, ...siteKeys }), text);
   text.throwFaults();
-  return accounts;
+  return connections;
 }
-
-export const readSystemContext = (text: ConfigurationText): string | undefined =>
-  readPart(text, { "system context": keys["system context"] })["system context"];
 
 /** Which streams are backed up. */
 export const readChoice = (text: ConfigurationText): Values<typeof choiceKeys> => readPart(text, choiceKeys);

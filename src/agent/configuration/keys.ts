@@ -89,6 +89,31 @@ export const accountKeys = {
   "js domain": optional(of.text, "hub", "For `server`: the JetStream domain."),
 } satisfies Keys;
 
+/** The system account, and the ways from there into all others. */
+export const siteKeys = {
+  "system context": optional(
+    of.context,
+    "sys",
+    "A context of the system account. With it the agent also watches the cluster, and sees which accounts it leaves out.",
+  ),
+  "system creds": optional(of.path, "sys.creds", "In place of `system context`: credentials for the same servers."),
+  "all accounts": optional(
+    of.truth,
+    "true",
+    "Backs up every account that the system account sees, with its JWT. New accounts are found at the next backup.",
+  ),
+  "signing keys": optional(
+    of.path,
+    "/etc/relight/keys",
+    "For `all accounts`: a directory with their signing keys, which issue short-lived users.",
+  ),
+  "credentials command": optional(
+    of.command,
+    "/usr/local/bin/nats-creds",
+    "For `all accounts`: a shell command that gets an account, and prints credentials.",
+  ),
+} satisfies Keys;
+
 export const placeKeys = {
   repository: required(of.place, "/backups/nats", `\`relight init\` makes it: ${addressForms}.`),
   ...storeKeys(false),
@@ -116,11 +141,7 @@ export const choiceKeys = {
 /** All keys of `relight.yaml`, in the order of the example file. */
 export const keys = {
   ...accountKeys,
-  "system context": optional(
-    of.context,
-    "sys",
-    "A context of the system account. With it the agent also watches the servers and replicas of the cluster.",
-  ),
+  ...siteKeys,
 
   ...placeKeys,
 
@@ -217,7 +238,11 @@ export const keys = {
       slack: optional(list(receiver), "$SLACK_WEBHOOK", "Incoming webhook."),
       alertmanager: optional(list(receiver), "http://127.0.0.1:9093", "Alertmanagers of Prometheus."),
       webhook: optional(list(receiver), "https://example.com/relight", "Gets each alarm and its end as JSON."),
-      subject: optional(of.subject, "relight.alarms", "The same, on this subject of the first account."),
+      subject: optional(
+        of.subject,
+        "relight.alarms",
+        "The same, on this subject of the first user above, or else of the system account.",
+      ),
     }),
     "",
     "Who is told when something is wrong, and when it is over. An address with credentials: {url: ..., token: $TOKEN}",

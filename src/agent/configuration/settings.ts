@@ -4,15 +4,12 @@ import type { Shard } from "../../repository/shard.ts";
 import { type StoreSettings, storeSettingsOf } from "../../repository/store/store-kinds.ts";
 import { followedBelowMs, strictestLossMs, type Targets } from "../../repository/targets.ts";
 import { longestGap, type Schedule } from "../schedule.ts";
-import { type AccountSettings, accountsOf, checkConnection } from "./accounts.ts";
 import { ConfigurationText, nameOf } from "./configuration-text.ts";
 import { type Configuration, configurationKind, type When } from "./keys.ts";
+import { type Connections, connectionsOf } from "./site.ts";
 
 /** What the agent does: the configuration with all defaults. */
-export interface AgentSettings {
-  readonly accounts: readonly AccountSettings[];
-  /** Of the system account; undefined: the cluster is not watched. */
-  readonly systemContext: string | undefined;
+export interface AgentSettings extends Connections {
   /** Undefined: this agent has all streams. */
   readonly shard: Shard | undefined;
   readonly repository: RepositorySettings;
@@ -83,10 +80,9 @@ function settingsIn(text: ConfigurationText): AgentSettings {
 
 /** Finds values that are possible one by one, but not together. */
 function checkSense(
-  { targets, backup, retention, copies, systemContext }: Omit<AgentSettings, "warnings">,
+  { targets, backup, retention, copies }: Omit<AgentSettings, "warnings">,
   text: ConfigurationText,
 ): void {
-  if (systemContext !== undefined) checkConnection({ context: systemContext }, "system context", text);
   if (targets.streams?.length === 0) text.wrong(["streams"], "this list is empty, so nothing would be backed up");
   const policies = [
     { at: ["retention"], policy: retention.policy, when: retention.when },
@@ -152,8 +148,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
     };
   });
   return {
-    accounts: accountsOf(given, text),
-    systemContext: given["system context"],
+    ...connectionsOf(given, text),
     shard: unlessAlone(given.shard),
     repository: repositoryOf(given),
     targets: {

@@ -53,6 +53,12 @@ export class Metrics {
     gauge("shard_running", "1 for each shard whose agent runs, 0 for the others", ["shard"], (one) => {
       for (const shard of view.facts.shards ?? []) one.set({ shard: shardText(shard) }, shard.isRunning ? 1 : 0);
     });
+    gauge("account_info", "The name of each account whose label is a key", ["account", "name"], (one) => {
+      for (const account of new Set(view.overview.streams.map((row) => row.account))) {
+        const name = view.facts.site?.names.nameOf(account) ?? account;
+        if (name !== account) one.set({ account: visibleText(account), name: visibleText(name) }, 1);
+      }
+    });
     const ofStream = ["account", "stream"] as const;
     const streamGauge = (name: string, help: string, value: (stream: Row) => number | null): void => {
       gauge(name, help, ofStream, (one) => {

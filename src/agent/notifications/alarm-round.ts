@@ -8,7 +8,7 @@ import {
   overdue,
   type RaisedAlarm,
 } from "../../maintenance/overview/alarm.ts";
-import { alarmChanges } from "../../maintenance/overview/alarms.ts";
+import { alarmChanges, namedAlarm } from "../../maintenance/overview/alarms.ts";
 import { type AgentReports, reportOf } from "../../maintenance/overview/facts.ts";
 import { strictestLossMs } from "../../repository/targets.ts";
 import { ageOf } from "../../repository/times.ts";
@@ -18,7 +18,7 @@ import { endsWithin } from "../ends-within.ts";
 import type { JobContext } from "../job-context.ts";
 import { RestoreNews } from "../restore-news.ts";
 import { AlarmService, resolvedMs } from "./alarm-service.ts";
-import { channelsOf } from "./channels.ts";
+import { channelsOf, publishOnce } from "./channels.ts";
 import { publishAlarms } from "./request.ts";
 
 /** An alarm waits this long for the store to confirm it. */
@@ -47,7 +47,9 @@ export class AlarmRound {
     this.#signal = signal;
     this.#restores = new RestoreNews(context.report);
     const publish = async (subject: string, message: string): Promise<void> => {
-      await publishAlarms(await (context.lines[0] as AccountLine).session(signal), subject, message);
+      if (context.settings.site?.allAccounts) return await publishOnce(context.settings, signal)(subject, message);
+      const { api } = await (context.lines[0] as AccountLine).session(signal);
+      await publishAlarms(api.connection, subject, message);
     };
     this.#service = new AlarmService(channelsOf(context.settings.alarms, context.origin, publish), context.report);
   }
@@ -118,7 +120,8 @@ export class AlarmRound {
     // The repository only knows what an agent saw of the cluster earlier.
     const ofCluster = this.#watch?.alarms(before.filter(({ kind }) => kind === "cluster")) ?? [];
     const others = view.facts.newest.targets ? view.alarms.filter(({ kind }) => kind !== "cluster") : this.#unusable();
-    return alarmChanges(before, [...others, ...ofCluster], view.now.toISOString());
+    const named = ofCluster.map((alarm) => namedAlarm(alarm, view.facts.site?.names));
+    return alarmChanges(before, [...others, ...named], view.now.toISOString());
   }
 
   /** Other alarms need the stored targets. This one is for an agent that can neither read nor store them. */

@@ -1,9 +1,10 @@
+import { connect } from "../../jetstream/connection/connect.ts";
 import type { AlarmOrigin } from "../../maintenance/overview/alarm.ts";
 import { visibleJson } from "../../visible-text.ts";
 import { openAccount } from "../agent-host.ts";
-import type { AccountSettings } from "../configuration/accounts.ts";
 import type { Receiver } from "../configuration/receiver.ts";
 import type { AgentSettings } from "../configuration/settings.ts";
+import { resolveSite, type SiteSettings } from "../configuration/site.ts";
 import { alertmanagerAlerts, plainMessage, type SentNews, slackMessage } from "./messages.ts";
 import { knock, publishAlarms, request } from "./request.ts";
 
@@ -81,10 +82,12 @@ function alertsOf(alertmanager: Receiver): Receiver {
   return { ...alertmanager, url: url.href };
 }
 
-/** For a process that has no connection yet: it connects for each message. */
-export function publishOnce({ accounts }: AgentSettings, signal: AbortSignal): Publish {
+/** Connects for each message: as the first user that the file names, or else to the system account. */
+export function publishOnce({ accounts: [first], site }: AgentSettings, signal: AbortSignal): Publish {
   return async (subject, message) => {
-    await using session = await openAccount(accounts[0] as AccountSettings, signal);
-    await publishAlarms(session, subject, message);
+    const connection = first
+      ? (await openAccount(first, signal)).api.connection
+      : await connect(resolveSite(site as SiteSettings).system, { signal });
+    await publishAlarms(connection, subject, message).finally(() => connection.close());
   };
 }

@@ -6,11 +6,12 @@ import { visibleText } from "../../visible-text.ts";
 import type { AgentSettings } from "../configuration/settings.ts";
 
 /** `served`: the address at which this agent serves its page. */
-export function alarmOrigin({ alarms, repository, accounts }: AgentSettings, served: string): AlarmOrigin {
+export function alarmOrigin({ alarms, repository, accounts, site }: AgentSettings, served: string): AlarmOrigin {
   const host = hostname();
   return {
     // Many installations have the same path, so the account is part of the name.
-    installation: alarms.name ?? `${accounts[0]?.label} to ${repository.repository}`,
+    installation:
+      alarms.name ?? `${site?.allAccounts ? "all accounts" : accounts[0]?.label} to ${repository.repository}`,
     host,
     // Nobody can follow a link to "all addresses".
     page: alarms.link ?? served.replace(/\/\/(?:0\.0\.0\.0|\[::\]):/, `//${host}:`),
@@ -26,7 +27,14 @@ export interface SentNews {
 }
 
 /** These can wait until the morning; deploy/prometheus says the same. */
-export const lesser: readonly AlarmKind[] = ["slow-restore", "no-drill", "no-verification", "no-copy", "no-retention"];
+export const lesser: readonly AlarmKind[] = [
+  "not-covered",
+  "slow-restore",
+  "no-drill",
+  "no-verification",
+  "no-copy",
+  "no-retention",
+];
 
 const severityOf = ({ kind }: SentAlarm): "warning" | "critical" =>
   lesser.some((one) => one === kind) ? "warning" : "critical";
@@ -61,13 +69,14 @@ const alertMs = hourMs;
 /** For `/api/v2/alerts` of Prometheus' Alertmanager. `began`: all open alarms. */
 export function alertmanagerAlerts({ began, ended }: SentNews, origin: AlarmOrigin, now: Date): readonly object[] {
   const alert = (alarm: SentAlarm, endsInMs: number): object => {
-    const { id, kind, account, stream, text, cure, cause, since } = alarm;
+    const { id, kind, account, accountName, stream, text, cure, cause, since } = alarm;
     return {
       labels: {
         ...{ alertname: `Relight ${kind}`, severity: severityOf(alarm) },
         // Alertmanager treats equal labels as one alert, so the end of one alarm would end the others.
         ...{ installation: visibleText(origin.installation), alarm: visibleText(id) },
         ...(account === null ? {} : { account: visibleText(account) }),
+        ...(accountName === undefined ? {} : { account_name: visibleText(accountName) }),
         ...(stream === null ? {} : { stream: visibleText(stream) }),
       },
       annotations: {

@@ -1,7 +1,7 @@
 import { setImmediate } from "node:timers/promises";
+import type { NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
 import { permissionDenied } from "../../jetstream/permission-denied.ts";
-import type { Session } from "../../jetstream/session.ts";
 import { onRefusedPublish } from "../../jetstream/wire/wire.ts";
 import { visibleJson } from "../../visible-text.ts";
 import type { Receiver } from "../configuration/receiver.ts";
@@ -79,7 +79,7 @@ function reasonOf(error: unknown): string {
 }
 
 /** Resolves when the server has accepted the message. Throws PERMISSION_DENIED, and what the connection throws. */
-export async function publishAlarms({ api: { connection } }: Session, subject: string, message: string): Promise<void> {
+export async function publishAlarms(connection: NatsConnection, subject: string, message: string): Promise<void> {
   const refused = new Set<string>();
   const listening = onRefusedPublish(connection, (one) => refused.add(one));
   try {

@@ -1,12 +1,15 @@
 import { resolve } from "node:path";
 import type { Command } from "commander";
-import { type AccountSettings, withoutUsers } from "../../agent/configuration/accounts.ts";
+import { withoutUsers } from "../../agent/configuration/accounts.ts";
 import type { ConfigurationText } from "../../agent/configuration/configuration-text.ts";
-import { readAccounts, readSystemContext } from "../../agent/configuration/for-commands.ts";
+import { readConnections } from "../../agent/configuration/for-commands.ts";
+import type { Connections, SiteSettings } from "../../agent/configuration/site.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
+import { commandPath } from "../command-path.ts";
 import { chooseAccount } from "./choose-account.ts";
 import { hasOption, setConfigured } from "./configured-options.ts";
 import { accountFlags, connectionFlags, connectionVariables, systemFlags } from "./connection-options.ts";
+import { usesSite } from "./site-options.ts";
 
 export interface ConfiguredConnection {
   /** Of the file's accounts that the command uses. */
@@ -29,14 +32,20 @@ export async function takeConnection(
 ): Promise<ConfiguredConnection | undefined> {
   const given = givenFlags(command);
   if (given.context === false) return undefined;
-  let all: readonly AccountSettings[];
+  let connections: Connections;
   try {
-    all = readAccounts(await file());
+    connections = readConnections(await file());
   } catch (error) {
     // A file that is lost or broken must not keep anybody from a server that they name.
     if (given.server || given.context) return undefined;
     throw error;
   }
+  const { site } = connections;
+  const all = [...connections.accounts];
+  const ofSite = site?.allAccounts ? takeSite(command, given, { accounts: all, site }) : undefined;
+  if (ofSite) return ofSite;
+  // Without a user of its own, the file still names the servers.
+  if (all.length === 0 && site?.connection) all.push({ label: "server", connection: site.connection });
   const picked = all.find(({ connection }) =>
     (["context", "creds"] as const).some((name) => isSame(name, given, connection)),
   );
@@ -70,10 +79,46 @@ export async function takeConnection(
     if (named.length > 0) command.setOptionValue(option, [...new Set([...named, ...typed])]);
   }
   if (isOwnServer && hasOption(command, "systemContext") && !Object.values(systemFlags(command)).some(Boolean)) {
-    setConfigured(command, { systemContext: readSystemContext(await file()) });
+    setConfigured(command, { systemContext: site?.systemContext, systemCreds: site?.systemCreds });
   }
   const labels = isOwnServer ? used.map(({ label }) => label) : isOwnUser ? ["credentials"] : [];
   return { labels: given.context ? [] : labels, isOwnServer, isWhole: isOwnUser && used.length === all.length };
+}
+
+/**
+ * Gives a command the system account and all ways into the others. Returns undefined if it has no use for them, or if
+ * somebody has named a user or a context.
+ */
+function takeSite(
+  command: Command,
+  given: ConnectionFlags,
+  { accounts, site }: Connections & { readonly site: SiteSettings },
+): ConfiguredConnection | undefined {
+  const { connection: first = {}, systemContext, systemCreds, signingKeys, credentialsCommand } = site;
+  const differs = (name: keyof ConnectionFlags): boolean => !!given[name] && !isSame(name, given, first);
+  const namesUser =
+    credentials.some(differs) || differs("context") || (differs("server") && given.server?.includes("@"));
+  if (!hasOption(command, "signingKeys") || (namesUser && !usesSite(command))) return undefined;
+  const isOwnServer = !differs("server") && !differs("context");
+  // A context leads to the file's servers, whatever --server says.
+  if (!isOwnServer && systemContext !== undefined && !Object.values(systemFlags(command)).some(Boolean))
+    return undefined;
+  const own = Object.entries(namesUser ? withoutCredentials(first) : first).filter(([name]) => !(name in given));
+  if (!differs("context")) setConfigured(command, Object.fromEntries(own));
+  if (!Object.values(systemFlags(command)).some(Boolean)) setConfigured(command, { systemContext, systemCreds });
+  const further = accounts.slice(1).map(({ connection }) => connection);
+  const contexts = further.flatMap(({ context }) => (isOwnServer && context) || []);
+  const files = further.flatMap(({ creds }) => creds ?? []);
+  setConfigured(command, {
+    ...{ signingKeys, credentialsCommand },
+    ...{
+      accountContext: contexts.length > 0 ? contexts : undefined,
+      accountCreds: files.length > 0 ? files : undefined,
+    },
+  });
+  // What changes a whole site has to be asked for.
+  if (/^(?:backup|check|cluster .*)$/.test(commandPath(command))) setConfigured(command, { allAccounts: true });
+  return { labels: [isOwnServer ? "all accounts" : "credentials"], isOwnServer, isWhole: true };
 }
 
 /** What flags and variables set. */

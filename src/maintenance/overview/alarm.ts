@@ -7,6 +7,10 @@ export type AlarmKind =
   | "stream-not-backed-up"
   /** A shard of agents does not run, or has not backed up its streams in time. */
   | "no-shard"
+  /** With all accounts: an account cannot be read, or a server or a domain cannot be seen. */
+  | "no-access"
+  /** The system account sees streams in accounts that the agent does not back up. */
+  | "not-covered"
   | "slow-restore"
   | "damaged"
   /** Backups need objects that the store has moved to an archive tier. */
@@ -39,6 +43,8 @@ export interface Alarm {
   readonly id: string;
   readonly kind: AlarmKind;
   readonly account: string | null;
+  /** Its name for people, if `account` is a key. */
+  readonly accountName?: string | undefined;
   readonly stream: string | null;
   /** What is wrong, in a sentence that does not change while it lasts. */
   readonly text: string;

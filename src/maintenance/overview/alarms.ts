@@ -1,4 +1,5 @@
 import { spanText } from "../../duration.ts";
+import type { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { newestTime } from "../../newest-time.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import { type Targets, targetFinder } from "../../repository/targets.ts";
@@ -6,11 +7,12 @@ import { ageOf, isInFuture } from "../../repository/times.ts";
 import { nowhere, type Whereabouts, withWhereabouts } from "../../suggested-commands.ts";
 import { timeText } from "../../text.ts";
 import { type Alarm, type AlarmChanges, causedBy, overdue, overdueSince, type RaisedAlarm } from "./alarm.ts";
-import type { RepositoryFacts } from "./facts.ts";
+import type { NewStream, RepositoryFacts } from "./facts.ts";
 import { contentAlarms, historyAlarms, mergeAlarms } from "./history-alarms.ts";
 import { streamsWithoutBackup } from "./new-streams.ts";
 import type { RepositoryOverview, StreamOverview } from "./overview.ts";
-import { shardAlarms } from "./shard-alarms.ts";
+import { sharedAlarms } from "./shared-alarms.ts";
+import { siteAlarms } from "./site-alarms.ts";
 import { upkeepAlarms } from "./upkeep-alarms.ts";
 
 /**
@@ -25,28 +27,32 @@ export function alarmsOf(
   const { targets } = facts.newest;
   if (targets === undefined) return [];
   const now = Date.parse(overview.at);
-  const ofShards = shardAlarms(facts, overview);
+  const shared = sharedAlarms(facts, overview);
+  const ofSite = siteAlarms(facts, overview);
+  const unread = new Set(ofSite.flatMap(({ account }) => account ?? []));
   const byAccount = Map.groupBy(overview.streams, ({ account }): string | null => account);
   const ofAccounts = targets.content.accounts.flatMap(({ label, name }) => {
+    if (name !== null && unread.has(name)) return [];
     const known = byAccount.get(name) ?? [];
-    const streams = known.filter((one) => one.vanishedAt === null && !ofShards.streams.has(keyOf(one)));
+    const streams = known.filter((one) => one.vanishedAt === null && !shared.streams.has(keyOf(one)));
     // All that was backed up is gone, so nothing more can be lost.
     if (known.length > 0 && streams.length === 0) return [];
     const reason = facts.unexpected.findLast(({ account, stream }) => {
       return stream === "*" && (account === label || account === name);
     });
-    // The streams of this account may all belong to a shard that has not run.
-    if (known.length === 0 && facts.shards && !reason) return [];
+    // Its streams may be new, or belong to a shard that has not run. They have their own alarms.
+    if (known.length === 0 && (facts.shards || targets.content.allAccounts) && !reason) return [];
     return accountAlarms({ label, name, streams, reason, facts, now });
   });
   // If a whole account is late, one alarm is enough.
   const late = new Set(ofAccounts.filter(({ kind }) => kind === "no-backup").map(({ account }) => account));
   const told = new Set(facts.newest.alarms?.content.lasting.map(({ id }) => id));
   return [
-    ...ofShards.alarms,
+    ...shared.alarms,
+    ...ofSite,
     ...ofAccounts,
     ...neverBackedUp(facts, targets.content, now)
-      .filter(({ account, stream }) => !ofShards.streams.has(`${account}/${stream}`))
+      .filter(({ account, stream }) => !shared.streams.has(`${account}/${stream}`) && !unread.has(account ?? ""))
       .filter(({ id, account }) => told.has(id) || !late.has(account)),
     ...upkeepAlarms(facts, overview),
     ...mergeAlarms(facts),
@@ -54,7 +60,21 @@ export function alarmsOf(
     ...contentAlarms(facts, overview),
     // Only the agent sees the cluster.
     ...(facts.newest.alarms?.content.lasting ?? []).filter(({ kind }) => kind === "cluster"),
-  ].map((alarm) => ({ ...alarm, cure: withWhereabouts(alarm.cure, whereabouts(alarm.account)) }));
+  ]
+    .map((alarm) => namedAlarm(alarm, facts.site?.names))
+    .map((alarm) => ({ ...alarm, cure: withWhereabouts(alarm.cure, whereabouts(alarm.account)) }));
+}
+
+/** Puts names in the place of keys where people read them. Pure. */
+export function namedAlarm<Given extends Alarm>(alarm: Given, names: AccountNames | undefined): Given {
+  if (names === undefined) return alarm;
+  const { account, text, cause, cure } = alarm;
+  const accountName = account === null ? null : names.nameOf(account);
+  return {
+    ...{ ...alarm, text: names.inText(text), cure: names.inText(cure) },
+    ...(cause !== undefined && { cause: names.inText(cause) }),
+    ...(accountName !== account && { accountName }),
+  };
 }
 
 interface AccountState {
@@ -138,8 +158,11 @@ function accountAlarms({ label, name, streams, reason, facts, now }: AccountStat
 function neverBackedUp(facts: RepositoryFacts, targets: Targets, now: number): readonly Alarm[] {
   const targetOf = targetFinder(targets);
   const failures = new Map(facts.unexpected.filter(({ code }) => code === "failed").map((one) => [keyOf(one), one]));
+  // With all accounts, nobody has chosen the stream or tried its user, so a failure is told at once.
+  const isRefused = (one: NewStream): boolean =>
+    targets.allAccounts === true && (failures.get(keyOf(one))?.at ?? "") >= one.since;
   return streamsWithoutBackup(facts)
-    .filter((one) => ageOf(one.since, now) > targetOf(one).loseAtMostMs)
+    .filter((one) => ageOf(one.since, now) > targetOf(one).loseAtMostMs || isRefused(one))
     .map(({ account, stream, since }) => {
       const key = keyOf({ account, stream });
       const failure = failures.get(key);

@@ -1,3 +1,4 @@
+import { type LateShard, lateShards } from "../../repository/late-shards.ts";
 import { keyOf, lastRuns, mergeEntries, readUndamaged } from "../../repository/latest-entries.ts";
 import { type MergeNote, readMergeReports, unfinishedMerges } from "../../repository/merge-notes.ts";
 import { listReports, type ReportName, readIntactReport, writeReport } from "../../repository/reports.ts";
@@ -5,6 +6,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { type RestoreRecord, readRestores } from "../../repository/restore-records.ts";
 import { readUnderWay } from "../../repository/restores-under-way.ts";
 import { newestCover } from "../../repository/shard-cover.ts";
+import { listSiteRecords } from "../../repository/site-records.ts";
 import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshot.ts";
 import { type CopyTarget, coverage, type Targets } from "../../repository/targets.ts";
 import type { VerifiedRepository } from "../../repository/verify-repository.ts";
@@ -13,6 +15,7 @@ import { type FollowedFacts, followedFacts } from "./followed-facts.ts";
 import { type FoundDrills, findDrills } from "./last-drills.ts";
 import { type RestoreDrillReport, restoreDrill } from "./restore-drill-report.ts";
 import { isShardKind, ShardReader, type ShardReport, type ShardState } from "./shard-facts.ts";
+import { faultsOfRuns, readSiteFacts, type SiteFacts, type SiteFault } from "./site-facts.ts";
 
 /** The reports that an agent writes, by their kind. */
 export interface AgentReports {
@@ -34,6 +37,8 @@ export interface AgentReports {
     readonly ended: readonly RaisedAlarm[];
     readonly unsent?: UnsentAlarms | undefined;
   };
+  /** Written whenever it changes. */
+  readonly "site-faults": { readonly faults: readonly SiteFault[] };
   readonly "new-streams": { readonly streams: readonly NewStream[] };
   /** Written before each drill: its streams, and those whose earlier drill did not end. */
   readonly [attempts: `drill-attempts${string}`]: { readonly attempts: readonly DrillAttempt[] };
@@ -133,6 +138,10 @@ export interface RepositoryFacts extends FollowedFacts {
   readonly blocked: NonNullable<Snapshot["blocked"]>;
   /** By "ACCOUNT/STREAM". */
   readonly drills: ReadonlyMap<string, StreamDrills>;
+  /** Undefined if no backup and no agent has asked the system account. */
+  readonly site?: SiteFacts | undefined;
+  /** What commands have left undone, in a repository that no agent has worked on. */
+  readonly withoutAgent?: { readonly shards: readonly LateShard[]; readonly faults: readonly SiteFault[] } | undefined;
   /** Undefined unless the agents are shards. */
   readonly shards?: readonly ShardState[] | undefined;
   /** Only the agent that does the work knows these. */
@@ -155,7 +164,16 @@ export const noFacts: RepositoryFacts = {
 const drillsRead = 500;
 
 const isOfAgent = (kind: string): kind is keyof AgentReports =>
-  ["targets", "verification", "retention", "alarms", "new-streams", "backup-request", "drill-site"].includes(kind) ||
+  [
+    "targets",
+    "verification",
+    "retention",
+    "alarms",
+    "new-streams",
+    "backup-request",
+    "drill-site",
+    "site-faults",
+  ].includes(kind) ||
   /^(?:copy-|drill-attempts)/.test(kind) ||
   isShardKind(kind);
 
@@ -206,9 +224,15 @@ export class FactReader {
       .filter(({ time }, index, all) => index >= all.length - drillsRead || time.getTime() > validFrom);
     const found = await findDrills(ofDrills, covered, contentOf<RestoreDrillReport>);
     const drills = new Map([...found].map(([key, own]) => [key, streamDrills(own)]));
+    const id = (await listSiteRecords(repository)).at(-1);
+    const site =
+      id === undefined ? undefined : await once<SiteFacts | undefined>(id, () => readSiteFacts(repository, id));
     this.#known = needed;
     return {
-      ...{ streams, drills, newest },
+      ...{ streams, drills, newest, site },
+      withoutAgent: targets
+        ? undefined
+        : { shards: await lateShards(repository, now), faults: faultsOfRuns(snapshots) },
       shards: await this.#shards.read(newest, now),
       ...(await followedFacts(repository, streams, targets, now)),
       restores: await readRestores(repository, { after: streams, reports }),

@@ -1,23 +1,22 @@
-import { openAccount, openCluster } from "../../agent/agent-host.ts";
-import { accountSettings } from "../../agent/agent-whereabouts.ts";
+import { openAccount, openCluster, openSiteAccess } from "../../agent/agent-host.ts";
+import { accountSettings, siteWords } from "../../agent/agent-whereabouts.ts";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import type { RepositoryView } from "../../agent/repository-view.ts";
 import { RelightError } from "../../errors.ts";
-import { connectionWords, optionWords } from "../../suggested-commands.ts";
 import type { Servers } from "./changes/servers.ts";
 
 /** The servers of an agent's configuration. */
 export function agentServers(settings: AgentSettings, view: RepositoryView, tool: string): Servers {
-  const { accounts, systemContext } = settings;
-  const clusterWords = (): readonly string[] => {
-    const [first, ...others] = accounts.map(({ connection }) => connection);
-    const further = others.map(({ context, creds }) => ({ accountContext: context || undefined, accountCreds: creds }));
-    return [...connectionWords({ ...first }), ...further.flatMap(optionWords), ...optionWords({ systemContext })];
-  };
+  const { accounts, site } = settings;
+  const clusterWords = [...siteWords(settings), ...(site?.allAccounts ? ["--all-accounts"] : [])];
   return {
     tool,
     repositoryOptions: view.whereabouts(null).repository,
     openAccount: async (account, signal) => {
+      if (site?.allAccounts) {
+        await using access = await openSiteAccess(settings, signal);
+        return await access.open(account, { purpose: "restore", signal });
+      }
       const found = accountSettings(settings, view.facts, account);
       if (found) return await openAccount(found, signal);
       throw new RelightError("USAGE", `the agent has no connection to account ${account}`, {
@@ -25,7 +24,12 @@ export function agentServers(settings: AgentSettings, view: RepositoryView, tool
       });
     },
     openCluster: async (signal) => {
-      const cluster = await openCluster(settings, [], signal);
+      const cluster = await openCluster(
+        settings,
+        [],
+        signal,
+        settings.page.allow?.includes("recover") ? "recovery" : "backup",
+      );
       const [first] = accounts;
       if (cluster.system || cluster.session || !first) return cluster;
       // No server was reached. Connecting once more gives the reason.
@@ -33,6 +37,6 @@ export function agentServers(settings: AgentSettings, view: RepositoryView, tool
       const close = async (): Promise<void> => await session[Symbol.asyncDispose]();
       return { session, account: session.api, others: [], system: undefined, [Symbol.asyncDispose]: close };
     },
-    connectionOptions: (to) => (to === "cluster" ? clusterWords() : view.whereabouts(to.account).connection),
+    connectionOptions: (to) => (to === "cluster" ? clusterWords : view.whereabouts(to.account).connection),
   };
 }

@@ -76,6 +76,8 @@ export interface AlarmRow extends RaisedAlarm {
 }
 
 export interface StreamRow extends StreamOverview {
+  /** For people, if `account` is a key. */
+  readonly accountName?: string | undefined;
   readonly state: PageState;
   /** Bytes that the repository holds of it; null: not known. */
   readonly bytes: number | null;

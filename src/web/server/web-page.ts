@@ -3,12 +3,13 @@ import { setTimeout as wait } from "node:timers/promises";
 import type { PageAgent } from "../../agent/agent-host.ts";
 import { type ListenAddress, listen, parseListenAddress } from "../../agent/listen.ts";
 import type { RepositoryView } from "../../agent/repository-view.ts";
-import { RelightError } from "../../errors.ts";
+import { asRelightError, RelightError } from "../../errors.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { type AccessSettings, localAccess, refuseOpenDoor } from "./access/access-settings.ts";
 import type { JobDocument } from "./api.ts";
 import { changeRoutes } from "./change-routes.ts";
 import type { Servers } from "./changes/servers.ts";
+import { withNames } from "./documents/with-names.ts";
 import { findRoute } from "./http/routes.ts";
 import { type DocumentRequest, PageFront } from "./page-front.ts";
 import { PageView } from "./page-view.ts";
@@ -42,7 +43,7 @@ export class WebPage implements AsyncDisposable {
     this.#front = new PageFront(access, log, (request) => this.#document(request));
     const { signal } = this.#end;
     const onChange = (job: JobDocument): void => {
-      this.#front.events.send("job", job);
+      this.#front.events.send("job", withNames(job, view.facts.site?.names));
       if (job.state === "running") return;
       // The job may have ended an alarm.
       this.#view.outdate();
@@ -61,11 +62,18 @@ export class WebPage implements AsyncDisposable {
 
   async #document({ method, url, session, body, signal }: DocumentRequest): Promise<unknown> {
     const route = findRoute([...readRoutes, ...changeRoutes], method, url.pathname);
-    return await route?.answer({
-      ...{ words: route.words, query: url.searchParams, session, body: await body() },
-      ...{ view: this.#view, services: this.#services, work: this.#work },
-      signal: AbortSignal.any([signal, this.#end.signal]),
-    });
+    const document = await route
+      ?.answer({
+        ...{ words: route.words, query: url.searchParams, session, body: await body() },
+        ...{ view: this.#view, services: this.#services, work: this.#work },
+        signal: AbortSignal.any([signal, this.#end.signal]),
+      })
+      .catch((thrown: unknown) => {
+        const error = asRelightError(thrown);
+        const { message, hint } = withNames({ message: error.message, hint: error.hint }, this.#view.facts.site?.names);
+        throw new RelightError(error.code, message, { hint, context: error.context, cause: error });
+      });
+    return withNames(document, this.#view.facts.site?.names);
   }
 
   async #look(): Promise<void> {

@@ -8,7 +8,7 @@ import type { ShardRow } from "../api.ts";
 export interface HeadlineFacts {
   readonly now: Date;
   /** Worst first. */
-  readonly alarms: readonly Pick<Alarm, "id" | "kind" | "account" | "stream">[];
+  readonly alarms: readonly Pick<Alarm, "id" | "kind" | "account" | "accountName" | "stream">[];
   readonly isUnreadable?: boolean;
   readonly total: OverviewTotal | null;
   /** Streams with which nothing is wrong. */
@@ -19,6 +19,8 @@ export interface HeadlineFacts {
   readonly deleted?: number;
   /** A verification or a drill has found a backup that does not restore. */
   readonly mayNotRestore?: boolean;
+  /** Accounts and servers that the last backup could not read, and whether an alarm says so. */
+  readonly unseen?: readonly { readonly name: string; readonly isTold: boolean }[];
   /** Shards that do not run. */
   readonly stopped?: readonly Pick<ShardRow, "shard" | "state">[];
 }
@@ -28,19 +30,31 @@ export interface HeadlineFacts {
  * each. The alarms have the details and the advice. Pure.
  */
 export function headline(facts: HeadlineFacts): readonly string[] {
-  const { now, alarms, total, safe, withoutBackup = [], deleted = 0, mayNotRestore = false, stopped = [] } = facts;
+  const {
+    now,
+    alarms,
+    total,
+    safe,
+    withoutBackup = [],
+    deleted = 0,
+    mayNotRestore = false,
+    stopped = [],
+    unseen = [],
+  } = facts;
   if (facts.isUnreadable) return [unreadableTitle, "What you see here may be out of date."];
   const [worst] = alarms;
-  if (!worst && !total && withoutBackup.length + stopped.length === 0) {
+  const isWhole = withoutBackup.length + stopped.length + unseen.length === 0;
+  if (!worst && !total && isWhole) {
     return deleted > 0
       ? ["The servers no longer have any of these streams.", "Open a stream to restore it from its last backup."]
       : ["Nothing is backed up here yet.", "Begin with: relight backup"];
   }
   const waiting = `${counted(withoutBackup.length, "stream has", "streams have")} no backup yet`;
-  const isCostKnown = withoutBackup.length === 0 && !mayNotRestore;
+  const isCostKnown = withoutBackup.length + unseen.length === 0 && !mayNotRestore;
+  const missed = unseen.filter(({ isTold }) => !isTold).map(({ name }) => name);
   const untold = stopped.filter(({ state }) => state !== "wrong").map(({ shard }) => shard);
   // "Safe" would be read as a word about the whole site.
-  const good = withoutBackup.length + stopped.length === 0 ? "safe" : "backed up in time";
+  const good = isWhole ? "safe" : "backed up in time";
   return [
     ...(worst ? [titleOf(worst, alarms)] : []),
     ...(untold.length > 0
@@ -48,6 +62,7 @@ export function headline(facts: HeadlineFacts): readonly string[] {
           `${untold.length > 1 ? "Shards" : "Shard"} ${shortNameList(untold)} ${untold.length > 1 ? "are" : "is"} not running.`,
         ]
       : []),
+    ...(missed.length > 0 ? [`The last backup could not reach ${shortNameList(missed)}.`] : []),
     ...(withoutBackup.length > 0 ? [`${waiting}.`, `${shortNameList(withoutBackup)} would be lost completely.`] : []),
     ...(total && safe > 0 ? [`${counted(safe, "stream is", "streams are")} ${good}.`] : []),
     ...(total && isCostKnown ? costOf(total, now) : []),

@@ -5,9 +5,11 @@ import { alarmChanges, alarmsOf } from "../../../maintenance/overview/alarms.ts"
 import type { RepositoryFacts } from "../../../maintenance/overview/facts.ts";
 import { streamsWithoutBackup } from "../../../maintenance/overview/new-streams.ts";
 import { overviewOf, type RepositoryOverview } from "../../../maintenance/overview/overview.ts";
-import { shardAlarms } from "../../../maintenance/overview/shard-alarms.ts";
+import { sharedAlarms } from "../../../maintenance/overview/shared-alarms.ts";
+import { siteFaults, streamsLeftOut } from "../../../maintenance/overview/site-alarms.ts";
 import { newestTime } from "../../../newest-time.ts";
 import { keyOf } from "../../../repository/latest-entries.ts";
+import { shardText } from "../../../repository/shard.ts";
 import type { Whereabouts } from "../../../suggested-commands.ts";
 import type { AlarmRow, BackupPoint, OverviewDocument, PageState, SessionDocument, StreamRow } from "../api.ts";
 import { headline } from "./headline.ts";
@@ -22,9 +24,11 @@ const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly no
   archived: { state: "wrong", note: "has archived backups" },
   "no-backup": { state: "wrong", note: "not backed up in time" },
   "no-shard": { state: "wrong", note: "its shard is not backing up" },
+  "no-access": { state: "wrong", note: "its account cannot be read" },
   "stream-not-backed-up": { state: "wrong", note: "not backed up in time" },
   "failed-drill": { state: "wrong", note: "did not come back in the last drill" },
   "no-locks": { state: "wrong", note: "" },
+  "not-covered": { state: "late", note: "" },
   differed: { state: "late", note: "older backups differ from the server" },
   "slow-restore": { state: "late", note: "takes too long to restore" },
   "no-copy": { state: "late", note: "" },
@@ -66,23 +70,39 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     .map((alarm): AlarmRow => ({ ...alarm, state: kinds[alarm.kind].state }));
   const faults = faultsOf(alarms, facts, overview);
   const times = histories.since === "" ? [] : trendTimes(histories.since, now);
-  const streams = overview.streams.map((stream): StreamRow => {
+  const nameOf = (account: string): string => facts.site?.names.nameOf(account) ?? account;
+  const rows = overview.streams.map((stream): StreamRow => {
     const key = keyOf(stream);
     const fault = faults.get(key);
     // A backup that cannot be read is not safe, however new it is.
     const usual = trouble ? unreadable : { state: "safe" as const, note: stream.vanishedAt === null ? "" : "deleted" };
     const isDeleted = fault === "history" && stream.vanishedAt !== null;
     const { state, note } = fault ? { ...kinds[fault], ...(isDeleted && { note: "deleted" }) } : usual;
-    return { ...stream, state, note, bytes: histories.bytesOf(key), trend: trendOf(histories.pointsOf(key), times) };
+    const accountName = nameOf(stream.account);
+    return {
+      ...{ ...stream, state, note, ...(accountName !== stream.account && { accountName }) },
+      ...{ bytes: histories.bytesOf(key), trend: trendOf(histories.pointsOf(key), times) },
+    };
   });
+  const shown = ({ account, accountName = account, stream }: StreamRow): string =>
+    keyOf({ account: accountName, stream });
+  const streams = facts.site ? rows.sort((a, b) => (shown(a) < shown(b) ? -1 : 1)) : rows;
   const safe = streams.filter(({ state, vanishedAt }) => state === "safe" && vanishedAt === null).length;
   const [worst] = alarms;
   const mayNotRestore = alarms.some(({ kind }) => ["damaged", "unreadable", "failed-drill"].includes(kind));
-  const withoutBackup = streamsWithoutBackup(facts).map(keyOf);
+  const withoutBackup = [...streamsWithoutBackup(facts), ...streamsLeftOut(facts)]
+    .map(({ account, stream }) => keyOf({ account: nameOf(account), stream }))
+    .sort();
+  const unseen = siteFaults(facts).map(({ about, isAccount, isLasting }) => {
+    return { name: isAccount ? `account ${nameOf(about)}` : about, isTold: isLasting };
+  });
   const deleted = streams.length - (total?.streams ?? 0);
   const shards = shardRows(facts, overview, alarms);
   const stopped = shards.filter(({ isRunning }) => !isRunning);
-  const isWhole = total !== null && withoutBackup.length === 0 && stopped.length === 0;
+  const missed = (facts.withoutAgent?.shards ?? [])
+    .filter(({ isOverdue }) => isOverdue)
+    .map(({ shard }) => ({ shard: shardText(shard), state: "wrong" as const }));
+  const isWhole = total !== null && withoutBackup.length + stopped.length + unseen.length === 0;
   return {
     ...{ at, repository: address, alarms, total, verifiedAt, streams, shards },
     trouble: trouble ? { code: trouble.code, message: trouble.message, hint: trouble.hint } : null,
@@ -95,7 +115,8 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
       withoutBackup,
       deleted,
       mayNotRestore,
-      stopped,
+      stopped: [...stopped, ...missed],
+      unseen,
     }),
     state: trouble ? "wrong" : (worst?.state ?? (isWhole ? "safe" : "late")),
   };
@@ -113,6 +134,7 @@ function faultsOf(
   const note = (key: string, kind: AlarmKind): void => void (faults.has(key) || faults.set(key, kind));
   for (const { kind, account, stream } of alarms) {
     if (account !== null && stream !== null) note(keyOf({ account, stream }), kind);
+    else if (kind === "no-access") for (const one of byAccount.get(account) ?? []) note(keyOf(one), kind);
     else if (kind === "no-backup") {
       for (const one of byAccount.get(account) ?? []) {
         if (one.lossMs > one.target.loseAtMostMs) note(keyOf(one), kind);
@@ -126,7 +148,7 @@ function faultsOf(
       }
     }
   }
-  for (const stream of shardAlarms(facts, overview).streams) note(stream, "no-shard");
+  for (const [stream, { kind }] of sharedAlarms(facts, overview).streams) note(stream, kind);
   return faults;
 }
 

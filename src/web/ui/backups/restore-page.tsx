@@ -1,6 +1,7 @@
 import { useState } from "preact/hooks";
 import { countText } from "../../../text.ts";
 import type { RestorePlanDocument, RestoreRequest, StreamRow } from "../../server/api.ts";
+import { accountsOf } from "../account-list.ts";
 import { Mark, Time, TroubleNote } from "../parts/mark.tsx";
 import { JobProgress } from "../parts/steps.tsx";
 import { linkTo, place } from "../place.ts";
@@ -20,8 +21,8 @@ const mostShown = 200;
 export function RestorePage({ streams, mayRestore }: Props) {
   const { query } = place.value;
   const [at, job] = [query.get("at"), query.get("job")];
-  const accounts = [...new Set(streams.map(({ account }) => account))];
-  const [account = accounts[0] ?? "", setAccount] = useState<string>();
+  const accounts = accountsOf(streams);
+  const [account = accounts[0]?.[0] ?? "", setAccount] = useState<string>();
   const [text, setText] = useState("");
   const [chosen, setChosen] = useState<readonly string[]>([]);
   const [replace, setReplace] = useState(false);
@@ -78,8 +79,8 @@ export function RestorePage({ streams, mayRestore }: Props) {
                   choose([]);
                 }}
               >
-                {accounts.map((name) => (
-                  <option key={name} value={name}>
+                {accounts.map(([id, name]) => (
+                  <option key={id} value={id}>
                     {name}
                   </option>
                 ))}

@@ -1,9 +1,12 @@
 import type { PageState, StreamRow } from "../../server/api.ts";
 
+/** "APP/ORDERS" */
+const fullName = ({ account, accountName = account, stream }: StreamRow): string => `${accountName}/${stream}`;
+
 /** Each column's order begins with what deserves a look. */
 const orders = {
   state: ({ state }) => ["wrong", "late", "safe"].indexOf(state),
-  name: ({ account, stream }) => `${account}/${stream}`,
+  name: fullName,
   until: ({ safeUntil }) => safeUntil,
   loss: ({ lossMs }) => -lossMs,
   restore: ({ restoreMs }) => -(restoreMs ?? Number.POSITIVE_INFINITY),
@@ -23,6 +26,8 @@ export const directionOf = ({ order, isReversed }: StreamChoice): "ascending" | 
 /** Which streams the table shows, and in what order. It is part of the address. */
 export interface StreamChoice {
   readonly text: string;
+  /** As `StreamRow.account` has it; null: all. */
+  readonly account?: string | null;
   readonly state: PageState | null;
   readonly order: Order;
   readonly isReversed: boolean;
@@ -33,6 +38,7 @@ export function choiceIn(query: URLSearchParams): StreamChoice {
   const state = query.get("state");
   return {
     text: query.get("find") ?? "",
+    account: query.get("account"),
     state: state === "wrong" || state === "late" || state === "safe" ? state : null,
     order: Object.hasOwn(orders, order) ? (order as Order) : "state",
     isReversed: minus === "-",
@@ -42,14 +48,15 @@ export function choiceIn(query: URLSearchParams): StreamChoice {
 /** Pure. */
 export function chosenStreams(
   rows: readonly StreamRow[],
-  { text, state, order, isReversed }: StreamChoice,
+  { text, account = null, state, order, isReversed }: StreamChoice,
 ): readonly StreamRow[] {
   const wanted = text.trim().toLowerCase();
   const keyOf: (row: StreamRow) => number | string = orders[order];
   const sign = isReversed ? -1 : 1;
   return rows
+    .filter((row) => account === null || row.account === account)
     .filter((row) => state === null || row.state === state)
-    .filter(({ account, stream, note }) => `${account}/${stream} ${note}`.toLowerCase().includes(wanted))
+    .filter((row) => `${fullName(row)} ${row.note}`.toLowerCase().includes(wanted))
     .map((row) => ({ row, value: keyOf(row) }))
     .sort((a, b) => (a.value < b.value ? -sign : a.value > b.value ? sign : 0))
     .map(({ row }) => row);

@@ -20,7 +20,7 @@ export function StreamLine({ row, hasAccounts, index }: Props) {
       <th scope="row" class="stream">
         <Mark state={state} />
         <a href={linkTo(["streams", account, stream])}>
-          {hasAccounts && <span class="soft">{account}/</span>}
+          {hasAccounts && <span class="soft">{row.accountName ?? account}/</span>}
           {stream}
         </a>
         {/* Where there is no room for its column. */}

@@ -2,6 +2,7 @@ import type { RefObject } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { groupDigits } from "../../../text.ts";
 import type { PageState, StreamRow } from "../../server/api.ts";
+import { accountsOf } from "../account-list.ts";
 import { stateNames } from "../parts/mark.tsx";
 import { choose, linkTo, place } from "../place.ts";
 import { choiceIn, chosenStreams, directionOf, type Order } from "./stream-choice.ts";
@@ -25,7 +26,8 @@ export function StreamTable({ streams }: { readonly streams: readonly StreamRow[
   const rows = useMemo(() => chosenStreams(streams, choice), [streams, query]);
   const body = useRef<HTMLTableSectionElement>(null);
   const { first, end, height } = useVisibleRows(body, rows.length);
-  const hasAccounts = useMemo(() => new Set(streams.map(({ account }) => account)).size > 1, [streams]);
+  const accounts = useMemo(() => accountsOf(streams), [streams]);
+  const hasAccounts = accounts.length > 1;
   // Clicks cycle through one direction, the other direction, and the default order.
   const sortBy = (order: Order): void =>
     choose({ sort: choice.order !== order ? order : choice.isReversed ? null : `-${order}` });
@@ -40,6 +42,20 @@ export function StreamTable({ streams }: { readonly streams: readonly StreamRow[
           value={choice.text}
           onInput={({ currentTarget: { value } }) => choose({ find: value })}
         />
+        {hasAccounts && (
+          <select
+            aria-label="Account"
+            value={choice.account ?? ""}
+            onChange={({ currentTarget: { value } }) => choose({ account: value || null })}
+          >
+            <option value="">All {groupDigits(accounts.length)} accounts</option>
+            {accounts.map(([account, name]) => (
+              <option key={account} value={account}>
+                {name}
+              </option>
+            ))}
+          </select>
+        )}
         <States streams={streams} chosen={choice.state} />
         {streams.length > 1 && <a href={linkTo(["restore"])}>Restore several</a>}
         <p role="status" class="soft">

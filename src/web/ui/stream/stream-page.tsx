@@ -42,7 +42,8 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
     <>
       <div class="headline">
         <p class="soft">
-          {account} / {{ stream: "stream", bucket: "key-value bucket", objects: "object store" }[kind]}
+          {row.accountName ?? account} /{" "}
+          {{ stream: "stream", bucket: "key-value bucket", objects: "object store" }[kind]}
         </p>
         <h1 id="title">
           <Mark state={trouble ? "wrong" : row.state} />

@@ -1,0 +1,34 @@
+import type { SiteFacts } from "../maintenance/overview/site-facts.ts";
+import { streamMatcher, type Targets } from "../repository/targets.ts";
+import type { JobContext } from "./job-context.ts";
+
+type Patterns = Pick<Targets, "streams" | "exclude" | "expectPurges" | "exceptions">;
+
+/** The file's targets, for the accounts as the repository knows them now. */
+export const targetsOf = ({
+  settings,
+  view,
+}: Pick<JobContext, "settings" | "view">): JobContext["settings"]["targets"] =>
+  withIdentities(settings.targets, view.facts.site);
+
+/**
+ * The file names accounts as people do, and the repository by their keys and domains. This puts the latter into the
+ * patterns, so that all who read the stored targets match the same streams. "SHOP/*" means SHOP in every domain. Pure.
+ */
+export function withIdentities<Given extends Patterns>(targets: Given, site: SiteFacts | undefined): Given {
+  if (site === undefined) return targets;
+  const expanded = (pattern: string): readonly string[] => {
+    const slash = pattern.lastIndexOf("/");
+    if (slash < 0 || pattern.startsWith("*/")) return [pattern];
+    const fits = streamMatcher([`${pattern.slice(0, slash)}/`]);
+    const found = site.identities.filter(({ aliases }) => aliases.some((account) => fits({ account, stream: "" })));
+    return found.length > 0 ? found.map(({ identity }) => identity + pattern.slice(slash)) : [pattern];
+  };
+  return {
+    ...targets,
+    streams: targets.streams?.flatMap(expanded) ?? null,
+    exclude: targets.exclude.flatMap(expanded),
+    expectPurges: targets.expectPurges?.flatMap(expanded),
+    exceptions: targets.exceptions.flatMap((one) => expanded(one.match).map((match) => ({ ...one, match }))),
+  };
+}

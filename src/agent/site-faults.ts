@@ -1,0 +1,66 @@
+import type { FailedAccount } from "../backup/repository/backup-to-repository.ts";
+import { isRelightError, type RelightError } from "../errors.ts";
+import type { SiteGap } from "../jetstream/accounts/site.ts";
+import { type SiteFault, wholeSite } from "../maintenance/overview/site-facts.ts";
+import { ageOf } from "../repository/times.ts";
+
+/** A restart or an election takes less time than this, and raises no alarm. */
+export const lastingMs = 60_000;
+
+export interface FoundFaults {
+  readonly gaps: readonly SiteGap[];
+  /** Why the system account could not be asked. */
+  readonly failure: RelightError | undefined;
+  readonly failed: readonly FailedAccount[];
+  /** Accounts that were not in this backup. */
+  readonly untried: readonly (string | null)[];
+}
+
+/** No server answers. That is no fault of a part, and has the alarm of a late backup. */
+export const isOutage = (error: RelightError | undefined): boolean =>
+  isRelightError(error, "CONNECT_FAILED", "CONNECTION_LOST", "TIMEOUT");
+
+/** Waiting does not mend these. */
+const isRefusal = (error: RelightError): boolean =>
+  isRelightError(error, "NO_CREDENTIALS", "AUTH_FAILED", "CREDENTIALS_INVALID", "PERMISSION_DENIED");
+
+const hints = {
+  refused:
+    "Give the agent a way in, with `signing keys`, a `credentials command` or a user. Or list the account under `exclude`. Try it with: relight agent --check",
+  silent: "Check its servers, and their connection to the others: relight agent --check",
+  system: "Correct `system creds` or `system context`. Try it with: relight agent --check",
+};
+
+/** The faults after a backup. One that was known before keeps its words and its time. Pure. */
+export function nextFaults(before: readonly SiteFault[], found: FoundFaults, now: Date): readonly SiteFault[] {
+  const { gaps, failure, failed, untried } = found;
+  const since = now.toISOString();
+  const fault = (about: string, text: string, hint: string, more = {}): SiteFault => {
+    return { about, text, hint, since, isAccount: false, isLasting: false, ...more };
+  };
+  const system = "the system account";
+  if (failure && isOutage(failure)) {
+    return before.some(({ about }) => about === system)
+      ? before
+      : [...before, fault(system, failure.message, hints.system)];
+  }
+  const all = [
+    ...(failure ? [fault(system, failure.message, hints.system, { isLasting: isRefusal(failure) })] : []),
+    ...gaps.map(({ about, text }) => fault(about, text, hints.silent)),
+    ...before.filter(({ about, isAccount }) => isAccount && untried.includes(about)),
+    ...failed
+      .filter(({ account }) => account !== wholeSite && !gaps.some(({ about }) => about === account))
+      .map(({ account, error }) => {
+        const isLasting = isRefusal(error);
+        return fault(account, error.message, isLasting ? hints.refused : hints.silent, { isAccount: true, isLasting });
+      }),
+  ];
+  const known = new Map(before.map((one) => [one.about, one]));
+  return [...new Map(all.map((one) => [one.about, one])).values()]
+    .map((one) => {
+      const old = known.get(one.about);
+      if (old === undefined || (one.isLasting && !old.isLasting)) return one;
+      return { ...old, isLasting: old.isLasting || ageOf(old.since, now) >= lastingMs };
+    })
+    .sort((a, b) => (a.about < b.about ? -1 : 1));
+}

@@ -1,0 +1,59 @@
+import type { FailedAccount } from "../backup/repository/backup-to-repository.ts";
+import type { SiteSource } from "../backup/repository/site-accounts.ts";
+import type { SiteSurvey } from "../jetstream/accounts/site.ts";
+import type { SiteAccess } from "../jetstream/accounts/site-access.ts";
+import { streamMatcher, type Targets } from "../repository/targets.ts";
+import type { AccountLine } from "./account-line.ts";
+
+/** What a round of backups knows with `all accounts`. */
+export interface RoundSite {
+  /** Set if the system account could not be asked. */
+  readonly failed: readonly FailedAccount[];
+  /** Undefined in that case. */
+  readonly surveyed: { readonly access: SiteAccess; readonly survey: SiteSurvey } | undefined;
+  /** Also those that are not in this round. */
+  readonly lines: readonly AccountLine[];
+  /** The streams that the system account sees in an account. */
+  readonly streamsOf: (account: string) => readonly string[] | undefined;
+}
+
+/** The site for one run. It spares the run a second survey, new connections, and a second try of what has failed. */
+export function sourceOf(
+  { surveyed, lines }: RoundSite,
+  unreachable: readonly FailedAccount[],
+): SiteSource | undefined {
+  if (surveyed === undefined) return undefined;
+  const { access } = surveyed;
+  const unused = [surveyed.survey];
+  return {
+    system: access.system,
+    survey: async (signal) => unused.pop() ?? (await access.survey(signal)),
+    open: async (account, options) => {
+      const failed = unreachable.find((one) => one.account === account);
+      if (failed) throw failed.error;
+      const [kept] = lines.find(({ name }) => name === account)?.connected ?? [];
+      return kept ? { ...kept.session, [Symbol.asyncDispose]: async () => {} } : await access.open(account, options);
+    },
+  };
+}
+
+/** The streams of a run: all that the targets cover, but for `large` ones and the accounts that are not `tried`. Pure. */
+export function selectionOf(
+  { lines, streamsOf }: RoundSite,
+  targets: Pick<Targets, "streams" | "exclude">,
+  { large, tried }: { readonly large: readonly string[]; readonly tried: ReadonlySet<string> },
+): Pick<Targets, "exclude"> & { readonly streams: readonly string[] | undefined } {
+  const accounts = lines.flatMap(({ name }) => name ?? []);
+  const all = (): readonly Record<"account" | "stream", string>[] =>
+    accounts.flatMap((account) => (streamsOf(account) ?? []).map((stream) => ({ account, stream })));
+  const present = targets.streams ? all() : [];
+  return {
+    // A run reports a name that matches nothing, but the file may name streams that come later.
+    streams: targets.streams?.filter((pattern) => present.some(streamMatcher([pattern]))),
+    exclude: [
+      ...targets.exclude,
+      ...large,
+      ...accounts.flatMap((account) => (tried.has(account) ? [] : `${account}/*`)),
+    ],
+  };
+}

@@ -1,0 +1,98 @@
+import { type LateShard, lateShardText } from "../../repository/late-shards.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
+import { shardOf, shardText } from "../../repository/shard.ts";
+import { strictestLossMs } from "../../repository/targets.ts";
+import { ageOf } from "../../repository/times.ts";
+import { shellCommand } from "../../shell-command.ts";
+import { timeText } from "../../text.ts";
+import { type Alarm, causedBy, type Failure, overdue, overdueSince } from "./alarm.ts";
+import type { RepositoryFacts } from "./facts.ts";
+import { type LateStream, lateSince, lateText, untriedStreams } from "./late-streams.ts";
+import type { RepositoryOverview } from "./overview.ts";
+import type { ShardState } from "./shard-facts.ts";
+import { wholeSite } from "./site-facts.ts";
+
+export interface SharedAlarms {
+  readonly alarms: readonly Alarm[];
+  /** The late streams that these alarms stand for, by "ACCOUNT/STREAM". They need no alarms of their own. */
+  readonly streams: ReadonlyMap<string, Alarm>;
+}
+
+type Shared = readonly [alarm: Alarm, streams: readonly LateStream[]];
+
+const general = { account: null, stream: null, until: null } as const;
+
+/** One alarm for a shard or a whole site that is not backed up, in place of one for each account and stream. Pure. */
+export function sharedAlarms(facts: RepositoryFacts, overview: RepositoryOverview): SharedAlarms {
+  const { shards = [], newest, failures } = facts;
+  if (shards.length === 0 && !newest.targets?.content.allAccounts) {
+    return {
+      alarms: (facts.withoutAgent?.shards ?? []).filter(({ isOverdue }) => isOverdue).map(ofCommand),
+      streams: new Map(),
+    };
+  }
+  const failed = facts.unexpected.findLast(({ account }) => account === wholeSite);
+  const isAfter = ({ since }: LateStream): boolean => failed !== undefined && failed.at >= since;
+  const hint = "Check the servers and the user of the system account with: relight agent --check";
+  const { site = [], shard = [] } = Object.groupBy(untriedStreams(facts, overview), (one) =>
+    shards.length === 0 || isAfter(one) ? "site" : "shard",
+  );
+  const failure =
+    failures?.repository ??
+    failures?.backup ??
+    (failed && site.some(isAfter) ? { text: failed.text, hint } : undefined);
+  const shared = [...ofShards(facts, shard, overview.at)];
+  // The first backup of a large stream takes long on a good day, too.
+  const late = site.filter(({ isNew }) => !isNew || failure !== undefined);
+  if (late.length > 0) {
+    const words = overdue(`the agent has not backed up ${lateText(late)}`, failure, failures !== undefined);
+    shared.push([
+      { id: `no-backup ${wholeSite}`, kind: "no-backup", since: lateSince(late), ...general, ...words },
+      late,
+    ]);
+  }
+  return {
+    alarms: shared.map(([alarm]) => alarm),
+    streams: new Map(shared.flatMap(([alarm, streams]) => streams.map((one) => [keyOf(one), alarm]))),
+  };
+}
+
+const ofCommand = (late: LateShard): Alarm => ({
+  ...{ id: `no-shard ${shardText(late.shard)}`, kind: "no-shard", ...general, text: lateShardText(late) },
+  cure: `Read the log of its last run. Then repeat its backup, with --shard ${shardText(late.shard)}.`,
+});
+
+function ofShards(facts: RepositoryFacts, streams: readonly LateStream[], now: string): readonly Shared[] {
+  const { shards = [], newest, failures } = facts;
+  const told = new Set(newest.alarms?.content.lasting.map(({ id }) => id));
+  const byShard = Map.groupBy(streams, (one) => shardOf(one, shards.length));
+  const limitMs = newest.targets ? strictestLossMs(newest.targets.content) : 0;
+  return shards.flatMap((shard): readonly Shared[] => {
+    const [id, who] = [`no-shard ${shardText(shard)}`, `shard ${shardText(shard)}`];
+    const isDown = !shard.isRunning || shard.report?.failures.backup !== undefined;
+    const late = (byShard.get(shard.index) ?? []).filter(({ isNew }) => !isNew || isDown || told.has(id));
+    const isMissed = !shard.isRunning && (told.has(id) || ageOf(shard.missedSince, Date.parse(now)) > limitMs);
+    if (late.length === 0 && !isMissed) return [];
+    const since = lateSince(late) ?? overdueSince(shard.missedSince, limitMs);
+    const wrong = late.length > 0 ? `${who} has not backed up ${lateText(late)}` : `${who} makes no backups`;
+    return [
+      [{ id, kind: "no-shard", since, ...general, ...causedBy(wrong, failures?.repository ?? causeOf(shard)) }, late],
+    ];
+  });
+}
+
+function causeOf(shard: ShardState): Failure {
+  const { isRunning, seenAt, report } = shard;
+  const start = shellCommand`relight agent --shard ${shardText(shard)}`;
+  const agent = `the agent of shard ${shardText(shard)}${report ? ` on ${report.host}` : ""}`;
+  if (seenAt === null)
+    return { text: `no agent has ever run shard ${shardText(shard)}`, hint: `Start its pod, or run: ${start}` };
+  if (!isRunning) {
+    const hint = `Read its log. Then start its pod again, or run: ${start}`;
+    return { text: `${agent} was last seen at ${timeText(seenAt)}`, hint };
+  }
+  const hint = "Check that it is running, and read its log.";
+  return (
+    report?.failures.backup ?? { text: `${agent} has just stopped or started, or its backup takes too long`, hint }
+  );
+}

@@ -1,0 +1,83 @@
+import { keyOf } from "../../repository/latest-entries.ts";
+import { coverage } from "../../repository/targets.ts";
+import { ageOf } from "../../repository/times.ts";
+import { countText, shortNameList } from "../../text.ts";
+import { type Alarm, causedBy } from "./alarm.ts";
+import type { RepositoryFacts } from "./facts.ts";
+import { streamsWithoutBackup } from "./new-streams.ts";
+import type { RepositoryOverview } from "./overview.ts";
+import type { SiteFault } from "./site-facts.ts";
+
+/** What the last backup of all accounts could not read or see. Pure. */
+export const siteFaults = ({ newest, withoutAgent }: RepositoryFacts): readonly SiteFault[] =>
+  newest.targets?.content.allAccounts ? (newest["site-faults"]?.content.faults ?? []) : (withoutAgent?.faults ?? []);
+
+/** The streams that the system account sees, and that nobody backs up. Pure. */
+export function streamsLeftOut(facts: RepositoryFacts): readonly Record<"account" | "stream", string>[] {
+  const { site, newest, withoutAgent } = facts;
+  const seen = (site?.identities ?? []).flatMap(({ identity: account, streams }) =>
+    streams.map((stream) => ({ account, stream })),
+  );
+  if (withoutAgent) {
+    const stored = new Set(facts.streams.filter(({ vanishedAt }) => vanishedAt === null).map(keyOf));
+    return seen.filter((one) => !stored.has(keyOf(one)));
+  }
+  const targets = newest.targets?.content;
+  // An account without a name may be any of them.
+  if (!targets || targets.allAccounts || targets.accounts.some(({ name }) => !name)) return [];
+  const own = new Set(targets.accounts.map(({ name }) => name));
+  return seen.filter(({ account }) => !own.has(account)).filter(coverage(targets));
+}
+
+/** When an account can be read again, the shards back it up a moment after each other. */
+const catchUpMs = 60_000;
+
+/** Alarms about the parts of a site that get no backups. Pure. */
+export function siteAlarms(facts: RepositoryFacts, overview: RepositoryOverview): readonly Alarm[] {
+  const { newest } = facts;
+  const told = newest.alarms?.content.lasting ?? [];
+  const unread = siteFaults(facts)
+    // With a strict `lose at most`, the account was late first. One alarm is enough.
+    .filter(({ isLasting, about }) => isLasting && !told.some(({ id }) => id === `no-backup ${about}`))
+    .map(({ about, isAccount, since, ...failure }): Alarm => {
+      const wrong = isAccount
+        ? `account ${about} cannot be read, so its streams are not backed up`
+        : `${about} cannot be read, so a part of the site may have no backup`;
+      const account = isAccount ? about : null;
+      return {
+        id: `no-access ${about}`,
+        kind: "no-access",
+        account,
+        stream: null,
+        since,
+        until: null,
+        ...causedBy(wrong, failure),
+      };
+    });
+  const ending = told.filter(
+    ({ kind, id, account }) =>
+      kind === "no-access" &&
+      !unread.some((one) => one.id === id) &&
+      ageOf(newest["site-faults"]?.at ?? "", Date.parse(overview.at)) < catchUpMs &&
+      isBehind(account, facts, overview),
+  );
+  return [...unread, ...ending, ...leftOutAlarms(facts)];
+}
+
+const isBehind = (account: string | null, facts: RepositoryFacts, { streams }: RepositoryOverview): boolean =>
+  streams.some((one) => one.account === account && one.lossMs > one.target.loseAtMostMs) ||
+  streamsWithoutBackup(facts).some((one) => one.account === account);
+
+function leftOutAlarms(facts: RepositoryFacts): readonly Alarm[] {
+  const streams = streamsLeftOut(facts);
+  const accounts = [...new Set(streams.map(({ account }) => facts.site?.names.nameOf(account) ?? account))].sort();
+  if (streams.length === 0 || facts.withoutAgent) return [];
+  const who = `${accounts.length > 1 ? "accounts" : "account"} ${shortNameList(accounts)}`;
+  return [
+    {
+      ...{ id: "not-covered", kind: "not-covered", account: null, stream: null, until: null },
+      text: `the agent does not back up the ${who}, with ${countText(streams.length, "stream")}`,
+      cure: `Add \`all accounts: true\` and a way into them to the agent's file. If they need no backup here, list them under \`exclude\`, as "${keyOf({ account: accounts[0] ?? "", stream: "*" })}".`,
+    },
+  ];
+}

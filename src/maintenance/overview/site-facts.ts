@@ -1,0 +1,112 @@
+import { AccountNames } from "../../jetstream/accounts/account-names.ts";
+import { accountIdentity, type Site } from "../../jetstream/accounts/site.ts";
+import { isUnreadable, keyOf } from "../../repository/latest-entries.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { newestCover } from "../../repository/shard-cover.ts";
+import { type RecordedAccount, readSiteRecord } from "../../repository/site-records.ts";
+import type { Snapshot } from "../../repository/snapshot.ts";
+import { coverage, streamMatcher, type Targets } from "../../repository/targets.ts";
+import type { Failure } from "./alarm.ts";
+
+/** What the system account has seen last, as far as an overview needs it. */
+export interface SiteFacts {
+  readonly names: AccountNames;
+  /** Each account in each JetStream domain that serves it, or did. */
+  readonly identities: readonly SiteIdentity[];
+}
+
+export interface SiteIdentity {
+  /** As the repository names the account. */
+  readonly identity: string;
+  /** All that a person may call it: by name or key, with or without its domain. */
+  readonly aliases: readonly string[];
+  /** Empty for an account that is gone. */
+  readonly streams: readonly string[];
+  /** The system account sees no server of this domain, so it does not know the streams. */
+  readonly isUnseen: boolean;
+}
+
+/** A part of the site that the agent could not read or see in its last backup. */
+export interface SiteFault extends Failure {
+  /** An account as the repository names it, or "server n2". */
+  readonly about: string;
+  readonly isAccount: boolean;
+  /** RFC 3339. */
+  readonly since: string;
+  /** It is more than a restart or an election. */
+  readonly isLasting: boolean;
+}
+
+/** Stands for the account in a snapshot of a run that could not even ask which accounts there are. */
+export const wholeSite = "all accounts";
+
+/** The accounts that have streams which are backed up, or may have. Pure. */
+export function coveredAccounts(
+  { identities }: SiteFacts,
+  targets: Pick<Targets, "streams" | "exclude">,
+): readonly string[] {
+  const [isCovered, isExcluded] = [coverage(targets), streamMatcher(targets.exclude)];
+  return identities
+    .filter(({ identity: account, streams, isUnseen }) =>
+      isUnseen ? !isExcluded({ account, stream: "*" }) : streams.some((stream) => isCovered({ account, stream })),
+    )
+    .map(({ identity }) => identity);
+}
+
+/** The accounts of these streams that belong to the site. A repository may have those of other servers, too. Pure. */
+export function storedAccounts(
+  site: SiteFacts | undefined,
+  streams: readonly { readonly account: string }[],
+): readonly string[] {
+  const stored = new Set(streams.map(({ account }) => account));
+  return site ? site.identities.flatMap(({ identity }) => (stored.has(identity) ? identity : [])) : [...stored];
+}
+
+/** Pure. */
+export function siteFactsOf({
+  accounts,
+  servers,
+}: Pick<Site, "servers"> & { readonly accounts: readonly RecordedAccount[] }): SiteFacts {
+  const names = new AccountNames(accounts);
+  const seen = new Set(servers.map(({ domain }) => domain));
+  const identities = accounts.flatMap(({ id, name, domains, vanishedAt }) =>
+    // The repository may have streams of an account that a server no longer lists.
+    [...new Set([...seen, ...domains.map(({ domain }) => domain)])].map((domain): SiteIdentity => {
+      const streams = domains.find((one) => one.domain === domain)?.streams ?? [];
+      return {
+        identity: accountIdentity(id, domain),
+        aliases: [...new Set([id, name, names.nameOf(id)])].flatMap((one) => [one, accountIdentity(one, domain)]),
+        streams: vanishedAt === undefined ? streams : [],
+        isUnseen: vanishedAt === undefined && !seen.has(domain),
+      };
+    }),
+  );
+  return { names, identities };
+}
+
+/** Undefined if the record cannot be read. Accounts then keep their keys, until a backup has written it again. */
+export async function readSiteFacts(repository: Repository, id: string): Promise<SiteFacts | undefined> {
+  try {
+    const record = await readSiteRecord(repository, { id });
+    return record && siteFactsOf(record);
+  } catch (error) {
+    if (isUnreadable(error)) return undefined;
+    throw error;
+  }
+}
+
+/** What the last `relight backup --all-accounts` of each shard has left out. Pure. */
+export function faultsOfRuns(snapshots: readonly Snapshot[]): readonly SiteFault[] {
+  const hint = "Mend that, and back up all accounts again.";
+  const faults = newestCover(snapshots.filter(({ siteRecord }) => siteRecord)).items.flatMap(
+    ({ finished, unexpected }) =>
+      unexpected
+        .filter(({ code }) => code === "failed")
+        .map(({ account, stream, text }): SiteFault => {
+          const isAccount = stream === "*" && !account.includes(" ");
+          const about = stream === "*" ? account : keyOf({ account, stream });
+          return { about, isAccount, text, hint, since: finished, isLasting: true };
+        }),
+  );
+  return [...new Map(faults.map((one) => [one.about, one])).values()];
+}
