@@ -8,13 +8,15 @@ const subjects = ["STREAM.*.*", "CONSUMER.CREATED.>", "CONSUMER.DELETED.>", "CON
 
 /**
  * Calls `heard` with the name of each stream that a server says something about, until the returned function is called.
- * A user without the permission hears nothing.
+ * `isReplaced`: the stream was deleted or restored. A user without the permission hears nothing.
  */
-export function hearAdvisories({ api: { connection } }: Session, heard: (stream: string) => void): () => void {
+export function hearAdvisories({ api: { connection } }: Session, heard: (stream: string, isReplaced: boolean) => void): () => void {
   const subscriptions = subjects.map((subject) =>
     connection.subscribe(`$JS.EVENT.ADVISORY.${subject}`, {
       callback: (error, message) => {
-        if (!error) heard(message.subject.split(".")[5] ?? "");
+        if (error) return;
+        const [kind, event, stream = ""] = message.subject.split(".").slice(3);
+        heard(stream, kind === "STREAM" && (event === "DELETED" || event === "RESTORE_COMPLETE"));
       },
     }),
   );

@@ -2,12 +2,13 @@ import assert from "node:assert/strict";
 import { cp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { eventually } from "../../../test/support/eventually.ts";
 import { Following, momentOf } from "../../../test/support/following.ts";
 import { publishAll } from "../../../test/support/publish.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { StoryCluster } from "../../../test/support/story-cluster.ts";
-import { createStream } from "../../../test/support/stream-setup.ts";
+import { createStream, deleteMessage } from "../../../test/support/stream-setup.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { Repository } from "../../repository/repository.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
@@ -62,6 +63,24 @@ describe("the server's word for a chain", () => {
       assert.deepEqual(await payloads(story.repository, new Date(losses[0]?.backups[0] ?? "")), { a: 10, b: 50 });
     });
   }
+
+  it("FO-4: a restore that changes only which message is deleted ends the chain", async () => {
+    await using story = await RepositoryStory.start("2.15");
+    const { nc, session } = story.server;
+    await createStream(nc, { name: "S", subjects: ["S"] });
+    await publish(session, "a", 100);
+    const far = await story.server.through({}, "30s");
+    await using following = await Following.start(story.repository, far.session);
+    const { id } = (await story.repository.snapshots())[0] ?? assert.fail();
+    await deleteMessage(nc, "S", 3, false);
+    await following.caughtUp("S");
+    await sleep(2_000);
+    far.proxy.stall();
+    await story.restore({ snapshot: id }, { ifExists: "replace" });
+    await deleteMessage(nc, "S", 7, false);
+    far.proxy.resume();
+    assert.match(await following.interrupted("S"), /it has message 3/);
+  });
 
   it("FO-4: goes on after changes of leader, with a replica that is down, and after the leader is killed", async () => {
     await using story = await StoryCluster.start("2.15");

@@ -3,6 +3,7 @@ import { inParallel } from "../../in-parallel.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { systemClock } from "../../system/clock.ts";
+import { hasGaps } from "../repository/live-messages.ts";
 import { AccountSize, type Size, sizeOf } from "./account-size.ts";
 import { hearAdvisories } from "./advisories.ts";
 import { type EarlyRoom, EarlyTails } from "./early-tails.ts";
@@ -164,11 +165,13 @@ export class FollowedAccount {
       for (const { feed } of this.streams.values()) feed.doubt();
     }
     this.#server = server;
-    // A list in every second needs no trigger, and a server logs each subscription that it refuses.
-    if (this.#advisories?.session === session || this.#pace.quietTicks === 1) return;
+    if (this.#advisories?.session === session) return;
+    // A server logs each subscription that it refuses. A list in every second shows all but which messages are deleted.
+    if (this.#pace.quietTicks === 1 && ![...this.streams.values()].some(({ info }) => hasGaps(info.state))) return;
     this.#advisories?.stop();
-    const stop = hearAdvisories(session, (name) => {
+    const stop = hearAdvisories(session, (name, isReplaced) => {
       const stream = this.streams.get(name);
+      if (isReplaced) stream?.doubt();
       stream?.wake();
       stream?.consumers.wake();
       if (!stream && this.#options.isWanted(name)) this.#pace.want();

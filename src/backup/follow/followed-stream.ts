@@ -9,6 +9,7 @@ import type { KeyedHash } from "../../repository/keyed-hash.ts";
 import type { SeenState } from "../../repository/log/change.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
+import { hasGaps } from "../repository/live-messages.ts";
 import { ConsumerPositions } from "./consumer-positions.ts";
 import { ended, LiveSet, type Look, stateOf } from "./live-set.ts";
 import type { LogWriter } from "./log-writer.ts";
@@ -101,9 +102,22 @@ export class FollowedStream {
     this.#hasChanged = true;
   }
 
+  /** It was deleted or restored. It may be back already, with its creation time and its counts. */
+  doubt(): void {
+    this.feed.doubt();
+    this.#lookAgain();
+  }
+
+  #lookAgain(): void {
+    this.#live.doubt();
+    this.wake();
+  }
+
   /** A later backup has confirmed the stream. */
   absorb(record: StreamRecord): void {
     this.#live.absorb(record);
+    // The backup may have met a rollback that has left the counts as they were.
+    if (hasGaps(record.state)) this.#lookAgain();
   }
 
   /** Takes what the account's list says. Undefined: the list lacks the stream. */

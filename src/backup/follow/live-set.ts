@@ -70,9 +70,8 @@ export class LiveSet {
     this.#listedAt = performance.now();
     const expected = this.#exact.live.union(range(this.#exact.through + 1, state.last_seq)).above(state.first_seq - 1);
     if (expected.count === state.messages && !this.#isDoubted) return { ...seen, live: expected };
-    const listed = await listedState(session, seen, now);
     this.#isDoubted = false;
-    return listed ?? seen;
+    return (await listedState(session, seen, now)) ?? seen;
   }
 
   /**
