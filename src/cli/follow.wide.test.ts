@@ -55,6 +55,9 @@ describe("relight backup --follow", () => {
     }
     await has("KV_B", 4);
     assert.match(await relight("cat", "latest", "KV_B", "k", "--at", moments[1] ?? ""), /^two"[^\n]*\n$/);
+    assert.match(await relight("find", "KV_B"), /\bone\b.*in no snapshot.*\bfour\b/s);
+    assert.match(await relight("snapshots"), /^Followed changes: .* to /m);
+    assert.match(await relight("stats"), /Followed Changes.* in \d+ objects/);
     assert.doesNotMatch(await undo("KV_B", "--to", moments[2] ?? ""), /warning|in no backup/);
     assert.deepEqual(await bucket.values(), { k: "three" });
 

@@ -115,7 +115,7 @@ export interface StreamEntryJson extends Pick<StreamEntry, "account" | "stream" 
   readonly differences: readonly string[];
 }
 
-export interface StatsJson extends Pick<RepositoryStats, "packs" | "bytes"> {
+export interface StatsJson extends Pick<RepositoryStats, "packs" | "bytes" | "log"> {
   readonly snapshots: number;
   /** The size that all snapshots would have as full backups. */
   readonly full_bytes: number;
@@ -135,7 +135,7 @@ export function statsJson({ snapshots, streams, added, ...stats }: RepositorySta
   return {
     ...{ snapshots: snapshots.length, packs: stats.packs },
     ...{ full_bytes: stats.fullBytes, bytes: stats.bytes, stored_bytes: stats.storedBytes },
-    ...{ added_bytes: added, spare_bytes: stats.spareBytes },
+    ...{ added_bytes: added, spare_bytes: stats.spareBytes, ...(stats.log && { log: stats.log }) },
     streams: streams.map(({ storedBytes, ...stream }) => ({ ...stream, stored_bytes: storedBytes })),
   };
 }

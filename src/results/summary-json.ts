@@ -96,6 +96,8 @@ interface Summaries {
       })[];
       /** Ids of the snapshots that cannot be read. */
       readonly damaged: readonly string[];
+      /** What followers have stored between the snapshots. */
+      readonly log?: StatsJson["log"];
     };
   show: Losses &
     Restores & {

@@ -47,7 +47,7 @@ async function statesOfSnapshot(
   const entries = await entriesOf(repository, snapshot, latestAt);
   if (snapshot !== "latest") return [...entries].map(([key, entry]) => [key, { entry }]);
   const states = [...(await latestStates(repository, entries, { areLast: latestAt === undefined }))];
-  return states.map(([key, state]) => [key, state.warnings.length > 0 ? state : { entry: state.entry }]);
+  return states.map(([key, { entry, warnings }]) => [key, warnings.length > 0 ? { entry, warnings } : { entry }]);
 }
 
 /**

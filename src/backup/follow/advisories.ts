@@ -10,7 +10,10 @@ const subjects = ["STREAM.*.*", "CONSUMER.CREATED.>", "CONSUMER.DELETED.>", "CON
  * Calls `heard` with the name of each stream that a server says something about, until the returned function is called.
  * `isReplaced`: the stream was deleted or restored. A user without the permission hears nothing.
  */
-export function hearAdvisories({ api: { connection } }: Session, heard: (stream: string, isReplaced: boolean) => void): () => void {
+export function hearAdvisories(
+  { api: { connection } }: Session,
+  heard: (stream: string, isReplaced: boolean) => void,
+): () => void {
   const subscriptions = subjects.map((subject) =>
     connection.subscribe(`$JS.EVENT.ADVISORY.${subject}`, {
       callback: (error, message) => {

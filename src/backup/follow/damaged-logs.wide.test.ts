@@ -47,6 +47,9 @@ describe("a log that lacks something", () => {
         (error) => assert.equal(error.code, "REPOSITORY_DAMAGED"),
       );
     }
+    await rm(paths[0] as string);
+    const [damage] = (await verifyRepository(await story.open())).damages;
+    assert.match(damage?.text ?? "", /\$G\/S: it was followed until .* but the log lacks/);
     await story.backUp();
     assert.deepEqual(await momentOf(await story.open(), "S"), whole);
   });

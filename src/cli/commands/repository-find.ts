@@ -62,7 +62,7 @@ export function registerRepositoryFind(parent: Command): void {
       let exitCode: ExitCode = ExitCode.ok;
       const onDamaged = (id: string): void => {
         exitCode = ExitCode.damaged;
-        printMessage(`snapshot ${id} is damaged, and was not searched\n`);
+        printMessage(`${id.includes("/") ? id : `snapshot ${id}`} is damaged, and was not searched\n`);
       };
       const search = { streams, select: selectionOf(flags), signal, onRead, onDamaged };
       let last = "";
@@ -85,6 +85,7 @@ export function registerRepositoryFind(parent: Command): void {
 }
 
 function details({ message, snapshots: { count, first, last } }: FoundMessage): string {
+  if (count === 0) return `${messageDetails(message)}            in no snapshot: a follower has stored it\n`;
   // This prefix of the id is enough to identify a snapshot.
   const [from, to] = [first, last].map((id) => id.replace(/\..*/, ""));
   return `${messageDetails(message)}            in ${countText(count, "snapshot")}: ${from}${count > 1 ? ` to ${to}` : ""}\n`;

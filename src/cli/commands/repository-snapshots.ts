@@ -6,6 +6,7 @@ import { readDifferences } from "../../repository/differences.ts";
 import { findSnapshot } from "../../repository/find-snapshot.ts";
 import { lateShards } from "../../repository/late-shards.ts";
 import { keyOf, latestEntries, readableSnapshots } from "../../repository/latest-entries.ts";
+import { logExtent } from "../../repository/log/log-names.ts";
 import { readRestores, restoresSince } from "../../repository/restore-records.ts";
 import { shardText } from "../../repository/shard.ts";
 import { emptiedHint } from "../../repository/store/store-as-of.ts";
@@ -59,12 +60,14 @@ export function registerSnapshots(parent: Command): void {
       const restores = await readRestores(repository);
       const losses = unreleasedLosses([...(await latestEntries(repository)).values()], restores);
       const late = await lateShards(repository);
+      const log = await logExtent(repository.store);
       const exitCode = damaged.length > 0 ? ExitCode.damaged : ExitCode.ok;
       if (flags.json)
         printSummary("snapshots", exitCode, {
           snapshots,
           damaged,
           ...lateShardsJson(late),
+          ...(log && { log }),
           unreleased_losses: losses.map(unreleasedLossJson),
           restores: restores.map(restoreRecordJson),
         });
@@ -98,6 +101,8 @@ export function registerSnapshots(parent: Command): void {
         printText(renderTable([...columns, "Unexpected"], rows));
         const emptied = rows.length + damaged.length === 0 && (await emptiedHint(repository.store, "snapshots/"));
         if (emptied) printMessage(`There is no snapshot. ${suggest(emptied)}\n`);
+        const [since, until] = [log?.since, log?.until].map((time) => time && localTimeText(new Date(time)));
+        if (log) printText(`\nFollowed changes: ${since} to ${until}.\n\`latest\` and times include them.\n`);
         printRestores(restores);
         printUnreleasedLosses(losses);
         for (const id of damaged)

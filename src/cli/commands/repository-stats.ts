@@ -41,7 +41,7 @@ export function registerRepositoryStats(parent: Command): void {
 }
 
 function renderStats(address: string, stats: RepositoryStats, limit: number): string {
-  const { snapshots, streams, added, fullBytes, bytes, storedBytes, spareBytes, packs } = stats;
+  const { snapshots, streams, added, fullBytes, bytes, storedBytes, spareBytes, packs, log } = stats;
   const [first, last] = [snapshots[0], snapshots.at(-1)].map((id) => id?.replace(/\..*/, ""));
   const ratio = storedBytes > 0 ? `, ${(fullBytes / storedBytes).toFixed(1)} times as much` : "";
   const overview = renderSections(`Repository ${address}`, [
@@ -57,6 +57,9 @@ function renderStats(address: string, stats: RepositoryStats, limit: number): st
         ["Stored", `${formatBytes(storedBytes)} in ${countText(packs, "pack")}`],
         ["As Full Copies", `${formatBytes(fullBytes)}${ratio}`],
         ["A Prune Frees", formatBytes(spareBytes)],
+        ...(log
+          ? [["Followed Changes", `${formatBytes(log.bytes)} more, in ${countText(log.objects, "object")}`] as const]
+          : []),
       ],
     ],
     [

@@ -1,9 +1,13 @@
 import { type ArchivedMessage, archivedMessages } from "../../archive/read/message-source.ts";
-import { RelightError } from "../../errors.ts";
+import { isRelightError, RelightError } from "../../errors.ts";
 import { MessageFilter, type MessageSelection } from "../../formats/edit/message-filter.ts";
+import { readAhead } from "../../in-parallel.ts";
 import { didYouMean } from "../../nearest-name.ts";
 import type { SnapshotName } from "../../repository/catalogue.ts";
-import { keyOf, readableSnapshots } from "../../repository/latest-entries.ts";
+import { isDamage, keyOf, readableSnapshots } from "../../repository/latest-entries.ts";
+import type { Change } from "../../repository/log/change.ts";
+import { type LogName, listLog } from "../../repository/log/log-names.ts";
+import { readLog } from "../../repository/log/log-object.ts";
 import { type PiecePlace, placeOf } from "../../repository/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { SegmentReader } from "../../repository/segment-reader.ts";
@@ -17,7 +21,7 @@ export interface FoundMessage {
   /** "APP/ORDERS". */
   readonly stream: string;
   readonly message: ArchivedMessage;
-  /** The snapshots that have it. */
+  /** The snapshots that have it. None, with empty ids, if only a follower has stored it. */
   readonly snapshots: { readonly count: number; readonly first: string; readonly last: string };
 }
 
@@ -26,7 +30,7 @@ export interface FindOptions {
   readonly streams: readonly string[];
   readonly select?: MessageSelection | undefined;
   readonly signal?: AbortSignal | undefined;
-  /** Called for each damaged snapshot, which is then skipped. Without it, the search throws. */
+  /** Called with the id of each damaged snapshot, or the name of an object of the log, which is then skipped. Without it, the search throws. */
   readonly onDamaged?: ((id: string) => void) | undefined;
   /** Stored bytes of a stream that were read. */
   readonly onRead?: (stream: string, done: number, total: number) => void;
@@ -39,13 +43,37 @@ interface Version {
 }
 
 /**
- * Finds messages in all snapshots, in ascending order within each stream. Each segment is read only once. Throws
+ * Finds messages in all snapshots and the log, in ascending order within each stream. Each segment is read only once. Throws
  * STREAM_NOT_FOUND and the repository's read errors.
  */
 export async function* findEverywhere(repository: Repository, options: FindOptions): AsyncGenerator<FoundMessage> {
   const streams = await versionsOf(repository, options);
   const reader = new SegmentReader();
-  for (const [stream, versions] of streams) yield* findInStream(repository, reader, { stream, versions }, options);
+  const followed = await followedSegments(repository, new Set(streams.keys()), options);
+  for (const [stream, versions] of streams)
+    yield* findInStream(repository, reader, { stream, versions, followed: followed.get(stream) ?? [] }, options);
+}
+
+/** The segments of these streams that lie in the log. */
+async function followedSegments(
+  repository: Repository,
+  streams: ReadonlySet<string>,
+  { signal, onDamaged }: FindOptions,
+): Promise<ReadonlyMap<string, readonly Segment[]>> {
+  const found = new Map([...streams].map((stream): [string, Segment[]] => [stream, []]));
+  const read = (object: LogName): Promise<readonly Change[]> =>
+    readLog(repository, object).catch((error: unknown) => {
+      // One that is missing has expired since the listing.
+      if (isRelightError(error, "OBJECT_MISSING")) return [];
+      if (!onDamaged || !isDamage(error)) throw error;
+      onDamaged(object.name);
+      return [];
+    });
+  for await (const changes of readAhead((await listLog(repository.store)).objects, 8, read)) {
+    signal?.throwIfAborted();
+    for (const change of changes) found.get(keyOf(change))?.push(...change.segments);
+  }
+  return found;
 }
 
 async function versionsOf(
@@ -82,15 +110,20 @@ async function versionsOf(
 async function* findInStream(
   repository: Repository,
   reader: SegmentReader,
-  { stream, versions }: { readonly stream: string; readonly versions: readonly Version[] },
+  {
+    stream,
+    versions,
+    followed,
+  }: { readonly stream: string; readonly versions: readonly Version[]; readonly followed: readonly Segment[] },
   { select = {}, signal, onRead }: FindOptions,
 ): AsyncGenerator<FoundMessage> {
   const segments = new Map<string, { readonly segment: Segment; readonly owners: [StreamRecord, Version][] }>();
+  const isSelected = ({ first, last }: Segment): boolean =>
+    last >= (select.firstSequence ?? 0) && first <= (select.lastSequence ?? Number.POSITIVE_INFINITY);
+  for (const segment of followed.filter(isSelected)) segments.set(placeOf(segment), { segment, owners: [] });
   for (const version of versions) {
     const record = await repository.readRecord(version.place);
-    for (const segment of record.segments) {
-      if (segment.last < (select.firstSequence ?? 0)) continue;
-      if (segment.first > (select.lastSequence ?? Number.POSITIVE_INFINITY)) continue;
+    for (const segment of record.segments.filter(isSelected)) {
       const known = segments.get(placeOf(segment)) ?? { segment, owners: [] };
       segments.set(placeOf(segment), known);
       known.owners.push([record, version]);
@@ -110,7 +143,8 @@ async function* findInStream(
       const count = filter.keep(batch);
       for (const message of archivedMessages({ ...batch, count })) {
         const having = owners.filter(([{ live }]) => live.has(message.sequence));
-        if (having.length === 0) continue;
+        // A segment of the log has no owner, and the stream once had each of its messages.
+        if (having.length === 0 && owners.length > 0) continue;
         const key = `${message.sequence} ${message.time} ${message.subject}`;
         const known = waiting.get(key) ?? { message, versions: new Set() };
         waiting.set(key, known);

@@ -1,5 +1,6 @@
 import { dayMs } from "../../duration.ts";
 import { keyOf, latestEntries, readableSnapshots } from "../../repository/latest-entries.ts";
+import { type LogExtent, logExtent } from "../../repository/log/log-names.ts";
 import { byPlace, type PiecePlace, placeOf } from "../../repository/pack-writer.ts";
 import { splitPacks } from "../../repository/prune.ts";
 import { withSegments } from "../../repository/record-index.ts";
@@ -32,6 +33,8 @@ export interface RepositoryStats {
   readonly added: { readonly day: number; readonly week: number; readonly month: number };
   /** Packs that no snapshot needs. */
   readonly spareBytes: number;
+  /** What followers have stored between the snapshots. No other figure includes it. */
+  readonly log?: LogExtent | undefined;
 }
 
 /** Counts what is in a repository. Needs no key for messages. Throws what reading the catalogue throws. */
@@ -71,10 +74,11 @@ export async function repositoryStats(repository: Repository, signal?: AbortSign
   });
   const { needed, spare } = await splitPacks(repository, new Date());
   const spareBytes = total(spare);
+  const log = await logExtent(repository.store);
   return {
     snapshots: names.map(({ id }) => id),
     streams: counted.sort((a, b) => b.storedBytes - a.storedBytes),
-    ...{ fullBytes, bytes: total(counted), added, spareBytes },
+    ...{ fullBytes, bytes: total(counted), added, spareBytes, ...(log && { log }) },
     ...{ packs: needed.length + spare.length, storedBytes: total(needed) + spareBytes },
   };
 }

@@ -16,6 +16,8 @@ export interface LatestState {
   readonly entry: StreamEntry;
   /** Why newer ones may be missing, as sentences. */
   readonly warnings: readonly string[];
+  /** Set if objects are missing before newer states, and none is damaged. It says what cannot be read. */
+  readonly hole?: string | undefined;
 }
 
 const atOnce = 16;
@@ -90,7 +92,7 @@ async function statesIn(
     const entry = last ? followedEntry(base, last) : base;
     const lost = found.find(({ cutOff }) => cutOff && cutOff.seen.at > entry.takenAt)?.cutOff;
     const hole = lost && `it was followed until ${lost.seen.at}, but the log lacks what came after ${entry.takenAt}`;
-    states.set(key, { entry, warnings: hole ? [...damage, hole] : damage });
+    states.set(key, { entry, warnings: hole ? [...damage, hole] : damage, ...(damage.length === 0 && { hole }) });
   });
   return states;
 }

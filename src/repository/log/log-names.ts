@@ -85,3 +85,24 @@ export async function listLog(store: Pick<Store, "list">, from?: number): Promis
   }
   return { objects: all.filter((one) => !isCovered.has(one)), covered };
 }
+
+/** What the log holds. The times are those of its first and last object; RFC 3339. */
+export interface LogExtent {
+  readonly since: string;
+  readonly until: string;
+  readonly objects: number;
+  readonly bytes: number;
+}
+
+/** Undefined if the log is empty. Throws the store's errors. */
+export async function logExtent(store: Pick<Store, "list">): Promise<LogExtent | undefined> {
+  const { objects, covered } = await listLog(store);
+  const [first] = objects;
+  if (first === undefined) return undefined;
+  const all = [...objects, ...covered.map(({ object }) => object)];
+  return {
+    since: new Date(first.from).toISOString(),
+    until: new Date(objects.reduce((last, { until }) => Math.max(last, until), 0)).toISOString(),
+    ...{ objects: all.length, bytes: all.reduce((sum, { bytes }) => sum + bytes, 0) },
+  };
+}

@@ -4,6 +4,7 @@ import { RelightError } from "../../errors.ts";
 import { requireMoment } from "../../moment.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import { readRestores } from "../../repository/restore-records.ts";
+import { followedBelowMs, strictestLossMs } from "../../repository/targets.ts";
 import type {
   AgentDocument,
   BackupsDocument,
@@ -59,11 +60,15 @@ async function stream({ words: [account = "", name = ""], view }: Ask): Promise<
   const entry = view.facts.followed?.streams.get(key) ?? view.facts.streams.find((one) => keyOf(one) === key);
   if (!row || !entry) throw new RelightError("STREAM_NOT_FOUND", `the repository has no stream ${key}`);
   const { histories, drills, facts, repository } = view;
+  const record = await repository.readRecord(entry.record);
+  const targets = facts.newest.targets?.content;
+  // An agent follows only the streams with a strict target.
+  const isLeftOut = targets && strictestLossMs(targets) < followedBelowMs && row.target.loseAtMostMs >= followedBelowMs;
   return streamDocument({
-    ...{ row, points: histories.pointsOf(key), unexpected: histories.unexpected, drills: await drills.list() },
+    row: record.followed ? { ...row, bytes: record.state.bytes } : row,
+    ...{ record, points: histories.pointsOf(key), unexpected: histories.unexpected, drills: await drills.list() },
     restores: await readRestores(repository),
-    momentsSince: facts.followed?.since,
-    record: await repository.readRecord(entry.record),
+    momentsSince: isLeftOut && !record.followed ? undefined : facts.followed?.since,
     alarms: [...(await view.alarms.list()), ...(facts.newest.alarms?.content.lasting ?? [])],
   });
 }
