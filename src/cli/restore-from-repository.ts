@@ -24,7 +24,7 @@ import { type OneStreamFlags, oneStreamOptions } from "./options/one-stream-opti
 import type { RestoreFlags } from "./options/restore-options.ts";
 import type { RestoreShardFlags } from "./options/shard-option.ts";
 import { usesSite } from "./options/site-options.ts";
-import { printLateShards, printShardOnly } from "./output/late-shards.ts";
+import { printLateShards, printShardOnly, printUnfinishedShards } from "./output/late-shards.ts";
 import { exitCodeOfSalvage, lostJson, printGone, printLost } from "./output/left-out.ts";
 import { printJson, printMessage, printSummary } from "./output/print-text.ts";
 import type { SessionContext } from "./run-command.ts";
@@ -78,6 +78,7 @@ export async function restoreFromRepository(
   const summary = { streams: results.map(restoreResultJson), lost: job.lost.map(lostJson), ...lateShardsJson(late) };
   if (flags.json) return printSummary("restore", exitCode, { ...summary, ...(shard && { shard }) });
   printLost(job.lost);
+  if (shard && !flags.dryRun) printUnfinishedShards(shard);
   return exitCode;
 }
 
@@ -105,7 +106,7 @@ async function restoreShard(job: Job, shard: Shard): Promise<Outcome> {
   const flags = { ...job.flags, shard };
   await using joined = await joinRestore(command, repository, flags, {
     ...{ snapshot: job.typed, what: [job.account, job.streams], site: siteOf(api), signal },
-    findStream: (_key, name) => api.findStream(name),
+    findStream: ({ name }) => api.findStream(name),
     select: async () => {
       const times = timesOf(command);
       return { streams: await sizeStates(repository, await select(job, times)), facts: { times } };
@@ -129,7 +130,7 @@ async function restoreShard(job: Job, shard: Shard): Promise<Outcome> {
         if (flags.json) printJson({ type: "result", ...restoreResultJson(result) });
         else printMessage(`relight: "${result.stream}" is not restored: ${error.message}\n   hint: ${error.hint}\n`);
       });
-  return { results, late, ...(await endRestore(joined, flags, errorsOf(results))) };
+  return { results, late, ...(await endRestore(joined, shard, errorsOf(results))) };
 }
 
 const errorsOf = (results: readonly StreamRestoreResult[]): RelightError[] =>

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { ExitCode, type RelightError } from "../errors.ts";
+import type { ExitCode, RelightError } from "../errors.ts";
 import type { Repository } from "../repository/repository.ts";
 import { type Shard, shardText } from "../repository/shard.ts";
 import { type JoinOptions, RestoreShard } from "../restore/shards/restore-shard.ts";
@@ -56,22 +56,12 @@ export async function joinRestore<Facts extends { readonly times: Times }>(
   return joined;
 }
 
-const mostNamed = 8;
-
-/** Records the end of a shard, and says which others are not done. */
+/** Records the end of a shard. */
 export async function endRestore(
   joined: RestoreShard<unknown>,
-  { shard, dryRun, json }: RestoreFlags & { readonly shard: Shard },
+  shard: Shard,
   errors: readonly RelightError[],
 ): Promise<{ readonly exitCode: ExitCode; readonly shard: ShardJson }> {
   const { exitCode, open } = await joined.end(errors);
-  const others = open.filter((index) => index !== shard.index);
-  if (!dryRun && !json && (others.length > 0 || exitCode === ExitCode.ok)) {
-    const named = others.slice(0, mostNamed).map((index) => shardText({ ...shard, index }));
-    const more = others.length > mostNamed ? ` and ${others.length - mostNamed} more` : "";
-    printMessage(
-      others.length > 0 ? `Shards that are not done yet: ${named.join(", ")}${more}\n` : "All shards are done.\n",
-    );
-  }
   return { exitCode, shard: { ...shard, planned_at: joined.plan.since, unfinished: open } };
 }

@@ -1,23 +1,25 @@
 import type { Command } from "commander";
 import { ExitCode, RelightError } from "../errors.ts";
+import { lateShards } from "../repository/late-shards.ts";
 import { readAccountNames } from "../repository/site-records.ts";
 import { readPriorities, streamMatcher } from "../repository/targets.ts";
-import { findSiteBackup } from "../restore/site/find-site-backup.ts";
 import { restoreSite } from "../restore/site/restore-site.ts";
+import { lateShardsJson } from "../results/repository-json.ts";
 import { exitCodeOfSite, restoredSiteJson, siteResultJson } from "../results/site-restore-json.ts";
 import type { LostMessages } from "../source/stream-reader.ts";
 import { countText, formatBytes, timeText } from "../text.ts";
 import { confirm } from "./confirm.ts";
 import { openSite } from "./open-site.ts";
-import { keepMoment, printMoments } from "./options/moments.ts";
 import { openRepository, type RepositoryFlags } from "./options/repository-options.ts";
-import { typedOptions } from "./options/restore-command.ts";
 import { type RestoreFlags, restoreOptionsOf } from "./options/restore-options.ts";
+import type { RestoreShardFlags } from "./options/shard-option.ts";
 import type { SiteRestoreFlags } from "./options/site-restore-options.ts";
+import { printLateShards, printUnfinishedShards } from "./output/late-shards.ts";
 import { lostJson, printLost } from "./output/left-out.ts";
 import { printJson, printMessage, printNotice, printSummary, printText } from "./output/print-text.ts";
 import { restoredSiteText, sitePlanText } from "./output/site-restore-report.ts";
 import { showProgress } from "./run-command.ts";
+import { startSiteRestore } from "./site-restore-run.ts";
 import { tool } from "./version.ts";
 
 export interface SiteRestoreCommand {
@@ -26,6 +28,7 @@ export interface SiteRestoreCommand {
   readonly streams: readonly string[];
   readonly flags: RestoreFlags &
     RepositoryFlags &
+    RestoreShardFlags &
     SiteRestoreFlags & { readonly at?: Date; readonly salvage?: boolean };
 }
 
@@ -40,30 +43,17 @@ export async function runSiteRestore(
   const repository = await openRepository(flags);
   const names = await readAccountNames(repository);
   const streams = typed.streams.map((stream) => names.streamOf(stream));
-  // As typed, because "2h" is another time in each run.
-  const moments = [
-    command.args[0] ?? snapshot,
-    typedOptions(command).find(({ option }) => option.long === "--at")?.value ?? "",
-  ];
-  const words = [moments, streams, ifExists, mapAccount];
-  const found = await findSiteBackup(access, repository, {
-    snapshot,
-    at: flags.at,
-    streams,
-    isMerge: ifExists === "merge",
-    words,
-  });
-  const { backup, continues, lostAt } = found;
-  if (continues) for (const word of moments) keepMoment(word, found.at?.toISOString());
-  printMoments();
-  if (continues) printMessage(`Continuing the restore of ${timeText(continues)}.\n`);
-  if (lostAt)
-    printMessage(
-      `Backups since ${timeText(lostAt.toISOString())} found no account, so "latest" is the one before them.\n`,
-    );
+  const request = { snapshot, at: flags.at, streams, isMerge: ifExists === "merge" };
+  await using run = await startSiteRestore({ command, access, repository, signal, ...request }, flags);
+  const {
+    options: { backup, part },
+    lostAt,
+  } = run;
+  const late = snapshot === "latest" && !flags.at ? await lateShards(repository) : [];
+  if (lostAt) printMessage(`Backups since ${timeText(lostAt)} found no account, so "latest" is the one before them.\n`);
   const matchers = first.map((pattern) => {
     const fits = streamMatcher([names.streamOf(pattern)]);
-    if (backup.states.some(({ entry }) => fits(entry))) return fits;
+    if (part || backup.states.some(({ entry }) => fits(entry))) return fits;
     throw new RelightError("USAGE", `--first ${pattern} fits none of the streams to restore`, {
       hint: "Give the name of a stream, or a pattern such as 'SHOP/*'.",
     });
@@ -79,7 +69,7 @@ export async function runSiteRestore(
   };
   let began = Date.now();
   const restored = await restoreSite(access, {
-    ...{ ...restoreOptionsOf(flags), ifExists, repository, backup, continues, whatFits, dryRun, tool, signal },
+    ...{ ...restoreOptionsOf(flags), ifExists, ...run.options, repository, whatFits, dryRun, tool, signal },
     ...{ accountMap: mapAccount, parallel: flags.parallel, onUnrecorded: warn },
     onLost: flags.salvage ? (one) => void lost.push(one) : undefined,
     priority: (entry) => {
@@ -89,7 +79,7 @@ export async function runSiteRestore(
     onPlan: (plan) => (json ? printJson({ type: "plan", ...plan }) : printText(`${sitePlanText(plan, dryRun)}\n`)),
     agree: async () => {
       if (!(flags.yes || (await confirmSite(signal)))) return false;
-      if (!(await found.begin()))
+      if (!(await run.begin()))
         warn("the repository cannot be written, so a second run does not know that this one began");
       began = Date.now();
       return true;
@@ -99,16 +89,21 @@ export async function runSiteRestore(
       if (!json) progress.update({ label: "", phase: "restoring", done: bytes, total: totalBytes, note });
     },
     onResult: (result) => {
+      run.report(result);
       if (json) printJson({ type: "result", ...siteResultJson(result) });
     },
   });
   progress.clear();
-  await found.end(restored);
-  const exitCode = exitCodeOfSite(restored, whatFits) || (lost.length > 0 ? ExitCode.incomplete : ExitCode.ok);
+  const { shard, ...end } = await run.end(restored, exitCodeOfSite(restored, whatFits));
+  const isPartial = lost.length > 0 || (streams.length === 0 && late.some(({ lacksBackup }) => lacksBackup));
+  const exitCode = end.exitCode || (isPartial ? ExitCode.incomplete : ExitCode.ok);
+  printLateShards(late, { withCure: false });
   if (json)
     return printSummary("restore --all-accounts", exitCode, {
       ...restoredSiteJson(restored, dryRun),
+      ...lateShardsJson(late),
       lost: lost.map(lostJson),
+      ...(shard && { shard }),
     });
   if (restored.isCarriedOut) printText(restoredSiteText(restored, (Date.now() - began) / 1_000));
   else if (dryRun) printText("Nothing was changed.\n");
@@ -120,6 +115,7 @@ export async function runSiteRestore(
     });
   }
   printLost(lost);
+  if (shard && !dryRun) printUnfinishedShards(shard);
   return exitCode;
 }
 

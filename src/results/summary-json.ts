@@ -49,7 +49,7 @@ interface Summaries {
     readonly streams: readonly RestoreResultJson[];
     readonly lost?: LostJson;
   };
-  "restore --all-accounts": RestoredSiteJson & { readonly lost: LostJson };
+  "restore --all-accounts": RestoredSiteJson & LateShardsJson & { readonly lost: LostJson; readonly shard?: ShardJson };
   undo: {
     /** Of all streams, or of the named one. Each stream's last one is first, and that is the one that is undone. */
     readonly accidents: readonly (Accident & { readonly account?: string | undefined })[];

@@ -43,7 +43,6 @@ const forOneAccount = [
   "--from-seq",
   "--until-seq",
   "--until-time",
-  "--shard",
   "--safety-dir",
   "--safety-snapshot",
 ];

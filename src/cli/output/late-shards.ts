@@ -3,8 +3,9 @@ import { findSnapshot } from "../../repository/find-snapshot.ts";
 import { type LateShard, lateShardText } from "../../repository/late-shards.ts";
 import { shardText } from "../../repository/shard.ts";
 import { timeIn } from "../../repository/times.ts";
+import type { ShardJson } from "../../results/summary-json.ts";
 import { shellCommand } from "../../shell-command.ts";
-import { countText } from "../../text.ts";
+import { countText, shortNameList } from "../../text.ts";
 import { printMessage } from "./print-text.ts";
 import { suggest } from "./suggest.ts";
 
@@ -29,4 +30,11 @@ export async function printShardOnly(catalogue: Catalogue, wanted: string): Prom
   printMessage(
     `This snapshot has only the streams of shard ${shardText(shard)}. For all streams, give latest or a time, such as ${time.toISOString()}.\n`,
   );
+}
+
+/** The last line of a shard's restore: success of one shard is not the end of the restore. */
+export function printUnfinishedShards({ index: own, count, unfinished }: ShardJson): void {
+  const others = unfinished.filter((index) => index !== own).map((index) => shardText({ index, count }));
+  if (others.length > 0) printMessage(`Shards that are not done yet: ${shortNameList(others)}\n`);
+  else if (unfinished.length === 0) printMessage("All shards are done.\n");
 }

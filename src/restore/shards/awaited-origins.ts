@@ -27,6 +27,8 @@ interface Watched {
 
 /** A shard that has failed may be about to be started again, together with this one. */
 const restartMs = 20_000;
+/** The store is asked about a shard at most this often. */
+const lookMs = 500;
 
 /** Follows the progress of the shards that restore the origins of this shard's copies. */
 export class AwaitedOrigins {
@@ -35,6 +37,7 @@ export class AwaitedOrigins {
   readonly #count: number;
   readonly #options: WaitOptions;
   readonly #ready = new Map<string, ReadyStream>();
+  readonly #looks = new Map<number, Promise<Watched>>();
   readonly #shards = new Map<number, Watched>();
 
   /** `restore`: the start of the names of its objects. */
@@ -50,8 +53,8 @@ export class AwaitedOrigins {
     const { waitMs, signal, onWait } = this.#options;
     const shard = shardText({ index, count: this.#count });
     const context = { origin: key, shard };
-    for (let pauseMs = 200; ; pauseMs = Math.min(2 * pauseMs, 2_000)) {
-      const watched = this.#ready.has(key) ? undefined : await this.#look(index);
+    for (let pauseMs = lookMs; ; pauseMs = Math.min(2 * pauseMs, 2_000)) {
+      const watched = this.#ready.has(key) ? undefined : await this.#sharedLook(index);
       const ready = this.#ready.get(key);
       if (ready || !watched) return ready as ReadyStream;
       const silentMs = performance.now() - watched.heardAt;
@@ -71,6 +74,17 @@ export class AwaitedOrigins {
       await systemClock.sleep(pauseMs, signal);
       if (signal?.aborted) throw new RelightError("CANCELLED", "the restore was cancelled");
     }
+  }
+
+  /** Hundreds of copies may wait at once. */
+  #sharedLook(index: number): Promise<Watched> {
+    const looking =
+      this.#looks.get(index) ??
+      this.#look(index).finally(() => {
+        setTimeout(() => this.#looks.delete(index), lookMs).unref();
+      });
+    this.#looks.set(index, looking);
+    return looking;
   }
 
   async #look(index: number): Promise<Watched> {

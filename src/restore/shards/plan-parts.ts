@@ -3,6 +3,7 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { isOutOfReach, keyOf } from "../../repository/latest-entries.ts";
 import { byPlace } from "../../repository/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
+import type { StreamEntry } from "../../repository/snapshot.ts";
 import { decodeRecord } from "../../repository/stream-record.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { originNames } from "../plan/schedule.ts";
@@ -35,10 +36,14 @@ export function planParts(streams: readonly SizedState[], count: number, keepsTo
 }
 
 /**
- * Reads the size of each stream, and its origins in the same account. A stream whose record cannot be read counts as
+ * Reads the size of each stream, and its origins. A stream whose record cannot be read counts as
  * empty: its shard reports that. Throws the store's errors.
  */
-export async function sizeStates(repository: Repository, states: readonly StreamState[]): Promise<SizedState[]> {
+export async function sizeStates(
+  repository: Repository,
+  states: readonly StreamState[],
+  originsOf = originsInAccount,
+): Promise<SizedState[]> {
   const found = new Map<StreamState, Pick<SizedState, "bytes" | "origins">>();
   const take = (state: StreamState, content: Uint8Array): void => {
     const {
@@ -47,7 +52,7 @@ export async function sizeStates(repository: Repository, states: readonly Stream
     } = decodeRecord(content);
     // A followed state has the record of the backup that it continues.
     const size = (bytes / Math.max(1, messages) || 100) * state.entry.messages;
-    found.set(state, { bytes: Math.round(size), origins: originKeys(state.entry.account, config) });
+    found.set(state, { bytes: Math.round(size), origins: originsOf(state.entry, config) });
   };
   const passOver = (error: unknown): void => {
     if (!isOutOfReach(error)) throw error;
@@ -66,5 +71,12 @@ export async function sizeStates(repository: Repository, states: readonly Stream
   return states.map((state) => ({ key: keyOf(state.entry), state, bytes: 0, origins: [], ...found.get(state) }));
 }
 
-const originKeys = (account: string, config: StreamConfig): string[] =>
-  originNames(config).map((stream) => keyOf({ account, stream }));
+function originsInAccount({ account }: StreamEntry, config: StreamConfig): readonly string[] {
+  return originNames(config).map((stream) => keyOf({ account, stream }));
+}
+
+/** A state that was stored as JSON. */
+export const revivedState = (state: StreamState): StreamState => ({
+  ...state,
+  until: state.until && new Date(state.until),
+});

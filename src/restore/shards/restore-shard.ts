@@ -1,4 +1,5 @@
 import { ExitCode, isRelightError, RelightError } from "../../errors.ts";
+import { readAhead } from "../../in-parallel.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import { listOwn } from "../../repository/object-names.ts";
@@ -17,7 +18,8 @@ import {
   type ReadyStream,
   readProgress,
 } from "./shard-progress.ts";
-import { agreeOnPlan, newestPlan, type PlanRequest, type SharedPlan } from "./shared-plan.ts";
+import { agreeOnPlan, newestPlan, type PartReader, type PlanRequest, type SharedPlan } from "./shared-plan.ts";
+import { relatedGroups } from "./split-streams.ts";
 
 export interface JoinOptions<Facts> extends Omit<PlanRequest<Facts>, "count">, WaitOptions {
   readonly shard: Shard;
@@ -29,6 +31,7 @@ export interface JoinOptions<Facts> extends Omit<PlanRequest<Facts>, "count">, W
 interface Joined<Facts> {
   readonly plan: SharedPlan<Facts>;
   readonly part: readonly PlannedPart[];
+  readonly partOf: PartReader;
   readonly lines: ProgressNote["lines"];
   readonly writer: ProgressWriter | undefined;
   readonly continues: boolean;
@@ -44,6 +47,7 @@ export class RestoreShard<Facts> implements AsyncDisposable {
   readonly #repository: Repository;
   readonly #request: PlanRequest<Facts>;
   readonly #lines: ProgressNote["lines"];
+  readonly #partOf: PartReader;
   readonly #awaited: ReadonlySet<string>;
   #writer: ProgressWriter | undefined;
 
@@ -52,6 +56,7 @@ export class RestoreShard<Facts> implements AsyncDisposable {
     this.origins = new AwaitedOrigins(repository, joined.plan.name, request.count, request);
     this.#repository = repository;
     this.#request = request;
+    this.#partOf = joined.partOf;
     this.#lines = joined.lines;
     this.#writer = joined.writer;
     this.#awaited = new Set(joined.part.flatMap(({ key, isAwaited }) => (isAwaited ? key : [])));
@@ -66,9 +71,10 @@ export class RestoreShard<Facts> implements AsyncDisposable {
     const request = { ...options, count };
     if (repository.store.asOf && !dryRun) throw readOnly(repository);
     for (;;) {
-      const { plan, part } = await agreeOnPlan(repository, request, { index, dryRun }).catch((error: unknown) => {
+      const { plan, partOf } = await agreeOnPlan(repository, request, { dryRun }).catch((error: unknown) => {
         throw isRelightError(error, "FILE_SYSTEM") && isUnwritable(error) ? readOnly(repository, error) : error;
       });
+      const part = await partOf(index);
       const names = await listProgress(repository, plan.name, index);
       const before = options.inherits && plan.follows ? await listOwn(repository.store, `${plan.follows}-shard-`) : [];
       const keys = new Set(part.map(({ key }) => key));
@@ -77,7 +83,14 @@ export class RestoreShard<Facts> implements AsyncDisposable {
       );
       const lines = [...inherited, ...(await readProgress(repository, names)).lines];
       const writer = dryRun ? undefined : new ProgressWriter(repository, plan.name, index, names.at(-1)?.number);
-      const joined = new RestoreShard(repository, request, { plan, part, lines, writer, continues: names.length > 0 });
+      const joined = new RestoreShard(repository, request, {
+        plan,
+        part,
+        partOf,
+        lines,
+        writer,
+        continues: names.length > 0,
+      });
       writer?.add({ lines: inherited });
       await writer?.flush();
       // Another shard may have judged the plan before it saw this one's sign of life.
@@ -96,15 +109,31 @@ export class RestoreShard<Facts> implements AsyncDisposable {
   report(key: string, result: StreamRestoreResult): void {
     const { plan, stream: name } = result;
     const lastSequence = plan?.expected.streamLastSequence;
-    const isAwaited = this.#awaited.has(key);
-    const add = (ready: ReadyStream): void => this.#writer?.add({ ready: [ready] });
-    if (result.status === "restored") add({ key, lastSequence, onServer: { name, created: result.done.info.created } });
-    else if (result.status === "skipped" && (result.isEarlier || plan?.merge))
-      add({ key, lastSequence, onServer: { name } });
-    else if (isAwaited && result.status === "skipped") add({ key });
-    else if (isAwaited && result.status === "refused" && plan?.refusals.every(({ code }) => code === "exists"))
-      add({ key });
+    if (result.status === "restored") {
+      this.ready({ key, lastSequence, onServer: { name, created: result.done.info.created } });
+    } else if (result.status === "skipped") {
+      this.ready(result.isEarlier || plan?.merge ? { key, lastSequence, onServer: { name } } : { key });
+    } else if (result.status === "refused" && plan?.refusals.every(({ code }) => code === "exists"))
+      this.ready({ key });
+  }
+
+  /** Tells the other shards that a stream is complete, or stays as it is. */
+  ready(stream: ReadyStream): void {
+    const isAwaited = this.#awaited.has(stream.key);
+    if (isAwaited || stream.onServer) this.#writer?.add({ ready: [stream] });
     if (isAwaited) this.#writer?.flushSoon(0);
+  }
+
+  /** The streams of all shards that are linked with one of this shard by copying, where that crosses shards. */
+  async related(): Promise<readonly PlannedPart[]> {
+    const linked = new Set(
+      this.part.flatMap(({ key, awaits, isAwaited }) => (isAwaited || awaits.length > 0 ? key : [])),
+    );
+    if (linked.size === 0) return [];
+    const all = await Array.fromAsync(readAhead([...Array(this.#request.count).keys()], 8, this.#partOf));
+    return relatedGroups(all.flat())
+      .filter((group) => group.some(({ key }) => linked.has(key)))
+      .flat();
   }
 
   /**

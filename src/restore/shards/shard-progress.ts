@@ -21,6 +21,8 @@ export interface ReadyStream {
 
 /** How a later run recognises a stream that has all of its backup. */
 export interface OnServer {
+  /** Set if the restore has several. */
+  readonly account?: string | undefined;
   readonly name: string;
   /** Set if this restore has made it. */
   readonly created?: string | undefined;

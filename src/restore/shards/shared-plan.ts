@@ -10,7 +10,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { restorePrefix } from "../../repository/restore-objects.ts";
 import type { StoredObject } from "../../repository/store/store.ts";
 import { systemClock } from "../../system/clock.ts";
-import { type PlannedPart, planParts, type SizedState } from "./plan-parts.ts";
+import { type PlannedPart, planParts, revivedState, type SizedState } from "./plan-parts.ts";
 import { type OnServer, progressNames, readProgress } from "./shard-progress.ts";
 
 /** What tells one restore from another, and how its plan is made. */
@@ -26,8 +26,8 @@ export interface PlanRequest<Facts> {
   readonly keepsTogether: boolean;
   /** Only one shard calls it. `facts`: what all shards must agree on besides the streams, as JSON. */
   readonly select: () => Promise<{ readonly streams: readonly SizedState[]; readonly facts: Facts }>;
-  /** Looks for a stream on the servers. `key`: its name in the backup, which tells the account. */
-  readonly findStream: (key: string, name: string) => Promise<StreamInfo | undefined>;
+  /** Looks for a stream on the servers. */
+  readonly findStream: (stream: OnServer) => Promise<StreamInfo | undefined>;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -46,6 +46,9 @@ export interface SharedPlan<Facts> {
   /** The plan before it, if all its shards had ended well. What that has restored counts as restored. */
   readonly follows?: string | undefined;
 }
+
+/** Gives the streams of one shard. Throws the repository's read errors. */
+export type PartReader = (index: number) => Promise<readonly PlannedPart[]>;
 
 /** A shard that has not made its plan in this time is taken for dead. */
 const claimMs = 30_000;
@@ -80,18 +83,18 @@ export async function newestPlan<Facts>(repository: Repository, request: PlanReq
 export async function agreeOnPlan<Facts>(
   repository: Repository,
   request: PlanRequest<Facts>,
-  { index, dryRun }: { readonly index: number; readonly dryRun?: boolean | undefined },
-): Promise<{ readonly plan: SharedPlan<Facts>; readonly part: readonly PlannedPart[] }> {
+  { dryRun }: { readonly dryRun?: boolean | undefined },
+): Promise<{ readonly plan: SharedPlan<Facts>; readonly partOf: PartReader }> {
   const { store } = repository;
   for (let pauseMs = 100; ; pauseMs = Math.min(2 * pauseMs, 2_000)) {
     request.signal?.throwIfAborted();
     const { next, plan, objects } = await newestPlan(repository, request);
     const verdict = plan && (request.id === undefined ? await judge(repository, request, objects) : "open");
-    if (plan && verdict === "open") return { plan, part: await readPart(repository, plan, index) };
+    if (plan && verdict === "open") return { plan, partOf: (index) => readPart(repository, plan, index) };
     const follows = verdict === "ended" ? plan?.name : undefined;
     if (dryRun) {
       const { made, parts } = await makePlan(repository, request, next, follows);
-      return { plan: made, part: parts[index] ?? [] };
+      return { plan: made, partOf: async (index) => parts[index] ?? [] };
     }
     const claim = claimName(`${next}-claim-`, randomBytes(16));
     const rivals = async (): Promise<readonly StoredObject[] | undefined> => {
@@ -119,17 +122,9 @@ export async function agreeOnPlan<Facts>(
 
 const partName = ({ name, id }: SharedPlan<unknown>, index: number): string => `${name}-part-${id}-${index}`;
 
-/** The streams of one shard. Throws the repository's read errors. */
-export async function readPart(
-  repository: Repository,
-  plan: SharedPlan<unknown>,
-  index: number,
-): Promise<PlannedPart[]> {
+async function readPart(repository: Repository, plan: SharedPlan<unknown>, index: number): Promise<PlannedPart[]> {
   const { part } = (await repository.readNote(partName(plan, index))) as { readonly part: readonly PlannedPart[] };
-  return part.map(({ state, ...one }) => ({
-    ...one,
-    state: { ...state, until: state.until && new Date(state.until) },
-  }));
+  return part.map((one) => ({ ...one, state: revivedState(one.state) }));
 }
 
 async function makePlan<Facts>(repository: Repository, request: PlanRequest<Facts>, name: string, follows?: string) {
@@ -161,10 +156,15 @@ async function judge(
   if (idleMs > hourMs && !ready.some(({ onServer }) => onServer?.created)) return "over";
   const known = ready.filter(({ onServer, lastSequence }) => onServer && (onServer.created || lastSequence));
   const step = Math.ceil(known.length / sampled.streams);
-  for (const { key, onServer, lastSequence = 0 } of known.filter((_, at) => at % step === 0)) {
-    const { name, created } = onServer as OnServer;
-    const info = await findStream(key, name);
+  let doubt: unknown;
+  for (const { onServer, lastSequence = 0 } of known.filter((_, at) => at % step === 0)) {
+    const { created } = onServer as OnServer;
+    const info = await findStream(onServer as OnServer).catch((error: unknown) => {
+      doubt ??= error;
+    });
     if (info && (created ? info.created === created : info.state.last_seq >= lastSequence)) return "open";
   }
+  // A stream that does not answer may be there.
+  if (doubt) throw doubt;
   return known.length === 0 ? "open" : "over";
 }
