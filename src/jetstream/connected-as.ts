@@ -25,10 +25,10 @@ const defaultTimeoutMs = 2_000;
 
 /** Never throws: what cannot be found out is left undefined. */
 export async function connectedAs(
-  { connection, prefix, account: known }: JetStreamApi,
+  { connection, info, prefix, account: known }: JetStreamApi,
   { timeoutMs = defaultTimeoutMs } = {},
 ): Promise<ConnectedAs> {
-  const { cluster, server_name: name, server_id: id, domain } = (connection.info ?? {}) as ServerWords;
+  const { cluster, server_name: name, server_id: id, domain } = (info ?? {}) as ServerWords;
   const server = {
     cluster: cluster || undefined,
     name: name && name !== id ? name : undefined,

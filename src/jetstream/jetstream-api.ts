@@ -51,6 +51,20 @@ export interface ConsumerList extends Silent {
   readonly consumers: ConsumerInfo[];
 }
 
+const onlyReads = /^(?:INFO|STREAM\.(?:LIST|NAMES|INFO|MSG\.GET)|CONSUMER\.(?:LIST|NAMES|INFO))(?:\.|$)/;
+
+/** A server closes the connection of a user that expires, and the answers that are on their way are lost. */
+async function againAfterReconnect<Answer>(connection: Wire, send: () => Promise<Answer>): Promise<Answer> {
+  for (let tries = 1; ; tries++) {
+    const before = connection.info;
+    try {
+      return await send();
+    } catch (error) {
+      if (connection.info === before || connection.isClosed() || tries === 4) throw error;
+    }
+  }
+}
+
 /**
  * The JetStream API with typed requests. Every error is a RelightError.
  *
@@ -64,18 +78,26 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
   readonly inboxPrefix: string | undefined;
   readonly connection: Connection;
   readonly account: string | undefined;
+  #info: Connection["info"];
 
   constructor(connection: Connection, options: JetStreamApiOptions = {}) {
     this.connection = connection;
+    this.#info = connection.info;
     this.account = options.account;
     this.timeoutMs = options.timeoutMs ?? 5_000;
     this.inboxPrefix = options.inboxPrefix;
     this.prefix = options.prefix?.replace(/\.$/, "") ?? (options.domain ? `$JS.${options.domain}.API` : "$JS.API");
   }
 
+  /** The greeting of the last server. The connection has none while it reconnects. */
+  get info(): Connection["info"] {
+    this.#info = this.connection.info ?? this.#info;
+    return this.#info;
+  }
+
   /** Version of the connected server. In a cluster of mixed versions the leader may have another one. */
   get serverVersion(): ServerVersion {
-    const text = this.connection.info?.version ?? "";
+    const text = this.info?.version ?? "";
     const version = parseServerVersion(text);
     if (!version) throw new RelightError("INTERNAL", `the server gives no usable version: "${text}"`);
     return version;
@@ -83,7 +105,7 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
 
   /** Where the streams of this API live. Behind a leaf node or in another domain, the connected server does not say. */
   get topology(): "standalone" | "cluster" | "unknown" {
-    const { info } = this.connection;
+    const { info } = this;
     if (info?.jetstream !== true || this.prefix !== "$JS.API") return "unknown";
     return info.cluster ? "cluster" : "standalone";
   }
@@ -94,8 +116,9 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
     let data: Uint8Array;
     try {
       const payload = body === undefined ? "" : serverJson(body);
-      const message = await this.connection.request(full, payload, { timeout: options.timeoutMs ?? this.timeoutMs });
-      data = message.data;
+      const send = () => this.connection.request(full, payload, { timeout: options.timeoutMs ?? this.timeoutMs });
+      const mayExpire = this.account !== undefined && onlyReads.test(subject);
+      data = (await (mayExpire ? againAfterReconnect(this.connection, send) : send())).data;
     } catch (error) {
       throw requestError(full, error, this.connection.isClosed());
     }

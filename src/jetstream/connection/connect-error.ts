@@ -2,6 +2,7 @@ import { isIP, type Socket, connect as tcpDial } from "node:net";
 import { connect as tlsDial } from "node:tls";
 import { formatDuration } from "../../duration.ts";
 import { RelightError, type RelightErrorOptions } from "../../errors.ts";
+import { shellCommand } from "../../shell-command.ts";
 import type { ConnectionSettings } from "./connection-settings.ts";
 import type { LoadedCredentials } from "./load-credentials.ts";
 import { isWebSocket, type ServerAddress } from "./server-url.ts";
@@ -80,8 +81,10 @@ function operatorHint(settings: ConnectionSettings, { jwt }: LoadedCredentials):
   const check = isIssued
     ? "Check that the account has not expired and still has this key, and that the clocks agree."
     : "Check --creds or the context.";
-  const flags = isIssued ? "" : " --system-creds <file> --signing-keys <directory>";
-  return `${check} If the servers have lost their accounts, bring them back from a backup of all accounts: relight restore latest --all-accounts${flags}`;
+  const command = isIssued
+    ? shellCommand`relight restore latest --all-accounts`
+    : shellCommand`relight restore latest --all-accounts --system-creds <file> --signing-keys <directory>`;
+  return `${check} If the servers have lost their accounts, bring them back from a backup of all accounts: ${command}`;
 }
 
 function clientCertificate(settings: ConnectionSettings): Diagnosis {

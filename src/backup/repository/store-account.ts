@@ -1,0 +1,94 @@
+import { asRelightError } from "../../errors.ts";
+import { inParallel, inTurns, type Turns } from "../../in-parallel.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
+import type { StreamEntry } from "../../repository/snapshot.ts";
+import { type AccountStreams, accountStreams, type BackupSelection, type FailedStream } from "./account-streams.ts";
+import type { FollowedLosses } from "./followed-losses.ts";
+import type { StoreContext } from "./store-context.ts";
+import { type StoredInRun, storeStream } from "./store-stream.ts";
+
+export type StreamInRun =
+  | ({ readonly account: string; readonly stream: string; readonly status: "stored" } & StoredInRun)
+  | FailedStream;
+
+/** What a run did for one account. */
+interface AccountInRun extends Pick<AccountStreams, "present" | "vanished" | "blocked"> {
+  readonly results: readonly StreamInRun[];
+}
+
+interface AccountOptions extends BackupSelection {
+  readonly followed: FollowedLosses;
+  /** Shared by all accounts, so that memory does not grow with their number. */
+  readonly turns: Readonly<Record<"heavy" | "large" | "small", Turns>>;
+  readonly onResult?: ((result: StreamInRun) => void) | undefined;
+}
+
+/** Streams to back up in parallel. */
+const atOnce = 4;
+/** Streams below this size mostly wait for round trips, so more of them run in parallel. */
+const smallBytes = 256 * 1024;
+const smallAtOnce = 12;
+/** Beside a follower, streams with more new bytes than this take turns, as each holds its segments in memory. */
+const heavyBytes = 4 * 1024 * 1024;
+
+export const newTurns = (): AccountOptions["turns"] => ({
+  heavy: inTurns(1),
+  large: inTurns(atOnce),
+  small: inTurns(smallAtOnce),
+});
+
+/** Stores the streams of an account. Throws what `accountStreams` throws. */
+export async function storeAccount(
+  context: StoreContext,
+  known: ReadonlyMap<string, StreamEntry>,
+  options: AccountOptions,
+): Promise<AccountInRun> {
+  const { account, signal } = context;
+  const { streams, silent, present, vanished, blocked } = await accountStreams(context, known, options);
+  const results: StreamInRun[] = [];
+  const settle = (result: StreamInRun): void => {
+    results.push(result);
+    options.onResult?.(result);
+  };
+  for (const one of silent) settle(one);
+  const newBytes = (info: StreamInfo): number => {
+    const stream = info.config.name;
+    const part = context.run.findPart(account, stream)?.through ?? 0;
+    return bytesAbove(info, Math.max(part, known.get(keyOf({ account, stream }))?.lastSequence ?? 0));
+  };
+  context.progress.expect(streams.reduce((sum, info) => sum + newBytes(info), 0));
+  const store = async (info: StreamInfo): Promise<void> => {
+    signal?.throwIfAborted();
+    const stream = info.config.name;
+    try {
+      const last = await options.followed.lastBackup(context, info, known.get(keyOf({ account, stream })));
+      const stored = await storeStream(context, info, last);
+      if (stored) settle({ account, stream, status: "stored", ...stored });
+    } catch (error) {
+      signal?.throwIfAborted();
+      // A restore may have deleted the stream while it was read. If the store fails too, the first error says more.
+      await context.restores.refresh().catch(() => {});
+      if (context.restores.postpones({ account, stream })) return;
+      settle({ account, stream, status: "failed", error: asRelightError(error) });
+    }
+  };
+  const kindOf = (info: StreamInfo): keyof typeof lanes => {
+    if (context.run.messages.isLean && newBytes(info) > heavyBytes) return "heavy";
+    return info.state.bytes > smallBytes ? "large" : "small";
+  };
+  const lanes = { heavy: 1, large: atOnce, small: smallAtOnce };
+  await Promise.all(
+    [...Map.groupBy(streams, kindOf)].map(([kind, own]) =>
+      inParallel(own, lanes[kind], (info) => options.turns[kind](() => store(info))),
+    ),
+  );
+  return { results, present, vanished, blocked };
+}
+
+/** Estimates a stream's bytes after a sequence. A stream that ends before it has diverged, and counts in full. */
+function bytesAbove({ state }: StreamInfo, sequence: number): number {
+  const { bytes, first_seq: first, last_seq: last } = state;
+  if (last < sequence) return bytes;
+  return (bytes * Math.min(last - sequence, last - first + 1)) / Math.max(1, last - first + 1);
+}
