@@ -7,6 +7,7 @@ import { shellCommand } from "../../shell-command.ts";
 import { timeText } from "../../text.ts";
 import type { Alarm } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
+import { curesOfLostTogether } from "./lost-together.ts";
 import type { RepositoryOverview } from "./overview.ts";
 
 /** The losses of the streams that the agent backs up. Pure. */
@@ -23,7 +24,7 @@ export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOvervi
   const found = facts.unexpected.filter(isLoss).map(({ code, at, text, ...one }) => alarmOf(one, { code, at, text }));
   const all = new Map([...raised, ...found].map((alarm) => [alarm.id, alarm]));
   const byStream = Map.groupBy(all.values(), ({ account, stream }) => `${account}/${stream}`);
-  return coveredLosses(facts, overview).flatMap((loss) => {
+  const alarms = coveredLosses(facts, overview).flatMap((loss) => {
     const { isGone, backups } = loss;
     const known = (byStream.get(keyOf(loss)) ?? [])
       .filter(({ id }) => isGone || !id.startsWith("vanished "))
@@ -34,6 +35,21 @@ export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOvervi
     const text = `it ${isGone ? "vanished" : "lost data"} after its backup of ${timeText(backups[0])}`;
     return [alarmOf(loss, { code: isGone ? "vanished" : "loss", at: backups[0], text })];
   });
+  return withCures(alarms, facts.newest.targets?.content.allAccounts === true);
+}
+
+/** The cure is made anew each time, because it depends on the other losses. */
+function withCures(alarms: readonly Alarm[], isWholeSite: boolean): readonly Alarm[] {
+  const losses = alarms.map((alarm) => ({
+    ...{ alarm, account: alarm.account ?? "", stream: alarm.stream ?? "" },
+    ...{ code: alarm.id.slice(0, alarm.id.indexOf(" ")), at: foundAt(alarm) },
+  }));
+  const together = curesOfLostTogether(losses, isWholeSite);
+  return losses.map((loss) => ({ ...loss.alarm, cure: cureOf(keyOf(loss), together.get(loss)) }));
+}
+
+function cureOf(key: string, bringBack = `Bring the messages back with \`${shellCommand`relight undo ${key}`}\`.`): string {
+  return `${bringBack} If the change was intended, end this alarm with \`${shellCommand`relight release ${key}`}\`.`;
 }
 
 const foundAt = ({ id }: Alarm): string => id.slice(id.lastIndexOf(" ") + 1);
@@ -53,7 +69,7 @@ function alarmOf(
       since: at,
       until: null,
     },
-    cure: `Bring the messages back with \`${shellCommand`relight undo ${key}`}\`. If the change was intended, end this alarm with \`${shellCommand`relight release ${key}`}\`.`,
+    cure: cureOf(key),
   };
 }
 

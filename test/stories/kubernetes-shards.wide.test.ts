@@ -1,0 +1,132 @@
+import assert from "node:assert/strict";
+import { after, before, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { assertSameStream } from "../support/compare-streams.ts";
+import { eventually } from "../support/eventually.ts";
+import { fillStream } from "../support/fill.ts";
+import { jsRequest } from "../support/js-request.ts";
+import { Kubernetes, type Namespace, needsKubernetes } from "../support/kubernetes/kubernetes.ts";
+import { publishOne } from "../support/publish.ts";
+import { readOneStream } from "../support/site/read-site.ts";
+import { StoryServer } from "../support/story-server.ts";
+import { createConsumer, createStream } from "../support/stream-setup.ts";
+
+const install = (release: string, flags: string): string =>
+  `helm install ${release} deploy/helm/relight -f values.yaml ${flags}`;
+const streams = Array.from({ length: 16 }, (_, index) => `S${index}`);
+const configurationFor = ({ server }: StoryServer): string =>
+  `server: ${server.url}\nrepository: /backups/nats\nlose at most: 5m\nbackup: { every: 10s }\ndrill: false\n`;
+
+describe("four shards in Kubernetes", needsKubernetes, () => {
+  const resources = new AsyncDisposableStack();
+  let namespace: Namespace;
+  let old: StoryServer;
+
+  before(async () => {
+    namespace = await resources.use(await Kubernetes.start()).namespace("nats");
+    old = resources.use(await StoryServer.start("2.15"));
+    for (const [seed, name] of streams.entries()) {
+      await createStream(old.nc, { name, subjects: [name] });
+      await createConsumer(old.nc, name, { durable_name: "worker", ack_policy: "explicit" });
+      await fillStream(old.nc, name, { messages: 500, size: 2_000, kind: "random", subjects: [name], seed });
+    }
+    await namespace.claim("backups", "ReadWriteMany");
+    await namespace.run("kubectl create secret generic relight --from-literal=RELIGHT_PASSWORD=secret");
+    namespace.write("values.yaml", {
+      ...{ shards: 4, configuration: configurationFor(old) },
+      ...{ secrets: { environment: "relight" }, claims: { backups: "backups" } },
+    });
+  });
+  after(() => resources.disposeAsync());
+
+  it("back up every stream while publishers run, although one agent is lost", async () => {
+    let isPublishing = true;
+    const publishing = (async () => {
+      for (let count = 0; isPublishing; count++, await sleep(20)) {
+        await publishOne(old.nc, { subject: `S${count % streams.length}`, payload: `live ${count}` });
+      }
+    })();
+    try {
+      await namespace.run(install("relight", "--set init=true --wait"));
+      const lost = await namespace.pod("relight-2", /backed up/);
+      lost.stop("SIGKILL");
+      await lost.ended;
+      assert.notEqual(await namespace.pod("relight-2", /backed up/), lost);
+    } finally {
+      isPublishing = false;
+      await publishing;
+    }
+    // The second backup from now has begun after the last message.
+    const agents = await Promise.all([0, 1, 2, 3].map((shard) => namespace.pod(`relight-${shard}`)));
+    const backups = (): number[] => agents.map(({ log }) => log.match(/backed up \d+ stream/g)?.length ?? 0);
+    const sofar = backups();
+    const isNewer = (count: number, shard: number): boolean => count >= (sofar[shard] ?? 0) + 2;
+    await eventually(() => assert.ok(backups().every(isNewer), namespace.logs), 500);
+    const shares = agents.map(({ log }) => Number([...log.matchAll(/backed up (\d+) stream/g)].at(-1)?.[1]));
+    assert.equal(
+      shares.reduce((sum, share) => sum + share),
+      streams.length,
+    );
+    await eventually(async () => {
+      const metrics = await (await fetch(`http://${agents[0]?.address}:8420/metrics`)).text();
+      for (const name of streams) assert.ok(metrics.includes(`stream="${name}"`), `shard 0 does not show ${name}`);
+    }, 1_000);
+    await namespace.run("helm uninstall relight --wait");
+    assert.deepEqual(await Promise.all(agents.map(({ ended, exitCodes }) => ended.then(() => exitCodes))), [
+      [0],
+      [0],
+      [0],
+      [0],
+    ]);
+  });
+
+  it("restore every stream into a new server, although one pod is lost halfway", async () => {
+    await using fresh = await StoryServer.start("2.15");
+    // Slow enough that the pod is lost between its first stream and its last.
+    const restore = { arguments: ["--parallel", 1, "--limit-download", "500KiB"] };
+    namespace.write("new.yaml", { mode: "restore", configuration: configurationFor(fresh), restore });
+    await namespace.run(install("restore", "-f new.yaml"));
+    const lost = await namespace.pod("restore-relight-1-1-", /S\d+.* 5\d\d messages/);
+    lost.stop("SIGKILL");
+    await lost.ended;
+    assert.deepEqual(lost.exitCodes, [137]);
+    const { names = [] } = await jsRequest(fresh.nc, "STREAM.NAMES").then((list) => ({ names: list.streams as string[] }));
+    assert.ok(names.length < streams.length, "the restore had ended before the pod was lost");
+
+    const job = await namespace.job("restore-relight-1");
+    assert.deepEqual([job.ended, job.completedIndexes], ["Complete", "0-3"], namespace.logs);
+    assert.ok(namespace.pods("restore-relight-1-1-").length > 1);
+    for (const name of streams) assertSameStream(await readOneStream(old.nc, name), await readOneStream(fresh.nc, name));
+    if (process.env.SHOW) console.log(namespace.logs);
+  });
+
+  it("drill every stream once", async () => {
+    await namespace.run(install("drill", "--set mode=drill"));
+    assert.equal((await namespace.job("drill-relight-1")).ended, "Complete", namespace.logs);
+    const logs = await namespace.run("kubectl logs --prefix --tail=-1 -l app.kubernetes.io/instance=drill");
+    const proven = [...logs.matchAll(/(S\d+) .*: the same/g)].map(([, name]) => name);
+    assert.deepEqual(proven.sort(), streams.toSorted(), logs);
+  });
+
+  it("give up at once with a wrong key, and try again while no server answers", async () => {
+    await namespace.run(`kubectl create secret generic other --from-literal=RELIGHT_PASSWORD=other
+      ${install("wrong", "--set mode=restore,secrets.environment=other")}`);
+    const wrong = await namespace.job("wrong-relight-1");
+    assert.equal(wrong.ended, "PodFailurePolicy");
+    assert.match(wrong.conditions?.at(-1)?.message ?? "", /exit code 12/);
+    assert.ok(namespace.pods("wrong-").length <= 4, "a shard was tried again");
+
+    await old.server.kill();
+    await namespace.run(install("early", "--set mode=restore,shards=1,restore.retries=1"));
+    assert.equal((await namespace.job("early-relight-1")).ended, "FailedIndexes");
+    assert.deepEqual(
+      namespace.pods("early-").flatMap(({ exitCodes }) => exitCodes),
+      [14, 14],
+    );
+  });
+
+  it("end at their deadline", async () => {
+    await namespace.run(install("late", "--set mode=restore,shards=1,restore.deadlineSeconds=2"));
+    assert.equal((await namespace.job("late-relight-1")).ended, "DeadlineExceeded");
+  });
+});
