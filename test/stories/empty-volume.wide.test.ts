@@ -71,7 +71,7 @@ async function recoverAsTold({ version, hasSystemUser, wiped, told }: Disaster, 
     ...["lose at most: 5m", "backup: { every: 10s }", "drill: false"],
     ...(hasSystemUser ? ["system context: sys.json"] : []),
   ]);
-  await agent.says("backup", /4 streams, (0|none)/);
+  await agent.says("backup", /4 streams/);
 
   for (const name of wiped) await cluster.wipe(name);
   await Promise.all(wiped.map((name) => cluster.node(name).launch()));

@@ -56,12 +56,14 @@ describe("four shards in Kubernetes", needsKubernetes, () => {
       isPublishing = false;
       await publishing;
     }
-    // The second backup from now has begun after the last message.
-    const agents = await Promise.all([0, 1, 2, 3].map((shard) => namespace.pod(`relight-${shard}`)));
-    const backups = (): number[] => agents.map(({ log }) => log.match(/backed up \d+ stream/g)?.length ?? 0);
-    const sofar = backups();
-    const isNewer = (count: number, shard: number): boolean => count >= (sofar[shard] ?? 0) + 2;
-    await eventually(() => assert.ok(backups().every(isNewer), namespace.logs), 500);
+    const agents = await Promise.all([0, 1, 2, 3].map((shard) => namespace.pod(`relight-${shard}`, /backed up/)));
+    const live = await Promise.all(streams.map(async (name) => `${name} ${(await readOneStream(old.nc, name)).info.state.last_seq}`));
+    await eventually(async () => {
+      const show = (await namespace.pod("relight-3")).exec("relight show latest --json");
+      await show.ended;
+      const stored = (JSON.parse(show.stdout) as { streams: { stream: string; last_seq: number }[] }).streams;
+      assert.deepEqual(stored.map(({ stream, last_seq }) => `${stream} ${last_seq}`).sort(), live.sort());
+    }, 3_000);
     const shares = agents.map(({ log }) => Number([...log.matchAll(/backed up (\d+) stream/g)].at(-1)?.[1]));
     assert.equal(
       shares.reduce((sum, share) => sum + share),
