@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { commandsIn } from "../suggested-commands.ts";
 import { ClusterAlarms } from "./cluster-watch.ts";
 
 const dead = { subject: "server", name: "n2", light: "red", reason: "it does not answer" } as const;
@@ -22,5 +23,14 @@ describe("an alarm about the cluster", () => {
     assert.deepEqual(second.open(raised, 5), raised);
     second.see([{ ...dead, light: "green" }], 6);
     assert.deepEqual(second.open(raised, 7), []);
+  });
+
+  it("begins at once for a server with an empty disk, and has the command that recovers it", () => {
+    const alarms = new ClusterAlarms(["-r", "my backups"]);
+    alarms.see([dead, { ...dead, subject: "disk" }], 0);
+    assert.deepEqual(
+      alarms.open([], 0).flatMap(({ cure }) => commandsIn(cure)),
+      ["relight cluster apply --if-exists merge --yes -r 'my backups'"],
+    );
   });
 });

@@ -4,10 +4,12 @@ import { mergeLedgerFile } from "../cluster/ledger/ledger-file.ts";
 import { shareLedger, takeOverLedger } from "../cluster/ledger/open-ledger.ts";
 import type { ClusterState } from "../cluster/state/cluster-state.ts";
 import { watchCluster } from "../cluster/watch/watch-cluster.ts";
-import { type WatchedThing, watchedThings } from "../cluster/watch/watched-things.ts";
 import { asRelightError } from "../errors.ts";
 import type { Alarm } from "../maintenance/overview/alarm.ts";
+import { shellCommand } from "../shell-command.ts";
 import { openCluster } from "./agent-host.ts";
+import { clusterWords } from "./agent-whereabouts.ts";
+import { type AlarmedThing, thingsWithDisks } from "./emptied-servers.ts";
 import type { JobContext } from "./job-context.ts";
 
 /** Every probe asks every server for every stream. */
@@ -26,10 +28,11 @@ export class ClusterWatch {
   #unwritten = "";
   /** When the repository got it last; undefined: not yet. */
   #sharedAt: number | undefined;
-  readonly #alarms = new ClusterAlarms();
+  readonly #alarms: ClusterAlarms;
 
   constructor(context: WatchContext) {
     this.#context = context;
+    this.#alarms = new ClusterAlarms(clusterWords(context.settings));
   }
 
   /** What has been wrong for a while. `raised`: the cluster's alarms so far. */
@@ -54,7 +57,7 @@ export class ClusterWatch {
           signal,
           onEvent: (event) => {
             if (event.kind === "probed") {
-              this.#alarms.see(watchedThings(event.status));
+              this.#alarms.see(thingsWithDisks(event.status));
               if (cluster)
                 this.#remembering = this.#remembering.then(() => this.#remember(cluster, event.clusterState));
             }
@@ -95,17 +98,21 @@ export class ClusterWatch {
 /** A restart or an election takes less time than this, and raises no alarm. */
 const passingMs = 60_000;
 
-type Thing = Pick<WatchedThing, "subject" | "name" | "light" | "reason">;
-
-const idOf = ({ subject, name }: Thing): string => `cluster ${subject} ${name}`;
+const idOf = ({ subject, name }: AlarmedThing): string => `cluster ${subject} ${name}`;
 
 /** Turns probes of a cluster into alarms. Times are those of `performance.now()`. */
 export class ClusterAlarms {
-  #red: ReadonlyMap<string, { readonly thing: Thing; readonly since: number }> = new Map();
+  #red: ReadonlyMap<string, { readonly thing: AlarmedThing; readonly since: number }> = new Map();
   #unknown: ReadonlySet<string> = new Set();
   #isSeen = false;
+  readonly #typed: readonly string[];
 
-  see(things: readonly Thing[], now = performance.now()): void {
+  /** `typed`: the flags that lead `relight cluster` to this cluster and its backups. */
+  constructor(typed: readonly string[] = []) {
+    this.#typed = typed;
+  }
+
+  see(things: readonly AlarmedThing[], now = performance.now()): void {
     const red = things.filter(({ light }) => light === "red");
     this.#red = new Map(red.map((thing) => [idOf(thing), this.#red.get(idOf(thing)) ?? { thing, since: now }]));
     this.#unknown = new Set(things.filter(({ light }) => light === "unknown").map(idOf));
@@ -122,15 +129,26 @@ export class ClusterAlarms {
     const kept = raised.filter(({ id }) => !this.#isSeen || this.#red.has(id) || this.#unknown.has(id));
     const known = new Set(kept.map(({ id }) => id));
     const added = [...this.#red]
-      .filter(([id, { since }]) => !known.has(id) && now - since >= passingMs)
+      // Lost messages do not come back by themselves.
+      .filter(([id, { thing, since }]) => !known.has(id) && (thing.subject === "disk" || now - since >= passingMs))
       .map(
         ([id, { thing, since }]): Alarm => ({
           ...{ id, kind: "cluster", account: null, stream: null, until: null },
           since: new Date(Date.now() - (now - since)).toISOString(),
-          text: `${thing.subject === "meta" ? "the cluster" : `${thing.subject} ${thing.name}`}: ${thing.reason}`,
-          cure: "See what can be done with: relight cluster plan",
+          ...wordsOf(thing, this.#typed),
         }),
       );
     return [...kept, ...added];
   }
+}
+
+function wordsOf({ subject, name, reason }: AlarmedThing, typed: readonly string[]): Pick<Alarm, "text" | "cure"> {
+  if (subject === "disk") {
+    const apply = shellCommand`relight cluster apply --if-exists merge --yes ${{ typed }}`;
+    return { text: `server ${name}: ${reason}`, cure: `Bring them back, and keep the newer messages, with: ${apply}` };
+  }
+  return {
+    text: `${subject === "meta" ? "the cluster" : `${subject} ${name}`}: ${reason}`,
+    cure: `See what can be done with: ${shellCommand`relight cluster plan ${{ typed }}`}`,
+  };
 }

@@ -24,6 +24,8 @@ export interface StreamStatus extends StreamVerdict {
   readonly lastSeq: number | null;
   /** Consumers that deliver nothing, because they have no leader or do not answer. */
   readonly leaderlessConsumers: readonly string[];
+  /** Two probes show that it has lost what it held, although it has the same creation time. */
+  readonly emptied?: true;
   /** For a mirror that differs from its origin: the commands that back it up and make it again. */
   readonly hint?: string;
 }
@@ -86,7 +88,8 @@ function worseFor(status: StreamStatus, less: readonly Regression[]): StreamStat
     return account === status.account && stream === status.stream && (kind === "emptied" || kind === "went-back");
   });
   if (sign === undefined || status.light === "red") return status;
-  return { ...status, light: sign.certain ? "red" : "yellow", reason: `${sign.text}; ${status.reason}` };
+  const reason = `${sign.text}; ${status.reason}`;
+  return sign.certain ? { ...status, light: "red", reason, emptied: true } : { ...status, light: "yellow", reason };
 }
 
 function asMirror(status: StreamStatus, mirrors: readonly DifferingMirror[]): StreamStatus {
