@@ -106,6 +106,8 @@ describe("the Helm chart", { skip }, () => {
     assert.equal(of("agent"), `agent ${shard}`);
     assert.equal(of("job"), `backup --fail-until-released ${shard}`);
     assert.equal(of("job", { job: { arguments: ["prune"] } }), "prune");
+    const plain = of("restore", { shards: 1, restore: { ifExists: "fail" } });
+    assert.equal(plain, "restore latest --if-exists fail --shard $(SHARD_INDEX)/1");
     assert.equal(of("drill"), `drill restore latest ${shard}`);
     assert.equal(
       of("restore", { restore: { arguments: ["--until-seq", 1_000_000] } }),

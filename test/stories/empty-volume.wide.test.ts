@@ -89,7 +89,6 @@ async function recoverAsTold({ version, hasSystemUser, wiped, told }: Disaster, 
     return agent.lines.map(({ text, hint = "" }) => `${text} ${hint}`).join("\n");
   }
   const { code, stdout, stderr } = await paste(commandsIn(alarm.hint ?? "")[0] ?? "false");
-  if (process.env.SHOW) console.log(log(), stdout, stderr);
   assert.equal(code, 0, `${alarm.hint}\n${stdout}${stderr}`);
   for (const name of names) {
     assert.deepEqual(await payloadsOf(nc, name), published.get(name), name);

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
+import { readFileSync, globSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { assertSameStream } from "../support/compare-streams.ts";
 import { eventually } from "../support/eventually.ts";
 import { fillStream } from "../support/fill.ts";
-import { jsRequest } from "../support/js-request.ts";
 import { Kubernetes, type Namespace, needsKubernetes } from "../support/kubernetes/kubernetes.ts";
 import { publishOne } from "../support/publish.ts";
 import { readOneStream } from "../support/site/read-site.ts";
@@ -21,6 +22,7 @@ describe("four shards in Kubernetes", needsKubernetes, () => {
   const resources = new AsyncDisposableStack();
   let namespace: Namespace;
   let old: StoryServer;
+  let volume: string;
 
   before(async () => {
     namespace = await resources.use(await Kubernetes.start()).namespace("nats");
@@ -30,7 +32,7 @@ describe("four shards in Kubernetes", needsKubernetes, () => {
       await createConsumer(old.nc, name, { durable_name: "worker", ack_policy: "explicit" });
       await fillStream(old.nc, name, { messages: 500, size: 2_000, kind: "random", subjects: [name], seed });
     }
-    await namespace.claim("backups", "ReadWriteMany");
+    volume = await namespace.claim("backups", "ReadWriteMany");
     await namespace.run("kubectl create secret generic relight --from-literal=RELIGHT_PASSWORD=secret");
     namespace.write("values.yaml", {
       ...{ shards: 4, configuration: configurationFor(old) },
@@ -82,25 +84,28 @@ describe("four shards in Kubernetes", needsKubernetes, () => {
     ]);
   });
 
-  it("restore every stream into a new server, although one pod is lost halfway", async () => {
-    await using fresh = await StoryServer.start("2.15");
-    // Slow enough that the pod is lost between its first stream and its last.
-    const restore = { arguments: ["--parallel", 1, "--limit-download", "500KiB"] };
-    namespace.write("new.yaml", { mode: "restore", configuration: configurationFor(fresh), restore });
-    await namespace.run(install("restore", "-f new.yaml"));
-    const lost = await namespace.pod("restore-relight-1-1-", /S\d+.* 5\d\d messages/);
-    lost.stop("SIGKILL");
-    await lost.ended;
-    assert.deepEqual(lost.exitCodes, [137]);
-    const { names = [] } = await jsRequest(fresh.nc, "STREAM.NAMES").then((list) => ({ names: list.streams as string[] }));
-    assert.ok(names.length < streams.length, "the restore had ended before the pod was lost");
+  for (const ifExists of ["merge", "fail"]) {
+    it(`restore every stream into a new server, although one pod is lost halfway: ${ifExists}`, async () => {
+      await using fresh = await StoryServer.start("2.15");
+      // Slow enough that the pod is lost between its first stream and its last.
+      const restore = { ifExists, arguments: ["--parallel", 1, "--limit-download", "300KiB"] };
+      namespace.write("new.yaml", { mode: "restore", configuration: configurationFor(fresh), restore });
+      await namespace.run(install(ifExists, "-f new.yaml"));
+      const done = /^(?:Merged stream|restored) /im;
+      const lost = await namespace.pod(`${ifExists}-relight-1-1-`, done);
+      lost.stop("SIGKILL");
+      await lost.ended;
+      assert.deepEqual(lost.exitCodes, [137]);
+      assert.ok(lost.log.split(done).length <= 4, "the pod was lost after its last stream");
 
-    const job = await namespace.job("restore-relight-1");
-    assert.deepEqual([job.ended, job.completedIndexes], ["Complete", "0-3"], namespace.logs);
-    assert.ok(namespace.pods("restore-relight-1-1-").length > 1);
-    for (const name of streams) assertSameStream(await readOneStream(old.nc, name), await readOneStream(fresh.nc, name));
-    if (process.env.SHOW) console.log(namespace.logs);
-  });
+      const job = await namespace.job(`${ifExists}-relight-1`);
+      assert.deepEqual([job.ended, job.completedIndexes], ["Complete", "0-3"], namespace.logs);
+      assert.match(namespace.pods(`${ifExists}-relight-1-1-`).at(-1)?.log ?? "", /Shard 1\/4 continues/);
+      for (const name of streams) {
+        assertSameStream(await readOneStream(old.nc, name), await readOneStream(fresh.nc, name));
+      }
+    });
+  }
 
   it("drill every stream once", async () => {
     await namespace.run(install("drill", "--set mode=drill"));
@@ -108,6 +113,26 @@ describe("four shards in Kubernetes", needsKubernetes, () => {
     const logs = await namespace.run("kubectl logs --prefix --tail=-1 -l app.kubernetes.io/instance=drill");
     const proven = [...logs.matchAll(/(S\d+) .*: the same/g)].map(([, name]) => name);
     assert.deepEqual(proven.sort(), streams.toSorted(), logs);
+  });
+
+  it("back up as a job, in another number", async () => {
+    await namespace.run(`${install("nightly", "--set 'mode=job,shards=2,job.schedule=0 0 29 2 *'")}
+      kubectl create job now --from=cronjob/nightly-relight`);
+    const job = await namespace.job("now");
+    assert.deepEqual([job.ended, job.completedIndexes], ["Complete", "0,1"], namespace.logs);
+  });
+
+  it("do not repeat a drill that finds damage, and let the other shards end", async () => {
+    const packs = globSync(join(volume, "nats", "packs", "**")).sort((a, b) => statSync(b).size - statSync(a).size);
+    const [largest = ""] = packs;
+    const bytes = readFileSync(largest);
+    rmSync(largest);
+    writeFileSync(largest, bytes.fill(0, bytes.length >> 1, (bytes.length >> 1) + 100));
+    await namespace.run("helm upgrade drill deploy/helm/relight --reuse-values");
+    const job = await namespace.job("drill-relight-2");
+    assert.equal(job.ended, "FailedIndexes", namespace.logs);
+    const exitCodes = namespace.pods("drill-relight-2").flatMap((pod) => pod.exitCodes);
+    assert.match(exitCodes.sort().join(), /^0,0,0,1[35]$/);
   });
 
   it("give up at once with a wrong key, and try again while no server answers", async () => {

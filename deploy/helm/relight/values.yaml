@@ -45,7 +45,7 @@ job:
 
 restore:
   snapshot: latest
-  # merge or skip. With either, a new pod continues the work of a lost one.
+  # merge, skip or fail. A merge keeps what applications have published meanwhile, and reads each backup twice for that.
   ifExists: merge
   # Further words for `relight restore`: [ORDERS, --at, "2026-12-18T03:10:00Z"], or [--dry-run].
   arguments: []

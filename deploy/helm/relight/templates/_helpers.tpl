@@ -43,6 +43,12 @@ annotations: {{- include "relight.strings" (list .root.Values.commonAnnotations 
 {{- ternary (.Values.shards | default 1 | int) 1 $isShared -}}
 {{- end }}
 
+{{- /* Not empty if the command gets --shard. Without a merge, only that lets a new pod continue a restore. */}}
+{{- define "relight.isSharded" -}}
+{{- $isPlainRestore := and (eq .Values.mode "restore") (ne ((.Values.restore).ifExists | default "merge") "merge") -}}
+{{- if or $isPlainRestore (ne (include "relight.shards" .) "1") }}true{{ end -}}
+{{- end }}
+
 {{- /* The words that follow `relight`, as the list `words`. */}}
 {{- define "relight.arguments" -}}
 {{- $command := list "agent" -}}
@@ -66,7 +72,7 @@ annotations: {{- include "relight.strings" (list .root.Values.commonAnnotations 
 {{- if and (has .Values.mode (list "restore" "drill")) (include "relight.isWholeSite" .) -}}
   {{- $command = append $command "--all-accounts" -}}
 {{- end -}}
-{{- if ne (include "relight.shards" .) "1" -}}
+{{- if include "relight.isSharded" . -}}
   {{- $command = concat $command (list "--shard" (printf "$(SHARD_INDEX)/%s" (include "relight.shards" .))) -}}
 {{- end -}}
 {{- /* Helm reads the numbers of a file as floats, and would print a million as 1e+06. */ -}}

@@ -65,7 +65,7 @@ spec:
         failureThreshold: 5
       {{- end }}
       env:
-        {{- if and (ne (include "relight.shards" .root) "1") (not .arguments) }}
+        {{- if and (include "relight.isSharded" .root) (not .arguments) }}
         - name: SHARD_INDEX
           valueFrom:
             fieldRef:
