@@ -116,6 +116,17 @@ describe("the Helm chart", { skip }, () => {
     assert.equal(textOf("StatefulSet", { shards: 4, replicas: 2 }).match(/"replicas":4/g)?.length, 2);
   });
 
+  it("leads agents and jobs to all accounts", () => {
+    const secrets = { systemCreds: "system", signingKeys: "keys" };
+    const { site } = readSettings(fileOf({ secrets }), "relight.yaml");
+    const mounted = textOf("StatefulSet", { secrets });
+    assert.equal(site?.allAccounts, true);
+    assert.ok(mounted.includes(`"mountPath":"${site.signingKeys}"`));
+    assert.ok(mounted.includes(`"mountPath":"${dirname(site.systemCreds ?? "")}"`));
+    assert.match(argumentsOf({ mode: "restore", secrets, restore: { ifExists: "fail" } }), / --yes --all-accounts/);
+    assertRefused({ secrets: { signingKeys: "keys" } }, /through the system account/);
+  });
+
   it("runs a command again and again, without an agent", () => {
     const environment = { RELIGHT_REPOSITORY: "s3://bucket/nats" };
     assert.deepEqual(kindsOf({ mode: "job", environment, serviceMonitor: { enabled: true } }), ["CronJob"]);

@@ -63,7 +63,7 @@ annotations: {{- include "relight.strings" (list .root.Values.commonAnnotations 
 {{- else if eq .Values.mode "restore" -}}
   {{- $given := .Values.restore | default dict -}}
   {{- $command = list "restore" ($given.snapshot | default "latest") "--if-exists" ($given.ifExists | default "merge") -}}
-  {{- if eq (last $command) "merge" }}{{ $command = append $command "--yes" }}{{ end -}}
+  {{- if or (eq (last $command) "merge") (include "relight.isWholeSite" .) }}{{ $command = append $command "--yes" }}{{ end -}}
   {{- $rest = $given.arguments | default list -}}
 {{- else if eq .Values.mode "drill" -}}
   {{- $command = list "drill" "restore" ((.Values.drill).snapshot | default "latest") -}}
