@@ -18,17 +18,26 @@ export function accountSettings(
 
 /** The flags that lead a command to the agent's repository, and to an account. Pure. */
 export function agentWhereabouts(settings: AgentSettings, facts: RepositoryFacts, account: string | null): Whereabouts {
-  // The password command may hold the password, and alarms go to others.
-  const { repository, passwordFile, identity } = settings.repository;
   // The first alarm may come before the agent has stored the name of its only account.
   const isUnnamed = facts.newest.targets?.content.accounts.every(({ name }) => name === null) ?? false;
   const only = account !== null && isUnnamed && settings.accounts.length === 1 ? settings.accounts[0] : undefined;
   return {
-    repository: repositoryWords({ repository, ...storeFlagsOf(settings.repository), passwordFile, identity }),
+    repository: placeWords(settings),
     connection: settings.site?.allAccounts
       ? siteWords(settings)
       : connectionWords({ ...(accountSettings(settings, facts, account) ?? only)?.connection }),
   };
+}
+
+function placeWords(settings: AgentSettings): readonly string[] {
+  // The password command may hold the password, and alarms go to others.
+  const { repository, passwordFile, identity } = settings.repository;
+  return repositoryWords({ repository, ...storeFlagsOf(settings.repository), passwordFile, identity });
+}
+
+/** The flags that lead `relight cluster` to the agent's repository and to all its accounts. Pure. */
+export function clusterWords(settings: AgentSettings): readonly string[] {
+  return [...(settings.site?.allAccounts ? ["--all-accounts"] : []), ...placeWords(settings), ...siteWords(settings)];
 }
 
 /** The flags for all users that the file names, and for its ways into further accounts. Pure. */

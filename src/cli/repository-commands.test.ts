@@ -25,9 +25,9 @@ describe("the commands of a repository", () => {
     const backUp = (code = 0, ...streams: string[]): ReturnType<typeof run> =>
       run(code, "backup", ...streams, "-s", url);
     await run(10, "backup", "-s", url);
-    const { id } = await run(0, "init", "--if-missing");
+    const made = await run(0, "init", "--if-missing");
     await run(1, "init");
-    assert.equal((await run(0, "init", "--if-missing")).id, id);
+    assert.equal((await run(0, "init", "--if-missing")).id, made.id);
     const { snapshot } = await backUp();
     assert.deepEqual(
       ((await backUp()).streams as { how: string }[]).map(({ how }) => how),

@@ -32,7 +32,11 @@ async function payloadsOf(nc: NatsConnection, name: Name): Promise<readonly stri
   const payloads = [];
   for (let seq = 1; payloads.length < state.messages; ) {
     const request = { seq, next_by_subj: name };
-    const { message } = await jsRequest<{ message: { seq: number; data: string } }>(nc, `STREAM.MSG.GET.${name}`, request);
+    const { message } = await jsRequest<{ message: { seq: number; data: string } }>(
+      nc,
+      `STREAM.MSG.GET.${name}`,
+      request,
+    );
     payloads.push(atob(message.data));
     seq = message.seq + 1;
   }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readFileSync, globSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { globSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -59,7 +59,9 @@ describe("four shards in Kubernetes", needsKubernetes, () => {
       await publishing;
     }
     const agents = await Promise.all([0, 1, 2, 3].map((shard) => namespace.pod(`relight-${shard}`, /backed up/)));
-    const live = await Promise.all(streams.map(async (name) => `${name} ${(await readOneStream(old.nc, name)).info.state.last_seq}`));
+    const live = await Promise.all(
+      streams.map(async (name) => `${name} ${(await readOneStream(old.nc, name)).info.state.last_seq}`),
+    );
     await eventually(async () => {
       const show = (await namespace.pod("relight-3")).exec("relight show latest --json");
       await show.ended;

@@ -57,7 +57,9 @@ describe("a whole site in Kubernetes, by the commands of the manual", needsKuber
   before(async () => {
     kubernetes = resources.use(await Kubernetes.start());
     const accounts = [{ name: "SHOP", exports: true }, { name: "AUDIT", importsFrom: ["SHOP"] }, "BILLING"];
-    site = resources.use(await TestSite.start({ version: "2.15", size: 3, accounts, server: (name) => ({ tags: [name] }) }));
+    site = resources.use(
+      await TestSite.start({ version: "2.15", size: 3, accounts, server: (name) => ({ tags: [name] }) }),
+    );
     for (const path of onN2) await addStream(site, path, 20, { placement: { tags: ["n2"] } });
     await addStream(site, "SHOP/STOCK", 30, { num_replicas: 3 });
     await addStream(site, "AUDIT/NOTES", 10, { num_replicas: 3 });
@@ -102,7 +104,9 @@ describe("a whole site in Kubernetes, by the commands of the manual", needsKuber
 
   it("is drilled", async () => {
     const { namespace } = first;
-    await namespace.run("helm uninstall relight --wait; helm install drill deploy/helm/relight -f values.yaml --set mode=drill");
+    await namespace.run(
+      "helm uninstall relight --wait; helm install drill deploy/helm/relight -f values.yaml --set mode=drill",
+    );
     assert.equal((await namespace.job("drill-relight-1")).ended, "Complete", namespace.logs);
   });
 

@@ -48,7 +48,10 @@ function withCures(alarms: readonly Alarm[], isWholeSite: boolean): readonly Ala
   return losses.map((loss) => ({ ...loss.alarm, cure: cureOf(keyOf(loss), together.get(loss)) }));
 }
 
-function cureOf(key: string, bringBack = `Bring the messages back with \`${shellCommand`relight undo ${key}`}\`.`): string {
+function cureOf(
+  key: string,
+  bringBack = `Bring the messages back with \`${shellCommand`relight undo ${key}`}\`.`,
+): string {
   return `${bringBack} If the change was intended, end this alarm with \`${shellCommand`relight release ${key}`}\`.`;
 }
 

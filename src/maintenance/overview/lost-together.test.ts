@@ -22,7 +22,10 @@ describe("streams that were lost together", () => {
   });
 
   it("are not one stream that was lost twice", () => {
-    assert.deepEqual(commandsFor([loss("APP/A", "vanished"), loss("APP/A", "created-anew", 5)]), [undefined, undefined]);
+    assert.deepEqual(commandsFor([loss("APP/A", "vanished"), loss("APP/A", "created-anew", 5)]), [
+      undefined,
+      undefined,
+    ]);
   });
 
   it("may be of several accounts of a whole site", () => {
