@@ -29,6 +29,7 @@ export interface PastSurprise extends Unexpected {
 }
 
 const mostUnexpected = 10_000;
+const restMsPerThousand = 2_000;
 /**
  * The older snapshots are, the fewer of them are read: one of each such span. Each is a multiple of the one below it.
  */
@@ -49,6 +50,7 @@ export class StreamHistories {
   since = "";
   #streams = new Map<string, StreamHistory>();
   #unexpected: PastSurprise[] = [];
+  #listAgainAt = 0;
 
   constructor(repository: Repository) {
     this.#repository = repository;
@@ -70,9 +72,11 @@ export class StreamHistories {
 
   /** Reads new snapshots. True: there were some. Throws what the repository throws. */
   async update(signal: AbortSignal): Promise<boolean> {
-    const names = spreadOut(await this.#repository.snapshots(), Date.now());
+    if (performance.now() < this.#listAgainAt) return false;
+    const all = await this.#repository.snapshots();
+    const names = spreadOut(all, Date.now());
     const unread = names.filter(({ id }) => !this.#read.has(id));
-    if (unread.length === 0) return false;
+    if (unread.length === 0) return this.#rest(all.length, false);
     // An import or a copy has brought older ones, or the time of one was corrected.
     if (Number(unread[0]?.time) < this.#newest) {
       this.#read = new Map();
@@ -89,7 +93,13 @@ export class StreamHistories {
     }
     this.#thinOut(names);
     await this.#measure(signal);
-    return true;
+    return this.#rest(all.length, true);
+  }
+
+  /** An open page asks every few seconds, and a bucket lists a thousand names in a request. */
+  #rest(snapshots: number, isNew: boolean): boolean {
+    this.#listAgainAt = performance.now() + Math.floor(snapshots / 1_000) * restMsPerThousand;
+    return isNew;
   }
 
   #add({ id, finished, streams, unexpected }: Snapshot): void {
