@@ -143,9 +143,9 @@ describe("a cluster in operator mode", () => {
     await site.addAccount("LATE");
     await addOnN3(site, "LATE/ORDERS", 5);
     start(["backup", "--follow", ...flagsOf(site)]);
-    await eventually(() => relight(site, 0, "cat", "latest", "LATE/ORDERS", "--seq", "5", "-r", repositoryOf(site)));
+    await eventually(() => relight(site, 0, "cat", "latest", "LATE/ORDERS", "5", "-r", repositoryOf(site)));
     await publishTo(site, "LATE/ORDERS", 7);
-    await eventually(() => relight(site, 0, "cat", "latest", "LATE/ORDERS", "--seq", "12", "-r", repositoryOf(site)));
+    await eventually(() => relight(site, 0, "cat", "latest", "LATE/ORDERS", "12", "-r", repositoryOf(site)));
     const before = await payloadsOf(site, "LATE/ORDERS");
     await site.servers[2]?.kill();
 

@@ -58,6 +58,13 @@ describe("the overview of a repository", () => {
     );
   });
 
+  it("adds what a drill of the whole site took beside its streams", () => {
+    const known = facts([entry("ORDERS", "10:00")], { drills: drilled(40_000, 2) });
+    const newest = { ...known.newest, "drill-site": { at: at("09:00"), content: { beyondStreamsMs: minute } } };
+    const { total, streams } = overviewOf({ ...known, newest }, new Date(at("10:04")));
+    assert.deepEqual([total?.restoreMs, streams[0]?.restoreMs], [3 * minute, 2 * minute]);
+  });
+
   it("knows no time and no proof for all, where one stream was never drilled", () => {
     const both = facts([entry("ORDERS", "10:00"), entry("LOGS", "10:01")], { drills: drilled(100, 2) });
     const { total } = overviewOf(both, new Date(at("10:04")));
