@@ -31,7 +31,11 @@ async function follow(site: TestSite, host: string, url: string, isWanted = (_bl
   await writeFile(join(home, "password.txt"), "secret\n");
   const [first = "", ...rest] = blocks("sh");
   const addressed = filledIn(filledIn(first, "/backups/nats", repositoryOf(site)), "nats://localhost:4222", url);
-  const { code, stdout, stderr } = await pasteIntoShell(home, ["set -e", addressed, ...rest.filter(isWanted)].join("\n"), {});
+  const { code, stdout, stderr } = await pasteIntoShell(
+    home,
+    ["set -e", addressed, ...rest.filter(isWanted)].join("\n"),
+    {},
+  );
   assert.equal(code, 0, stdout + stderr);
   return stdout;
 }
@@ -48,7 +52,10 @@ describe("the runbook for a site that is gone", () => {
   it("brings back a wiped cluster with a leaf domain and copies across accounts", async () => {
     await using site = await TestSite.start({
       ...{ version: "2.14", size: 3, leaf: true },
-      accounts: [{ name: "SHOP", exports: true, leaf: true }, { name: "AUDIT", importsFrom: ["SHOP"] }],
+      accounts: [
+        { name: "SHOP", exports: true, leaf: true },
+        { name: "AUDIT", importsFrom: ["SHOP"] },
+      ],
     });
     await addStream(site, "SHOP/ORDERS", 50, { num_replicas: 3 });
     const config = { durable_name: "billing", ack_policy: "explicit" };
@@ -63,7 +70,10 @@ describe("the runbook for a site that is gone", () => {
     await site.wipe();
 
     const output = await follow(site, "new-host", site.url);
-    assert.match(output, /The site can hold it all.*as of .*no difference.*Nothing remains to do.*Everything came back/s);
+    assert.match(
+      output,
+      /The site can hold it all.*as of .*no difference.*Nothing remains to do.*Everything came back/s,
+    );
     assert.deepEqual(compareSites(before, await readSite(site)), []);
   });
 
