@@ -29,6 +29,7 @@ export async function busy(kind: StoreKind, { rate, streams }: Traffic, seconds:
   load.publish(rate);
   const share = await shareOf(site, seconds);
   const [{ peak }, { perSecond }, snapshots] = [site.usage, load, site.snapshots - 1];
+  const { starvedShare } = site;
   await site.kill();
   const lostMs = await arrivals.worstLossMs(load, streams);
   console.log(
@@ -36,6 +37,7 @@ export async function busy(kind: StoreKind, { rate, streams }: Traffic, seconds:
   );
   console.log(`  ${(100 * share).toFixed(0)} % of a core and ${(peak / mebibyte).toFixed(0)} MiB`);
   console.log(`  a kill at the worst moment would have lost ${(lostMs / 1_000).toFixed(2)} s`);
+  console.log(`  the follower waited for a processor in ${(100 * starvedShare).toFixed(0)} % of its working time`);
   return share < 0.5 && peak < 256 * mebibyte && lostMs <= 2_000 && snapshots > 0 && isReached(perSecond, rate);
 }
 

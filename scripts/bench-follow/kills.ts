@@ -25,6 +25,7 @@ interface Result {
   readonly lostMs: number;
   readonly pageMs: number;
   readonly perSecond: number;
+  readonly starved: number;
 }
 
 const histories = { since: "", pointsOf: () => [], bytesOf: () => null };
@@ -46,7 +47,7 @@ export async function kills(kind: StoreKind, rounds: number, traffic: Traffic): 
     const longEnough = sleep(randomInt(2_050, 4_200));
     if (phase === "a load before the start") await site.follow().then(() => sleep(randomInt(1_000)));
     await longEnough;
-    const kill = { perSecond: load.perSecond, at: clockMs(), now: new Date() };
+    const kill = { perSecond: load.perSecond, starved: site.starvedShare, at: clockMs(), now: new Date() };
     await Promise.all([site.server.server.kill(), site.kill()]);
     await results.at(-1);
     results.push(judge(round, kill, index % 25 === 3));
@@ -62,6 +63,8 @@ export async function kills(kind: StoreKind, rounds: number, traffic: Traffic): 
       `  ${phase}: lost ${median(lost).toFixed(2)} s in the median, ${Math.max(...lost).toFixed(2)} s at most`,
     );
   }
+  const starved = (100 * median(all.map(({ starved }) => starved))).toFixed(0);
+  console.log(`  the follower waited for a processor in ${starved} % of its working time`);
   console.log(`  the page said less than the loss ${tooLow} times`);
   return all.every(({ lostMs }) => lostMs <= 2_000) && tooLow === 0 && isReached(median(rates), traffic.rate);
 }
@@ -78,7 +81,7 @@ async function setUp(kind: StoreKind, index: number, { streams }: Traffic): Prom
 /** Reads every message that the repository has. `restores`: it also restores them to an empty server. */
 async function judge(
   { phase, site, load }: Round,
-  { perSecond, at, now }: { readonly perSecond: number; readonly at: number; readonly now: Date },
+  { at, now, ...figures }: Pick<Result, "perSecond" | "starved"> & { readonly at: number; readonly now: Date },
   restores: boolean,
 ): Promise<Result> {
   await using _site = site;
@@ -99,5 +102,5 @@ async function judge(
   }
   const facts = await new FactReader(repository).read(now);
   const page = overviewDocument({ facts, now, address: "", trouble: undefined, histories });
-  return { phase, lostMs, pageMs: page.total?.lossMs ?? 0, perSecond };
+  return { phase, lostMs, pageMs: page.total?.lossMs ?? 0, ...figures };
 }

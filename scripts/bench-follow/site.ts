@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -111,6 +111,12 @@ export class Site implements AsyncDisposable {
 
   get usage(): Pick<Measured, "cpu" | "peak"> {
     return usageOf(this.#child?.pid ?? 0) ?? assert.fail("the follower does not run, or this is not Linux");
+  }
+
+  /** The share of the time in which the follower could work, but had no processor. A high one spoils a figure. */
+  get starvedShare(): number {
+    const [ran = 0, waited = 0] = readFileSync(`/proc/${this.#child?.pid}/schedstat`, "utf8").split(" ").map(Number);
+    return waited / (ran + waited);
   }
 
   async kill(): Promise<void> {
