@@ -33,7 +33,7 @@ export interface Asked {
 }
 
 /** A step that took longer has left a backlog. After this many, the link is just slow. */
-const promptMs = 1_000;
+const promptMs = 400;
 const mostSlowSteps = 5;
 
 const countedFields = ["messages", "bytes", "first_seq", "last_seq", "last_ts"] as const;

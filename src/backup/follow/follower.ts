@@ -194,8 +194,12 @@ export class Follower {
     let stored: Promise<void> | undefined;
     for (let isDone = false; !isDone && !signal.aborted; ) {
       isDone = (await Promise.race([done, systemClock.sleep(patienceMs, signal)])) === true;
-      stored = this.#context.writer.flush();
-      for (const one of this.#promises.news(this.#accounts)) this.#options.onEvent({ kind: "following", ...one });
+      const news = [...this.#promises.news(this.#accounts)];
+      stored = this.#context.writer.flush().then(() => {
+        // A promise holds only once the state that has caught up is durable.
+        for (const { followed, ...one } of news)
+          if (!followed.end) this.#options.onEvent({ kind: "following", ...one });
+      });
     }
     await stored;
   }

@@ -4,14 +4,18 @@ import type { FollowedStream } from "./followed-stream.ts";
 /** Working out the promises of thousands of streams in every second would show in the idle cost. */
 const checkEveryMs = 10_000;
 
+interface NewPromise extends StreamPromise {
+  readonly account: string;
+  readonly stream: string;
+  readonly followed: FollowedStream;
+}
+
 /** Says what is promised for a stream: when it has caught up, and again when that is no longer true. */
 export class Promises {
   readonly #told = new WeakMap<FollowedStream, StreamPromise>();
   #checkedAt = performance.now();
 
-  *news(
-    accounts: ReadonlyMap<string, FollowedAccount>,
-  ): Generator<{ account: string; stream: string } & StreamPromise> {
+  *news(accounts: ReadonlyMap<string, FollowedAccount>): Generator<NewPromise> {
     const isCheckDue = performance.now() >= this.#checkedAt + checkEveryMs;
     if (isCheckDue) this.#checkedAt = performance.now();
     for (const [account, owner] of accounts) {
@@ -22,7 +26,7 @@ export class Promises {
         const promise = owner.promiseOf(followed);
         if (told && !differs(told, promise)) continue;
         this.#told.set(followed, promise);
-        yield { account, stream, ...promise };
+        yield { account, stream, followed, ...promise };
       }
     }
   }
