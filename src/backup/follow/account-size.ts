@@ -1,5 +1,5 @@
 import { isRelightError } from "../../errors.ts";
-import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { AccountInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 
 /** What a stream adds to the size of its account. */
@@ -14,16 +14,20 @@ export class AccountSize {
   /** What the known streams did not explain at the last list. */
   #rest: string | undefined;
   /** The user may not ask, so it does not try again: the server would log each refusal. */
-  isRefused = false;
+  #isRefused = false;
+  /** False if the last request has failed. */
+  isKnown = true;
 
   /** Undefined if the server does not say. Never rejects. */
   async ask({ api }: Session): Promise<Size | undefined> {
-    if (this.isRefused) return undefined;
+    if (this.#isRefused) return undefined;
     try {
-      const { memory, storage, streams } = await api.request<Totals>("INFO", undefined, { timeoutMs });
+      const { memory, storage, streams } = await api.request<AccountInfo>("INFO", undefined, { timeoutMs });
+      this.isKnown = true;
       return { bytes: memory + storage, streams };
     } catch (error) {
-      this.isRefused = isRelightError(error, "PERMISSION_DENIED");
+      this.isKnown = false;
+      this.#isRefused = isRelightError(error, "PERMISSION_DENIED");
       return undefined;
     }
   }
@@ -42,8 +46,6 @@ export interface Size {
   readonly bytes: number;
   readonly streams: number;
 }
-
-type Totals = Awaited<ReturnType<Session["api"]["accountInfo"]>>;
 
 /** A list waits for the answer. */
 const timeoutMs = 1_000;

@@ -6,18 +6,13 @@ import { systemClock } from "../../system/clock.ts";
 import { hasGaps } from "../repository/live-messages.ts";
 import { AccountSize, type Size, sizeOf } from "./account-size.ts";
 import { hearAdvisories } from "./advisories.ts";
+import { askConsumers, newestFirst, wakeRecent } from "./due-streams.ts";
 import { type EarlyRoom, EarlyTails } from "./early-tails.ts";
 import type { FollowContext, FollowedStream } from "./followed-stream.ts";
-import { ListPace } from "./list-pace.ts";
+import { ListPace, promisedMs } from "./list-pace.ts";
 import type { LogWriter } from "./log-writer.ts";
-import { mostTails, placeTails, quietMs } from "./place-tails.ts";
+import { mostTails, placeTails } from "./place-tails.ts";
 
-/** Streams without a consumer that are asked by name in each second, because they have just had messages. */
-const mostAskedByName = 256;
-/** A consumer that has just been opened has no news yet, so its stream is asked all the same. */
-const justNowMs = 2_500;
-/** Streams whose consumers are asked in one second. */
-const mostConsumerLists = 50;
 /** The account's size is compared after this time at the latest, even if streams have not answered. */
 const answersMs = 100;
 const atOnce = 32;
@@ -64,6 +59,7 @@ export class FollowedAccount {
   #advisories: { readonly session: Session; readonly stop: () => void } | undefined;
   #ticks = 0;
   #isListing = false;
+  #glance: Promise<void> | undefined;
   #state: "new" | "started" | "closed" = "new";
   #server: string | undefined;
   /** When another server, or the same after a restart, was first seen; by `performance.now()`. */
@@ -113,7 +109,7 @@ export class FollowedAccount {
       by: this.#tailed.has(stream) && overwritesMessages(info.config) ? "consumer" : "poll",
       mayGetConsumer: feed.mayTail(this.session, info),
       withinMs: promisedMs(quietTicks),
-      sizeWithinMs: promisedMs(this.#size.isRefused ? quietTicks : busyTicks),
+      sizeWithinMs: promisedMs(this.#size.isKnown ? busyTicks : quietTicks),
     };
   }
 
@@ -128,14 +124,15 @@ export class FollowedAccount {
     this.#ticks++;
     this.#pace.tick();
     if (!isLast) this.#placeTails();
-    const asking = this.#askConsumers(isLast);
+    const asking = askConsumers(this.session, this.streams.values(), { isLast });
     if (isLast) await asking;
     const isListedRarely = this.#pace.quietTicks > 1;
-    if (isListedRarely) this.#wakeRecent();
+    if (isListedRarely) wakeRecent(this.streams.values());
     const stepped = new Set<FollowedStream>();
     const steps = this.#stepAll(stepped);
     // A list may take long, so the streams whose tails have news do not wait for it.
     const polled = async (): Promise<void> => {
+      await this.#glance;
       const size = isListedRarely && !isLast ? await this.#compareSize(steps) : undefined;
       if (this.#isListing || !(this.#pace.isDue || isLast)) return;
       await this.#list(size);
@@ -143,6 +140,13 @@ export class FollowedAccount {
       await this.#stepAll(stepped);
     };
     await Promise.all([steps, polled()]);
+  }
+
+  /** Between two ticks: a stream that has become busy gets its consumer, so that the next tick has less to read. */
+  glance(): void {
+    if (this.#state === "new" || !this.isConnected || this.#isListing || this.#options.writer.isFull) return;
+    this.#noteConnection();
+    this.#glance = this.#list(undefined).then(() => this.#placeTails());
   }
 
   #placeTails(): void {
@@ -177,14 +181,6 @@ export class FollowedAccount {
       if (!stream && this.#options.isWanted(name)) this.#pace.want();
     });
     this.#advisories = { session, stop };
-  }
-
-  #wakeRecent(): void {
-    const now = performance.now();
-    const recent = [...this.streams.values()].filter(
-      ({ activity, feed }) => now - activity.at < (feed.tail ? justNowMs : quietMs),
-    );
-    for (const stream of recent.sort(newestFirst).slice(0, mostAskedByName)) stream.wake();
   }
 
   /** The size is asked together with the streams that are known to change, so that those can explain it. */
@@ -247,20 +243,4 @@ export class FollowedAccount {
       this.#isListing = false;
     }
   }
-
-  async #askConsumers(isLast: boolean): Promise<void> {
-    const now = performance.now() + (isLast ? 2_000 : 100);
-    const withConsumers = [...this.streams.values()].filter(
-      ({ consumers, info, end }) => !end && consumers.exist(info),
-    );
-    const dueAt = ({ consumers }: FollowedStream): number => consumers.dueAt(withConsumers.length);
-    const due = withConsumers.filter((one) => dueAt(one) <= now).sort((a, b) => dueAt(a) - dueAt(b));
-    await Promise.all(due.slice(0, mostConsumerLists).map(({ consumers, info }) => consumers.ask(this.session, info)));
-  }
 }
-
-const newestFirst = (a: FollowedStream, b: FollowedStream): number =>
-  a.activity.at === b.activity.at ? 0 : b.activity.at - a.activity.at;
-
-/** A promise is told again when it gets worse, so a long time is rounded up. */
-const promisedMs = (ticks: number): number => 1_000 * (ticks <= 5 ? ticks : 5 * Math.ceil(ticks / 5));

@@ -14,6 +14,7 @@ import { ConsumerPositions } from "./consumer-positions.ts";
 import { ended, LiveSet, type Look, stateOf } from "./live-set.ts";
 import type { LogWriter } from "./log-writer.ts";
 import { type CutMessages, MessageBuffer } from "./message-buffer.ts";
+import { earliestTime, hasSame, isLed, isSameJson, latestTime } from "./stream-answers.ts";
 import { StreamFeed } from "./stream-feed.ts";
 
 /** What all streams of a follower share. */
@@ -264,30 +265,3 @@ export class FollowedStream {
     this.#buffer.cut();
   }
 }
-
-/** Without a leader, any replica answers with what it has. */
-const isLed = ({ cluster }: StreamInfo): boolean => !cluster || Boolean(cluster.leader);
-
-type WithState = Pick<StreamInfo, "state">;
-
-/** It runs for every stream of every list, and takes a fraction of the time of `isDeepStrictEqual`. */
-function isSameJson(one: unknown, other: unknown): boolean {
-  if (typeof one !== "object" || typeof other !== "object" || !one || !other) return one === other;
-  const [a, b] = [one as Record<string, unknown>, other as Record<string, unknown>];
-  let keys = 0;
-  for (const key in a) {
-    keys++;
-    if (a[key] !== b[key] && !isSameJson(a[key], b[key])) return false;
-  }
-  return keys === Object.keys(b).length;
-}
-
-const hasSame = (one: WithState, other: WithState, fields: readonly string[]): boolean =>
-  fields.every((field) => one.state[field] === other.state[field]);
-
-/** Servers before 2.10 do not tell their time, so this host's stands in. */
-const serverMs = ({ ts }: StreamInfo): number => Date.parse(String(ts)) || Date.now();
-
-/** By the server's clock, the state was not taken before the first of these times, and not after the second. */
-const earliestTime = (info: StreamInfo, askedMs: number): number => serverMs(info) - (Date.now() - askedMs);
-const latestTime = (info: StreamInfo): number => Math.max(serverMs(info), Date.parse(info.state.last_ts) || 0) + 1;

@@ -48,6 +48,8 @@ const tickMs = 1_000;
 const patienceMs = 300;
 /** A backup waits at most this long in each second, so that it ends even if the log never rests. */
 const precedenceMs = 600;
+/** Up to this many streams are also listed between two ticks. A request costs as much as some streams. */
+const [mostGlanced, streamsPerRequest] = [100, 10];
 /** How long the last changes may take to be stored. */
 const endMs = 4_000;
 const atOnce = 16;
@@ -157,11 +159,16 @@ export class Follower {
       Promise.all([...this.#accounts.values()].map((account) => account.tick({ isLast })));
     while (!signal.aborted) {
       const next = systemClock.sleep(tickMs, signal);
+      const half = systemClock.sleep(tickMs / 2, signal);
       const stepped = tick(false);
       this.#second = Promise.race([this.#store(stepped, signal), systemClock.sleep(precedenceMs, signal)]);
       await Promise.race([stepped, systemClock.sleep(patienceMs, signal)]);
       this.#noteEnds();
       void this.#confirm();
+      await half;
+      const accounts = [...this.#accounts.values()];
+      const cost = accounts.reduce((sum, { listed }) => sum + streamsPerRequest + listed.size, 0);
+      if (cost <= mostGlanced && !signal.aborted) for (const account of accounts) account.glance();
       await next;
     }
     const timer = setTimeout(() => this.#stop.abort(), endMs);

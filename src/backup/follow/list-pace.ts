@@ -52,3 +52,6 @@ export class ListPace {
     [this.#sinceList, this.#isWanted] = [0, false];
   }
 }
+
+/** A promise is told again when it gets worse, so a long time is rounded up. */
+export const promisedMs = (ticks: number): number => 1_000 * (ticks <= 5 ? ticks : 5 * Math.ceil(ticks / 5));

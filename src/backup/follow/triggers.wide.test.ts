@@ -1,17 +1,25 @@
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RawBucket } from "../../../test/support/bucket-clients.ts";
 import { eventually } from "../../../test/support/eventually.ts";
 import { Following, momentOf, stateOf, valuesIn } from "../../../test/support/following.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
+import { StoryCluster } from "../../../test/support/story-cluster.ts";
 import { createStream, deleteMessage } from "../../../test/support/stream-setup.ts";
 import { testedVersions } from "../../../test/support/tested-versions.ts";
 import { watchedStore } from "../../../test/support/watched-store.ts";
+import { Repository } from "../../repository/repository.ts";
+import { DiskStore } from "../../repository/store/disk/disk-store.ts";
+import { FollowedAccount } from "./followed-account.ts";
 import { ListPace } from "./list-pace.ts";
 
 /** As in an account of very many streams: no list comes by itself while the test runs. */
-const listRarely = (test: TestContext): unknown => test.mock.getter(ListPace.prototype, "quietTicks", () => 3_600);
+function listRarely(test: TestContext): void {
+  test.mock.getter(ListPace.prototype, "quietTicks", () => 3_600);
+  test.mock.method(FollowedAccount.prototype, "glance", () => {});
+}
 
 describe("following an account that is listed rarely", () => {
   for (const version of testedVersions(["2.10", "2.15"])) {
@@ -55,6 +63,23 @@ describe("following an account that is listed rarely", () => {
       await eventually(() => assert.ok(following.follower.waiting.some(({ key }) => key.endsWith("/E"))));
     });
   }
+
+  it("FO-14: the size of a cluster's account leads to a message, whichever servers have its stream", async (test) => {
+    listRarely(test);
+    await using story = await StoryCluster.start("2.15");
+    const { api } = story.session;
+    const repository = await Repository.init(new DiskStore(join(story.directory, "repository")), undefined);
+    const replicas = Object.entries({ A: 1, B: 1, C: 3 });
+    for (const [name, num_replicas] of replicas) {
+      await createStream(api.connection, { name, subjects: [name], num_replicas });
+    }
+    await using following = await Following.start(repository, story.session);
+    await eventually(() => assert.equal(following.events.length, 3));
+    for (const [name] of replicas) {
+      await eventually(() => api.connection.request(name, "one"));
+      await following.caughtUp(name);
+    }
+  });
 });
 
 describe("the first snapshot", () => {
@@ -82,5 +107,25 @@ describe("the first snapshot", () => {
       async (at) => valuesIn(await momentOf(story.repository, "KV_B", at)).k,
     );
     assert.deepEqual(values, ["v0", "v1", "v2", "v3"]);
+  });
+
+  it("FO-15: takes no value of a bucket that was replaced before the snapshot read it", async () => {
+    await using story = await RepositoryStory.start("2.15");
+    const { nc, session } = story.server;
+    const old = await RawBucket.create(nc, "B");
+    await old.putAll({ a: "old", b: "old", c: "old" });
+    let calls = 0;
+    const store = watchedStore(story.store, async (_call, work) => {
+      if (calls++ > 0) return await work();
+      await old.putAll({ d: "old", e: "old" });
+      await sleep(200);
+      await session.api.deleteStream("KV_B");
+      await (await RawBucket.create(nc, "B")).putAll({ a: "new", b: "new", c: "new" });
+      return await work();
+    });
+    await using following = await Following.start(story.repository.through(store), session);
+    await nc.request("$KV.B.d", "new");
+    await following.caughtUp("KV_B");
+    assert.deepEqual(valuesIn(await momentOf(story.repository, "KV_B")), { a: "new", b: "new", c: "new", d: "new" });
   });
 });
