@@ -5,10 +5,12 @@ import type { Session } from "../jetstream/session.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
 import { readSiteRecord } from "../repository/site-records.ts";
+import { AccountMap } from "../restore/site/map-accounts.ts";
 import { shellCommand } from "../shell-command.ts";
 import { findStreams, type StreamSelection } from "../source/select-streams.ts";
 import { shortNameList } from "../text.ts";
 import { openSite } from "./open-site.ts";
+import type { SiteRestoreFlags } from "./options/site-restore-options.ts";
 
 /** The streams that a command restores. */
 export interface StreamsToRestore extends Pick<StreamSelection, "snapshot" | "at" | "streams"> {
@@ -40,12 +42,17 @@ export async function openAccountOf(
     });
   }
   await using site = await openSite(command, signal);
-  const open = (jwt?: string): Promise<Session> => site.open(account, { purpose: "restore", signal, jwt });
+  const pairs = command.opts<SiteRestoreFlags>().mapAccount;
+  const known =
+    pairs && ((await readSiteRecord(repository))?.accounts ?? [{ id: splitIdentity(account).account, name: "" }]);
+  const target =
+    pairs && known ? new AccountMap(pairs, known, await site.survey(signal)).placeOf(account).account : account;
+  const open = (jwt?: string): Promise<Session> => site.open(target, { purpose: "restore", signal, jwt });
   // Only the JWT names the signing keys, and a server that has not loaded the account may not give it out.
   const withStoredJwt = async (error: unknown): Promise<Session> => {
     const { accounts = [] } = (isRelightError(error, "NO_CREDENTIALS") && (await readSiteRecord(repository))) || {};
     const jwt = accounts.find(({ id }) => id === splitIdentity(account).account)?.jwt;
-    if (!jwt) throw error;
+    if (!jwt || target !== account) throw error;
     return await open(jwt);
   };
   return await open()

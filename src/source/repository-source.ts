@@ -92,7 +92,7 @@ export class RepositorySource implements BackupSource {
     // A run may describe thousands of streams before it reads one. A small record is quickly read again.
     if (!this.state.until && record.segments.length <= 1) await this.close();
     return {
-      config: record.config,
+      config: this.state.config ?? record.config,
       created: record.created || undefined,
       facts: factsOfSequences(live, said, consumers),
       live,

@@ -1,3 +1,4 @@
+import type { StreamConfig } from "../jetstream/api-types.ts";
 import type { Difference } from "../repository/differences.ts";
 import type { StreamEntry } from "../repository/snapshot.ts";
 
@@ -10,6 +11,8 @@ export interface StreamState {
   readonly until?: Date | undefined;
   /** New messages must come after this sequence, because the backup of a copy has seen it. */
   readonly continuesAfter?: number | undefined;
+  /** Use this configuration instead of the backup's. */
+  readonly config?: StreamConfig | undefined;
   /** What a later comparison with the server found in these backups. */
   readonly differences?: readonly Difference[] | undefined;
   /** What the log lacks for this moment, as sentences. */

@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { RelightError } from "../../errors.ts";
 import { typedOptions } from "./restore-command.ts";
-import { addSiteOptions, checkSiteFlags } from "./site-options.ts";
+import { addSiteOptions, checkSiteFlags, usesSite } from "./site-options.ts";
 
 export interface SiteRestoreFlags {
   readonly allAccounts?: boolean;
@@ -50,9 +50,14 @@ const forOneAccount = [
 /** Throws USAGE. */
 export function checkSiteRestoreFlags(command: Command): void {
   checkSiteFlags(command);
-  const { allAccounts, whatFits, ifExists } = command.opts<SiteRestoreFlags & { ifExists: string }>();
+  const { allAccounts, whatFits, mapAccount, ifExists } = command.opts<SiteRestoreFlags & { ifExists: string }>();
   if (!allAccounts) {
     if (whatFits) throw new RelightError("USAGE", "--what-fits needs --all-accounts");
+    if (mapAccount && !usesSite(command)) {
+      throw new RelightError("USAGE", "--map-account needs the system account and a way into the new account", {
+        hint: "Add --system-creds and --signing-keys. Or leave it out: the streams go into the account of the user that you give.",
+      });
+    }
     return;
   }
   const typed = typedOptions(command).map(({ option }) => option.long ?? "");

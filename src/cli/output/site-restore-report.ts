@@ -30,7 +30,7 @@ export function sitePlanText(plan: SitePlan, isWhole: boolean): string {
     plan.streams.flatMap((one) => pick(one).map((text) => ({ about: [one.name], text })));
   const warnings = plan.accounts.flatMap(({ name, warnings }) => warnings.map((text) => ({ about: [name], text })));
   return [
-    `The site ${plan.fits ? "can" : "cannot"} hold it all.\n${plan.room.map((one) => roomText(one, plan.room.length > 1)).join("")}`,
+    `The site ${!plan.fits ? "cannot hold it all" : refusals.length > 0 ? "can hold all that is not refused below" : "can hold it all"}.\n${plan.room.map((one) => roomText(one, plan.room.length > 1)).join("")}`,
     listText("It lacks:", findings(refusals.filter(isLackOfRoom))),
     `${accountsText(plan)}${streamsText(plan)}`,
     accountTable(plan, isWhole),
@@ -119,7 +119,7 @@ export function restoredSiteText({ pushed, results, comparison, remainders }: Re
     ...(count("failed") > 0 ? [`Not restored: ${countText(count("failed"), "stream")}.`] : []),
   ];
   const lines = [
-    `Restored ${countText(pushed.length, "account")} and ${countText(count("restored"), "stream")} with ${countText(messages, "message")} in ${formatSeconds(seconds)}.`,
+    `Restored ${pushed.length > 0 ? `${countText(pushed.length, "account")} and ` : ""}${countText(count("restored"), "stream")} with ${countText(messages, "message")} in ${formatSeconds(seconds)}.`,
     ...rest,
   ];
   if (comparison) {

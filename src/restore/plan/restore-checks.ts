@@ -136,8 +136,13 @@ const checkDuplicates: WarningCheck = ({ source, config, route, rules, now }) =>
   ];
 };
 
-const checkSources: WarningCheck = ({ config, target, route, rules }) => {
+const keepLeader =
+  "let no leader step down before the stream has copied a new message from each source: only the first leader knows its positions";
+
+const checkSources: WarningCheck = ({ config, target, route, rules, options }) => {
   if ((config.sources?.length ?? 0) === 0 || !rules.remembersOrigins) return [];
+  if (options.withOrigins && config.storage === "memory") return [];
+  if (options.withOrigins && route !== "as-is") return Number(config.num_replicas ?? 1) > 1 ? [keepLeader] : [];
   if (route === "as-is") {
     return [
       config.storage === "memory"
@@ -151,9 +156,7 @@ const checkSources: WarningCheck = ({ config, target, route, rules }) => {
   return [
     "in a cluster a restored stream gets a new creation time, and this server version copies everything again from sources with " +
       "a new one: restore the stream and its sources in one run, or pass --config without sources" +
-      (Number(config.num_replicas ?? 1) > 1
-        ? "; let no leader step down before the stream has copied a new message from each source: only the first leader knows its positions"
-        : ""),
+      (Number(config.num_replicas ?? 1) > 1 ? `; ${keepLeader}` : ""),
   ];
 };
 

@@ -30,6 +30,8 @@ export interface RestoreOptions {
   readonly liftMaxAge?: boolean | undefined;
   /** Remove the `inactive_threshold` of durable consumers, so that the server keeps them while they are idle. */
   readonly liftInactiveThreshold?: boolean | undefined;
+  /** The caller restores the origins too, and makes sure that their copies continue where they were. */
+  readonly withOrigins?: boolean | undefined;
 }
 
 /** The server and the account before the restore. */

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { asRelightError } from "../../errors.ts";
 import { inParallel } from "../../in-parallel.ts";
 import { isOlderJwt } from "../../jetstream/accounts/account-jwt.ts";
+import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -85,7 +86,15 @@ export async function compareSite(
     }
   });
   const copies = streams.filter(({ stream: { backup } }) => backup?.config.mirror || backup?.config.sources?.length);
-  return { accounts: accounts.length, streams: streams.length, copies: copies.length, differences, waiting };
+  // Without a full resolver, only a connection shows that the servers have an account.
+  const opened = new Set(streams.map(({ stream }) => splitIdentity(stream.account).account));
+  return {
+    accounts: run.hasResolvers ? accounts.length : opened.size,
+    streams: streams.length,
+    copies: copies.length,
+    differences,
+    waiting,
+  };
 }
 
 async function compareJwts(
@@ -112,7 +121,7 @@ async function compareStream(
 ): Promise<string[]> {
   if (isMerged) return [];
   const source = run.sourceOf(stream.states[0] as StreamState);
-  const { plan, facts } = prepareRestore(source, await source.describe(), target, { ...run.options, ifExists: "skip" });
+  const { plan, facts } = prepareRestore(source, await source.describe(), target, run.optionsFor("skip"));
   const texts: string[] = [];
   const verdict = await run.judge(session, stream, info, created);
   if (verdict === "partial" || verdict === "other") texts.push("it does not have the last messages of its backup");

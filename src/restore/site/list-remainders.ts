@@ -1,3 +1,4 @@
+import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import { shellCommand } from "../../shell-command.ts";
 import type { SiteComparison } from "./compare-site.ts";
@@ -32,8 +33,14 @@ export function listRemainders(backup: SiteBackup, { plan, streams, map }: Plann
     const text = `its backup ends at sequence ${backup.lastSequence}, and ${ahead.copy} had copied up to ${ahead.seen}; only the copy has those messages, and new ones come after them`;
     return { code: "copy-ahead", about: name, text };
   });
+  // The streams of an account that has failed need no line of their own.
+  const failed = new Set(
+    plan.accounts.filter(({ name }) => failedAccounts.some((one) => one.name === name)).map(({ target }) => target),
+  );
+  const tried = results.filter(({ account }) => !failed.has(splitIdentity(account).account));
+  const warnings = new Map(plan.streams.map(({ key, warnings }) => [key, warnings]));
   return joined([
-    ...[...failedAccounts, ...results].flatMap(({ name, error }): Finding | [] =>
+    ...[...failedAccounts, ...tried].flatMap(({ name, error }): Finding | [] =>
       error ? { code: "not-restored", about: name, text: error.message, hint: error.hint || undefined } : [],
     ),
     ...(comparison?.differences ?? []).map((one): Finding => ({ ...one, code: "differs" })),
@@ -69,7 +76,11 @@ export function listRemainders(backup: SiteBackup, { plan, streams, map }: Plann
     ...plan.accounts.flatMap(({ name, warnings }) =>
       warnings.map((text): Finding => ({ code: "warning", about: name, text })),
     ),
-    ...results.flatMap(({ name, notes }) => notes.map((text): Finding => ({ code: "warning", about: name, text }))),
+    ...results.flatMap(({ key, name, status, notes }) =>
+      [...new Set([...notes, ...((status === "restored" && warnings.get(key)) || [])])].map(
+        (text): Finding => ({ code: "warning", about: name, text }),
+      ),
+    ),
     ...results.flatMap(({ name, safetySnapshot: id }): Finding | [] => {
       if (id === undefined) return [];
       const hint = `When you no longer need it: ${shellCommand`relight release ${id}`}`;

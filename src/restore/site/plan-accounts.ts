@@ -1,7 +1,7 @@
 import { claimsOf, isOlderJwt } from "../../jetstream/accounts/account-jwt.ts";
 import type { SiteSurvey } from "../../jetstream/accounts/site.ts";
 import { originsFirst } from "../../jetstream/origins-first.ts";
-import { shellCommand } from "../../shell-command.ts";
+
 import { timeText } from "../../text.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import { importsIn } from "./find-origins.ts";
@@ -36,7 +36,7 @@ export function planAccounts(one: AccountsCase): PlannedAccount[] {
     const { id } = account;
     const [target, { name }] = [map.targetOf(id), map.placeOf(id)];
     const hasNamesake = target === id && (byName.get(account.name) ?? []).some((other) => !old.has(other.id));
-    const mapping = shellCommand`--map-account ${`${name}=${hasNamesake ? name : "NEW"}`}`;
+    const mapping = hasNamesake ? "--map-account '*=*'" : "--map-account OLD=NEW";
     const decided = decide(one, { ...account, name, target, isListed: listed.has(target), mapping });
     const twice = `the site has another account of this name; for the streams to go into that one, pass ${mapping}`;
     return { id, target, name, ...decided, warnings: hasNamesake && decided.action === "push" ? [twice] : [] };
@@ -85,7 +85,7 @@ function decide(
     return refuse(
       "other-operator",
       "its JWT is signed by a key that the servers' operator does not have",
-      `Start the servers with the old operator's JWT. Or create the account again, push it, and pass ${mapping}.`,
+      `Start the servers with the old operator's JWT. Or create the accounts again under their old names, push them, and pass --map-account '*=*'.`,
     );
   }
   return { action: site.listsAll ? "push" : "keep", refusal: expiry(jwt, now) };

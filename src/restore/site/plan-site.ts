@@ -1,8 +1,11 @@
 import { readAhead } from "../../in-parallel.ts";
 import { type SiteSurvey, splitIdentity, streamsOfSite } from "../../jetstream/accounts/site.ts";
+import { parseServerVersion } from "../../jetstream/server-version.ts";
+import { versionRules } from "../../jetstream/version-rules.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
+import { continueAfterCopies, startAfterCopied } from "./continue-after-copies.ts";
 import { AccountMap } from "./map-accounts.ts";
 import { planAccounts } from "./plan-accounts.ts";
 import { planRoom, readHosts } from "./plan-room.ts";
@@ -11,7 +14,7 @@ import { type PlannedWithDemand, planStreams, refusalOf } from "./plan-streams.t
 import { Resolvers } from "./resolvers.ts";
 import { type DomainRoom, isLackOfRoom, type PlannedAccount, type PlannedStream, type SitePlan } from "./site-plan.ts";
 import type { SiteRun } from "./site-run.ts";
-import { continueAfterCopies, readSiteStreams, type SiteStream } from "./site-streams.ts";
+import { readSiteStreams, type SiteStream } from "./site-streams.ts";
 
 export interface PlannedSite {
   readonly plan: SitePlan;
@@ -36,6 +39,10 @@ export async function planSite(run: SiteRun): Promise<PlannedSite> {
   const streams = await readSiteStreams(backup, reading);
   const own = [...streams.values()].filter((one) => run.isOwn(one));
   await continueAfterCopies(own, reading);
+  await startAfterCopied(
+    own.filter((one) => forgetsPositions(run, one)),
+    reading,
+  );
   const accounts = await accountsOf(
     run,
     survey,
@@ -71,6 +78,8 @@ export async function planSite(run: SiteRun): Promise<PlannedSite> {
   return { plan: { room, accounts, streams: planned, steps, fits }, streams, map, survey };
 }
 
+const unseenAccount = "the servers have no full resolver, so its JWT is not pushed; check that they know it";
+
 /** Also notes the JWT that each account will have. `withStreams`: the accounts that need a user. */
 async function accountsOf(
   run: SiteRun,
@@ -92,10 +101,20 @@ async function accountsOf(
     const { id, target, action } = account;
     const jwt = action === "push" ? stored.get(id) : (jwts.get(target) ?? (target === id ? stored.get(id) : undefined));
     if (jwt && action !== "refuse") run.jwts.set(target, jwt);
+    const isUnseen = !site.listsAll && !jwts.has(target) && action === "keep" && !withStreams.has(target);
+    if (isUnseen) return { ...account, warnings: [...account.warnings, unseenAccount] };
     if (account.refusal || !withStreams.has(target)) return account;
     const lack = await run.access.lacksWayInto(target, jwt ?? undefined);
     return lack ? { ...account, refusal: refusalOf(lack) } : account;
   });
+}
+
+function forgetsPositions(run: SiteRun, { backup, account }: SiteStream): boolean {
+  const versions = run.hostsOf(account).flatMap(({ version }) => parseServerVersion(version) ?? []);
+  return (
+    (run.options.storage ?? backup?.config.storage) === "memory" &&
+    versions.some((one) => versionRules(one).remembersOrigins)
+  );
 }
 
 /** A leaf node without a connection for the system account is never seen, neither by the backup nor now. */

@@ -36,6 +36,9 @@ export const refusalOf = (error: unknown): Refusal => {
   return { code: code.toLowerCase().replaceAll("_", "-"), text: message, cure: hint };
 };
 
+const startsText =
+  "its sources get an opt_start_seq, because in memory it would copy everything again; remove that once they have copied a new message";
+
 const noJetStream: Refusal = {
   code: "account-jetstream",
   text: "the account's JWT gives it no JetStream",
@@ -63,7 +66,7 @@ export async function planStreams(
   let session: Session | undefined;
   try {
     session = isLookedAt ? opened.use(await run.open(identity)) : undefined;
-    if (session) seen = await run.observe(session, identity);
+    if (session) seen = await run.observeSettled(session, identity, streams);
   } catch (error) {
     unlessCancelled(error);
     return refuseAll(refusalOf(error));
@@ -117,10 +120,14 @@ async function planStream(
   const existing = leftovers.includes(one.stream) ? undefined : targetStreams(target).byName.get(one.stream);
   const ifExists =
     targetStreams(target).byName.has(one.stream) || target.missing.includes(one.stream) ? "merge" : "fail";
-  const { plan } = prepareRestore(source, backup, target, { ...run.options, ifExists });
+  const { plan } = prepareRestore(source, backup, target, run.optionsFor(ifExists));
   // The plan of the room knows more about replicas.
   const refusals = plan.refusals.filter(({ code }) => code !== "replicas");
-  const told = { changes: [...changes, ...plan.changes], warnings: warningsOf(plan), refusals };
+  const starts = (one.states[0]?.config?.sources ?? []).filter(
+    (source) => !one.backup?.config.sources?.includes(source),
+  );
+  const warnings = [...warningsOf(plan), ...(starts.length > 0 ? [startsText] : [])];
+  const told = { changes: [...changes, ...plan.changes], warnings, refusals };
   const lacking = Math.max(
     0,
     bytes - (existing && existing.state.first_seq <= backup.facts.firstSequence ? existing.state.bytes : 0),

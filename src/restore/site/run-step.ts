@@ -13,7 +13,7 @@ import { settleConfig } from "../send/read-back.ts";
 import { type Decision, decideStream } from "./decide-stream.ts";
 import { OtherAccounts } from "./other-accounts.ts";
 import { warningsOf } from "./plan-streams.ts";
-import type { SiteRun, SiteStreamResult } from "./site-run.ts";
+import { type SiteRun, type SiteStreamResult, settleMs } from "./site-run.ts";
 import type { SiteStream } from "./site-streams.ts";
 
 export type StreamOutcome = Omit<SiteStreamResult, "key" | "account" | "stream" | "name">;
@@ -25,8 +25,6 @@ export interface StepContext {
   onEvent(stream: SiteStream, event: StreamRestoreEvent): void;
 }
 
-/** A server gives up a restore after 5 s without data. Only then is it clear what a killed one has left. */
-const settleMs = 6_000;
 /** After these, the stream may be there, or a second try may work. */
 const passing: readonly string[] = [
   "STREAM_EXISTS",
@@ -70,13 +68,9 @@ async function restoreOnce(
   streams: readonly SiteStream[],
   context: StepContext,
 ): Promise<void> {
-  const { signal, repository, isRecorded = true, continues } = run.options;
+  const { signal, repository, isRecorded = true, parallel, tool, onUnrecorded } = run.options;
   const account = streams[0]?.account ?? "";
-  let target = await run.observe(session, account);
-  if (continues !== undefined && streams.some(({ stream }) => target.missing.includes(stream))) {
-    await sleep(settleMs, undefined, { signal });
-    target = await run.observe(session, account);
-  }
+  const target = await run.observeSettled(session, account, streams);
   const work = { create: [] as SiteStream[], merge: [] as SiteStream[] };
   let isChanged = false;
   for (const one of streams) {
@@ -97,13 +91,11 @@ async function restoreOnce(
     const byName = new Map(own.map((one) => [one.stream, one]));
     await using elsewhere = new OtherAccounts(run, own, (one) => context.outcomeOf(one) !== undefined);
     await elsewhere.look(isMerge);
-    const { replicas, cluster, tags, storage, liftMaxAge, liftInactiveThreshold, parallel, tool, onUnrecorded } =
-      run.options;
     await restoreStreams(session, {
-      ...{ replicas, cluster, tags, storage, liftMaxAge, liftInactiveThreshold, parallel, tool, onUnrecorded, signal },
+      ...{ ...run.optionsFor(isMerge ? "merge" : "fail"), parallel, tool, onUnrecorded, signal },
       ...{
         elsewhere,
-        ifExists: isMerge ? "merge" : "fail",
+
         repository: isMerge || isRecorded ? repository : undefined,
       },
       sources: own.flatMap(({ states }) => states.map((state) => run.sourceOf(state))),
@@ -165,7 +157,7 @@ async function withoutSending(
   const isRecorded = run.restoresOf(one).some(({ after }) => Date.parse(after.created) === Date.parse(info.created));
   if (action === "finish" || (run.options.continues !== undefined && !isRecorded && target.clustered)) {
     const source = run.sourceOf(one.states[0] as StreamState);
-    const prepared = prepareRestore(source, await source.describe(), target, { ...run.options, ifExists: "skip" });
+    const prepared = prepareRestore(source, await source.describe(), target, run.optionsFor("skip"));
     if (prepared.plan.settleConfig && !info.config.sealed) await settleConfig(session, info.config);
     if (action === "finish") await setInterestRetention(session, prepared, { signal: run.options.signal });
   }

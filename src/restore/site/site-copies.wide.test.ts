@@ -83,6 +83,19 @@ for (const [version, size] of sites) {
       await expectCounts(site, { ...counts(11, 2), "SHOP/ORDERS": 7 });
     });
 
+    it("continue in memory", async () => {
+      await using story = await SiteStory.start({ version, size, accounts });
+      const { site } = story;
+      await addStream(site, "SHOP/ORDERS", 5, { storage: "memory" });
+      await addSourced(site, "AUDIT/ALL", ["SHOP/ORDERS"], { storage: "memory" });
+      await awaitMessages(site, "AUDIT/ALL", 5);
+      await story.backUp();
+      await site.wipe();
+      await story.restore(0, "--yes");
+      await publishTo(site, "SHOP/ORDERS", 1);
+      await expectCounts(site, { "AUDIT/ALL": 6 });
+    });
+
     it("continue in a leaf domain that outlives its hub", async () => {
       await using story = await SiteStory.start({ version, size, leaf: true, accounts });
       const { site } = story;

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import type { Tolerances } from "../../../test/support/compare-streams.ts";
 import { jsRequest } from "../../../test/support/js-request.ts";
 import { publishAll } from "../../../test/support/publish.ts";
 import { runRelight } from "../../../test/support/relight-process.ts";
@@ -41,11 +42,11 @@ for (const [version, size, ifExists] of [
       await addStream(site, `SHOP/${name}`, 0, { ...config, num_replicas: size });
       await jsRequest(nc, `CONSUMER.DURABLE.CREATE.${name}.reader`, {
         stream_name: name,
-        config: { durable_name: "reader", ack_policy: "explicit" },
+        config: { name: "reader", durable_name: "reader", ack_policy: "explicit" },
       });
       await publishAll(
         nc,
-        Array.from({ length: 300 }, () => ({
+        Array.from({ length: 100 }, () => ({
           subject: `hub.${name}.large`,
           payload: crypto.getRandomValues(new Uint8Array(20_000)),
         })),
@@ -57,6 +58,12 @@ for (const [version, size, ifExists] of [
     await awaitMessages(site, "AUDIT/ALL", 5);
     await story.backUp();
     const before = await readSite(site);
+    // Before 2.15, a stream in memory is made anew.
+    const isMadeAnew = (id: string): boolean => version !== "2.15" && id.endsWith("MEMORY");
+    const tolerate = (id: string): Tolerances => ({
+      messageTimes: isMadeAnew(id),
+      streamState: isMadeAnew(id) ? ["first_ts", "last_ts"] : [],
+    });
     for (const kill of kills) {
       await site.wipe();
       const args = ["--yes", "--if-exists", ifExists];
@@ -82,7 +89,7 @@ for (const [version, size, ifExists] of [
           messages.length + (added.get(id.split("/")[2] ?? "") ?? 0),
         );
       }
-      const differences = compareSites(before, await readSite(site)).filter(
+      const differences = compareSites(before, await readSite(site), tolerate).filter(
         (line) =>
           !(
             added.get(/^\w+\/hub\/(\w+)/.exec(line)?.[1] ?? "") &&

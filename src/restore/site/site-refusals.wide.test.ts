@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "@nats-io/transport-node";
 import { jsRequest } from "../../../test/support/js-request.ts";
 import { publishAll } from "../../../test/support/publish.ts";
+import { runRelight } from "../../../test/support/relight-process.ts";
 import { addMirror, addStream, awaitMessages, infoOf, publishTo } from "../../../test/support/site/fill-site.ts";
 import { compareSites, readOneStream, readSite } from "../../../test/support/site/read-site.ts";
 import { seedPath } from "../../../test/support/site/site-keys.ts";
@@ -50,7 +51,8 @@ describe("the restore of a site", () => {
     for (const name of names) await addStream(site, `${name}/ORDERS`, 2);
     await story.backUp();
     await site.updateAccount("EXPIRED", { expires: inSeconds(-1), issued: inSeconds(1) });
-    await story.run(3, "backup", ...story.repository, ...site.flags);
+    // A server that has loaded the account may go on serving it.
+    await runRelight(site.directory, ["backup", ...story.repository, ...site.flags]);
     const stored = site.account("OLDER").jwt;
     await site.wipe();
     await site.updateAccount("NEWER", { issued: inSeconds(1), exports: true });
@@ -96,6 +98,9 @@ describe("the restore of a site", () => {
       (await restore(2, "--map-account", "*=*", "--map-account", "OLD=SHOP")).stderr,
       /would all go into SHOP/,
     );
+    const oneAccount = other.flags.filter((flag) => flag !== "--all-accounts");
+    await story.run(0, "restore", "latest", "OLD/*", "--map-account", "OLD=NEW", ...story.repository, ...oneAccount);
+    await awaitMessages(other, "NEW/NOTES", 1);
     const mapping = ["--map-account", "*=*", "--map-account", `OLD=${other.account("NEW").key}`];
     assert.match((await restore(0, ...mapping)).stdout, /applications need credentials/);
     await publishTo(other, "SHOP/ORDERS", 1);

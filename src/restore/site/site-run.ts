@@ -15,8 +15,9 @@ import { RepositorySource } from "../../source/repository-source.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import type { JobProgress } from "../job-meter.ts";
 import { observeTarget } from "../plan/observe-target.ts";
-import type { RestoreOptions, RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
+import type { IfExists, RestoreOptions, RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../restore-run.ts";
+import { isStub } from "../send/remove-half-made.ts";
 import { withHosts } from "./account-target.ts";
 import { judgeStream, type Verdict } from "./judge-stream.ts";
 import type { Host } from "./plan-room.ts";
@@ -24,7 +25,7 @@ import type { SiteBackup } from "./select-site.ts";
 import type { PlannedStream, SitePlan } from "./site-plan.ts";
 import type { SiteStream } from "./site-streams.ts";
 
-export interface RestoreSiteOptions extends Omit<RestoreOptions, "ifExists" | "as" | "config" | "cut"> {
+export interface RestoreSiteOptions extends Omit<RestoreOptions, "ifExists" | "as" | "config" | "cut" | "withOrigins"> {
   readonly repository: Repository;
   /** See `selectSite`. */
   readonly backup: SiteBackup;
@@ -84,6 +85,9 @@ export interface SiteStreamResult extends Pick<PlannedStream, "key" | "account" 
 
 /** How long an account may take to get JetStream after its JWT was pushed. A leaf node has to connect first. */
 const readyMs = 45_000;
+/** A server gives up a restore after 5 s without data. Only then is it clear what a killed one has left. */
+export const settleMs = 6_000;
+const electionMs = 30_000;
 
 /** What the planning, the steps and the comparison of one site restore share. */
 export class SiteRun {
@@ -99,6 +103,7 @@ export class SiteRun {
   servers = 1;
   /** Whether any of them has a full resolver. */
   hasResolvers = false;
+  readonly #began = Date.now();
   #restores: ReadonlyMap<string, readonly RestoreRecord[]> = new Map();
   #merging: ReadonlyMap<string, unknown> = new Map();
 
@@ -133,6 +138,12 @@ export class SiteRun {
     const { repository, onLost, wrap } = this.options;
     const source = new RepositorySource(repository, state, onLost);
     return wrap ? wrap(source, state) : source;
+  }
+
+  /** The options of the engine for one stream. */
+  optionsFor(ifExists: IfExists): RestoreOptions {
+    const { replicas, cluster, tags, storage, liftMaxAge, liftInactiveThreshold } = this.options;
+    return { replicas, cluster, tags, storage, liftMaxAge, liftInactiveThreshold, ifExists, withOrigins: true };
   }
 
   hostsOf(account: string): readonly Host[] {
@@ -171,6 +182,26 @@ export class SiteRun {
   /** Throws what `observeTarget` throws. */
   async observe(session: Session, account: string): Promise<RestoreTarget> {
     return withHosts(await observeTarget(session), this.hostsOf(account));
+  }
+
+  /**
+   * The same, once the streams that a killed run was restoring have settled. A server gives a transfer up after 5 s, and
+   * a cluster then needs time to choose leaders.
+   */
+  async observeSettled(session: Session, account: string, streams: readonly SiteStream[]): Promise<RestoreTarget> {
+    const { continues, signal } = this.options;
+    if (continues === undefined) return await this.observe(session, account);
+    const names = new Set(streams.map(({ stream }) => stream));
+    for (const until = Date.now() + electionMs; ; await sleep(1_000, undefined, { signal })) {
+      const target = await this.observe(session, account);
+      const own = target.streams.filter(({ config }) => names.has(config.name));
+      const silent = target.missing.filter((name) => names.has(name));
+      if (own.length + silent.length === 0) return target;
+      if (Date.now() < this.#began + settleMs) continue;
+      const stubs = await Array.fromAsync(silent, (name) => isStub(session, name).catch(() => false));
+      if ((stubs.every(Boolean) && own.every(({ cluster }) => !cluster || cluster.leader)) || Date.now() > until)
+        return target;
+    }
   }
 
   /** `alsoCreated`: the creation time of what this run has restored. Throws what `judgeStream` throws. */

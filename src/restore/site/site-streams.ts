@@ -1,13 +1,10 @@
 import { asRelightError, type RelightError } from "../../errors.ts";
 import { inParallel } from "../../in-parallel.ts";
 import type { StreamConfig, StreamSource } from "../../jetstream/api-types.ts";
-import { originInHeaders } from "../../jetstream/copies/source-positions.ts";
 import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { StreamState } from "../../source/choose-state.ts";
-import { highestCopiedOfEach } from "../../source/merge/copied-again.ts";
-import { openHistory } from "../../source/merge/history.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { originsOf } from "../plan/copying-rules.ts";
 import { unlessCancelled } from "../plan/live-copies.ts";
@@ -53,8 +50,6 @@ export interface SiteStreamsOptions {
 }
 
 const atOnce = 16;
-/** The clocks of servers and stores may differ by so much. */
-const skewMs = 5 * 60_000;
 
 /** Reads the configuration of every stream, and links copies with their origins. Throws CANCELLED. */
 export async function readSiteStreams(
@@ -98,43 +93,4 @@ export async function readSiteStreams(
     }
   }
   return streams;
-}
-
-/**
- * Streams are backed up one after another, so a copy's backup may have seen more of an origin than the origin's has. The
- * copy would skip new messages that got those sequences. So these origins continue after them. Throws CANCELLED.
- */
-export async function continueAfterCopies(
-  origins: readonly SiteStream[],
-  { sourceOf, signal }: Pick<SiteStreamsOptions, "sourceOf" | "signal">,
-): Promise<void> {
-  const read = new Map<SiteStream, Promise<ReadonlyMap<string, number> | undefined>>();
-  const seenBy = async ({ copy, source }: Link, origin: SiteStream): Promise<number> => {
-    if (!copy.backup) return 0;
-    const { config, lastSequence, lastTime } = copy.backup;
-    if (config.mirror) return lastSequence === Number(source.opt_start_seq ?? 0) - 1 ? 0 : lastSequence;
-    const { entry, until } = origin.states[0] as StreamState;
-    if (!(Date.parse(lastTime ?? "") + skewMs > (until?.getTime() ?? Date.parse(entry.takenAt)))) return 0;
-    const reading =
-      read.get(copy) ??
-      openHistory(sourceOf(copy.states[0] as StreamState), signal)
-        .then((history) => highestCopiedOfEach(history, signal))
-        // A damaged backup is reported when its own stream is restored.
-        .catch(unlessCancelled);
-    read.set(copy, reading);
-    return (await reading)?.get(originInHeaders(source)) ?? 0;
-  };
-  await inParallel(origins, 2, async (origin) => {
-    if (!origin.backup || origin.backup.config.mirror) return;
-    // A mirror has the sequences of its origin, so its copies count too.
-    const links = new Set(origin.copies.filter(({ isCertain }) => isCertain));
-    for (const link of links) {
-      if (link.copy.backup?.config.mirror) for (const next of link.copy.copies) if (next.isCertain) links.add(next);
-      const seen = await seenBy(link, origin);
-      if (seen > (origin.ahead?.seen ?? origin.backup.lastSequence)) origin.ahead = { copy: link.copy.name, seen };
-    }
-    const continuesAfter = origin.ahead?.seen;
-    if (continuesAfter)
-      origin.states = origin.states.map((state, at) => (at === 0 ? { ...state, continuesAfter } : state));
-  });
 }

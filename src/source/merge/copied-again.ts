@@ -97,6 +97,13 @@ export async function highestCopiedOfEach(history: History, signal?: AbortSignal
   return highest;
 }
 
+/** The origin's sequence in the last message of each source, by `sourceKey`. Throws what the source throws. */
+export async function lastCopied(history: History, signal?: AbortSignal): Promise<Map<string, number>> {
+  const last = new Map<string, number>();
+  await eachSourced(history, history.sequences, signal, (key, { sequence }) => void last.set(key, sequence));
+  return last;
+}
+
 type Visit = (key: string, header: SourceHeader, message: Message) => void;
 
 async function copiedBySource(
