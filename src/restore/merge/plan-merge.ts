@@ -166,7 +166,8 @@ async function planOnce(
     target,
   );
   const { plan } = prepared;
-  const warnings = [...mergeWarnings({ merge, live, config, unfinished }), ...steps.warnings, ...plan.warnings];
+  const killed = options.elsewhere?.wasTakenAway(stream) ? undefined : unfinished;
+  const warnings = [...mergeWarnings({ merge, live, config, unfinished: killed }), ...steps.warnings, ...plan.warnings];
   const changes = [...plan.changes, ...(live && follows ? [followsText(own)] : [])];
   const decided: RestorePlan =
     work === "swap"

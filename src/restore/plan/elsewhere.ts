@@ -12,6 +12,8 @@ export interface Elsewhere {
    * their names as `copyName` gives them.
    */
   takeCopiesAway(stream: string, isRenumbered: boolean): Promise<readonly string[]>;
+  /** Whether this run has taken one of its own streams away like that. Its note is then no sign of a kill. */
+  wasTakenAway(stream: string): boolean;
 }
 
 /** Adds the copies in other accounts and domains to those of the account, by origin. Pure. */

@@ -46,7 +46,7 @@ async function readBack(session: Session, { plan, facts }: PreparedRestore): Pro
     const before = plan.expected.streamLastSequence;
     const writers = await whoWrites(api, info, before);
     const note = `${outcome.arrived} messages arrived after the restore (last sequence ${before} → ${info.state.last_seq}), from ${writers}`;
-    outcome = { ...outcome, notes: [...outcome.notes, note] };
+    outcome = { ...outcome, notes: [...outcome.notes, note], arrivedNote: note };
   }
   // A 2.15 snapshot may have consumers of Relight itself. If this fails, the server deletes them later.
   for (const { name } of facts.consumers.filter(({ config }) => isOwnConsumer(config))) {

@@ -11,6 +11,8 @@ export interface RestoreOutcome {
   readonly consumers: readonly ConsumerOutcome[];
   /** New messages that arrived after the restore. */
   readonly arrived: number;
+  /** The one of `notes` that tells of them. */
+  readonly arrivedNote?: string | undefined;
   /** Consumers that have done less than the archive says: somebody else was quicker to create them. */
   readonly overtaken?: readonly string[];
 }

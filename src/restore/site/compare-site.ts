@@ -1,10 +1,13 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { bucketKind } from "../../archive/read/bucket-content.ts";
 import { asRelightError } from "../../errors.ts";
 import { inParallel } from "../../in-parallel.ts";
 import { isOlderJwt } from "../../jetstream/accounts/account-jwt.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
-import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import { asideStage } from "../../jetstream/aside.ts";
 import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
+import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
@@ -119,7 +122,10 @@ async function compareStream(
   { stream, isMerged, created }: Compared,
   info: StreamInfo,
 ): Promise<string[]> {
-  if (isMerged) return [];
+  if (asideStage(info.config) || restoreLeftover(info.config)) return ["its restore has not ended"];
+  // A merge has read its stream back. A live bucket gets its values as new revisions, and may stay shorter.
+  const isShort = info.state.last_seq < (stream.backup?.lastSequence ?? 0) && !bucketKind(info.config);
+  if (isMerged) return isShort ? ["it ends before its backup does"] : [];
   const source = run.sourceOf(stream.states[0] as StreamState);
   const { plan, facts } = prepareRestore(source, await source.describe(), target, run.optionsFor("skip"));
   const texts: string[] = [];
@@ -130,7 +136,7 @@ async function compareStream(
   if (keepsAll && info.state.first_seq <= facts.firstSequence && info.state.messages < facts.messages) {
     texts.push(`it has ${countText(info.state.messages, "message")}, and its backup has ${facts.messages}`);
   }
-  const fields = differingFields(comparedStream(plan.config), comparedStream(info.config));
+  const fields = differingFields(comparable(plan.config), comparable(info.config));
   if (fields.length > 0) texts.push(`its configuration differs in ${nameList(fields)}`);
   const lasting = facts.consumers.filter(
     ({ name, config }) => config.durable_name && !config.inactive_threshold && plan.expected.consumers.includes(name),
@@ -141,6 +147,10 @@ async function compareStream(
     ? [...texts, `it lacks ${missing.length === 1 ? "the consumer" : "the consumers"} ${shortNameList(missing)}`]
     : texts;
 }
+
+/** A restore may set where a source starts, and says so itself. */
+const comparable = (config: StreamConfig): ReturnType<typeof comparedStream> =>
+  comparedStream({ ...config, sources: config.sources?.map(({ opt_start_seq: _, ...source }) => source) ?? null });
 
 interface LinkState {
   readonly name: string;

@@ -7,6 +7,7 @@ import { SnapshotSafety } from "../merge/snapshot-safety.ts";
 import { takeAway } from "../merge/take-away.ts";
 import type { Elsewhere } from "../plan/elsewhere.ts";
 import { copiesIn, type LiveCopy, unlessCancelled } from "../plan/live-copies.ts";
+import { placeFields } from "../replace/safety-backup.ts";
 import type { SiteRun } from "./site-run.ts";
 import type { Link, SiteStream } from "./site-streams.ts";
 
@@ -53,34 +54,40 @@ export class OtherAccounts implements Elsewhere, AsyncDisposable {
   async takeCopiesAway(stream: string, isRenumbered: boolean): Promise<readonly string[]> {
     const links = this.#streams.find((one) => one.stream === stream)?.copies.filter(isExternal) ?? [];
     for (const { copy } of links) await this.#takeAway(copy, isRenumbered, new Set(this.#streams));
-    const gone = await Array.fromAsync(links, ({ copy }) => this.#run.takenAway.get(copy));
-    return links.filter((_, at) => gone[at]).map(({ copy }) => copy.name);
+    return links
+      .filter(({ copy }) => this.#run.takenAway.has(copy) && !this.#isDone(copy))
+      .map(({ copy }) => copy.name);
+  }
+
+  wasTakenAway(stream: string): boolean {
+    return this.#streams.some((one) => one.stream === stream && this.#run.takenAway.has(one));
   }
 
   /** A copy that was created again would copy the restored messages behind its newer ones. Its own copies go first. */
-  #takeAway(copy: SiteStream, isRenumbered: boolean, path: ReadonlySet<SiteStream>): Promise<boolean> {
+  async #takeAway(copy: SiteStream, isRenumbered: boolean, path: ReadonlySet<SiteStream>): Promise<void> {
     const run = this.#run;
-    if (path.has(copy) || !copy.isMeant || this.#isDone(copy) || run.options.ifExists !== "merge")
-      return Promise.resolve(false);
-    const take = async (): Promise<boolean> => {
+    if (path.has(copy) || !copy.isMeant || this.#isDone(copy) || run.options.ifExists !== "merge") return;
+    const take = async (): Promise<void> => {
       const session = await this.#open(copy).catch(unlessCancelled);
       const info = await session?.api.findStream(copy.stream).catch(unlessCancelled);
-      if (!session || !info) return false;
+      if (!session || !info) return;
       const follows = isRenumbered && Boolean(info.config.mirror);
-      if (!follows && (await run.judge(session, copy, info)) === "back") return false;
+      if (!follows && (await run.judge(session, copy, info)) === "back") return;
       for (const next of copy.copies) await this.#takeAway(next.copy, follows, new Set([...path, copy]));
       const { repository, tool, signal } = run.options;
       const safety = await SnapshotSafety.open(repository, session, { tool, signal });
       const unfinished = await safety.unfinished(copy.stream);
       const backups = copy.states.map((state) => run.sourceOf(state));
-      await takeAway(session, { config: withoutAside(info.config), backups, unfinished, live: { info } }, safety);
-      return true;
+      const { place } = await takeAway(
+        session,
+        { config: withoutAside(info.config), backups, unfinished, live: { info } },
+        safety,
+      );
+      run.takenAway.set(copy, placeFields(place).safetySnapshot);
     };
-    // Two origins of one copy may be merged at the same time. A controller may have created it again since.
-    const before = this.#run.takenAway.get(copy) ?? Promise.resolve(false);
-    const taking = before.catch(() => false).then(async (wasTaken) => (await take()) || wasTaken);
-    this.#run.takenAway.set(copy, taking);
-    return taking;
+    const taking = (run.takingAway.get(copy) ?? Promise.resolve()).then(take, take);
+    run.takingAway.set(copy, taking);
+    await taking;
   }
 
   #open({ account }: SiteStream): Promise<Session> {

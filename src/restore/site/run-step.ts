@@ -107,7 +107,7 @@ async function restoreOnce(
       },
       onResult: (result) => {
         const one = byName.get(result.stream);
-        if (one) context.settle(one, outcomeOf(result));
+        if (one) context.settle(one, outcomeOf(result, run.takenAway.get(one)));
       },
     });
     signal?.throwIfAborted();
@@ -164,17 +164,13 @@ async function withoutSending(
   return { ...outcome, status: action === "finish" ? "restored" : "back" };
 }
 
-function outcomeOf(detail: StreamRestoreResult): StreamOutcome {
+/** `savedIn`: the snapshot that has the stream, if it was taken away earlier. */
+function outcomeOf(detail: StreamRestoreResult, savedIn: string | undefined): StreamOutcome {
   if ("error" in detail) return { ...failed(detail.error), detail };
   if (detail.status !== "restored")
     return { status: "back", messages: detail.plan.expected.messages, notes: [], detail };
-  const { info, outcome, safetySnapshot } = detail.done;
-  const inexact = outcome.consumers.filter((one) => one.outcome === "behind").map(({ text }) => text);
-  const notes = [
-    ...warningsOf(detail.plan),
-    ...outcome.notes.filter(
-      (text) => outcome.arrived === 0 || inexact.includes(text) || !text.startsWith(`${outcome.arrived} `),
-    ),
-  ];
+  const { info, outcome, safetySnapshot = savedIn } = detail.done;
+  // On a site that runs, publishers and origins are expected to add messages.
+  const notes = [...warningsOf(detail.plan), ...outcome.notes.filter((text) => text !== outcome.arrivedNote)];
   return { status: "restored", messages: info.state.messages, notes, safetySnapshot, detail };
 }

@@ -96,8 +96,10 @@ export class SiteRun {
   readonly link: SystemLink;
   /** The JWT that each account of the site will have. */
   readonly jwts = new Map<string, string>();
-  /** The copies that were saved and deleted ahead of a merge of their origins. */
-  readonly takenAway = new Map<SiteStream, Promise<boolean>>();
+  /** The copies that were saved and deleted ahead of a merge of their origins, with the snapshots that have them. */
+  readonly takenAway = new Map<SiteStream, string | undefined>();
+  /** Two origins of one copy may be merged at the same time, so they take turns with it. */
+  readonly takingAway = new Map<SiteStream, Promise<unknown>>();
   hosts: readonly Host[] = [];
   /** How many servers answer the system account. */
   servers = 1;
