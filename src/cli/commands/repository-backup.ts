@@ -16,6 +16,7 @@ import { addRepositoryOptions, openRepository, type RepositoryFlags } from "../o
 import { type ShardFlags, shardOption } from "../options/shard-option.ts";
 import { addSiteOptions, checkSiteFlags, type SiteFlags, usesSite } from "../options/site-options.ts";
 import { durationOption, streamNames, streamToBackUp } from "../options/values.ts";
+import { ofShard } from "../output/late-shards.ts";
 import { type ConnectionOf, printUndoCommands, printUnreleasedLosses } from "../output/losses.ts";
 import { printJson, printMessage, printSummary, printText } from "../output/print-text.ts";
 import { shownNames } from "../output/shown-names.ts";
@@ -172,7 +173,9 @@ export function registerRepositoryBackup(parent: Command): void {
         : "";
       const covered = countText(stored.length, "stream") + where + (unchanged > 0 ? `, ${unchanged} unchanged` : "");
       const seconds = formatSeconds((Date.now() - began) / 1000);
-      printText(`Snapshot ${id}: ${covered}, ${formatBytes(addedBytes)} added in ${seconds}\n`);
+      printText(
+        `Snapshot ${id}: ${ofShard(snapshot.shard)}${covered}, ${formatBytes(addedBytes)} added in ${seconds}\n`,
+      );
       return exitCode;
     });
   });

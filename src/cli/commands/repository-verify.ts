@@ -13,7 +13,7 @@ import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } 
 import { type ShardFlags, shardOption } from "../options/shard-option.ts";
 import { addSiteOptions, checkSiteFlags, usesSite } from "../options/site-options.ts";
 import { streamNames } from "../options/values.ts";
-import { printLateShards } from "../output/late-shards.ts";
+import { ofShard, printLateShards } from "../output/late-shards.ts";
 import { printSummary, printText } from "../output/print-text.ts";
 import { suggest } from "../output/suggest.ts";
 import { type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
@@ -67,7 +67,7 @@ export function registerRepositoryVerify(parent: Command): void {
       progress.clear();
       const late = (await lateShards(repository)).filter(({ shard }) => overlaps(shard, flags.shard));
       const isOverdue = late.some((one) => one.isOverdue);
-      if (!flags.json) printVerified(verified, isOverdue);
+      if (!flags.json) printVerified(verified, flags.shard, isOverdue);
       printLateShards(late);
       const live = flags.againstLive ? await compare(command, repository, { flags, share, signal }) : undefined;
       const exitCode = exitCodeOf(verified, live ?? []) || (isOverdue ? ExitCode.incomplete : ExitCode.ok);
@@ -88,6 +88,7 @@ function validate(command: Command, { exclude, againstLive }: Flags): void {
 
 function printVerified(
   { damages, unavailable = [], snapshots, packs, messages }: VerifiedRepository,
+  shard: Flags["shard"],
   lacksShard: boolean,
 ): void {
   for (const damage of damages) printText(`DAMAGED  ${damage.object}: ${damage.text}\n${userLines(damage)}`);
@@ -97,7 +98,7 @@ function printVerified(
       one.objects.length > 1 ? `         the same for ${countText(one.objects.length - 1, "more object")}\n` : "";
     printText(`${label} ${one.text}\n${more}${userLines(one)}         ${suggest(one.hint)}\n`);
   }
-  const counts = `${countText(snapshots, "snapshot")}, ${countText(packs, "pack")}, ${countText(messages, "message")} read`;
+  const counts = `${ofShard(shard)}${countText(snapshots, "snapshot")}, ${countText(packs, "pack")}, ${countText(messages, "message")} read`;
   printText(
     `${findingsText({ damages, unavailable }) || (lacksShard ? "Nothing is damaged, but a shard did not run" : "Nothing is wrong")} (${counts})\n`,
   );

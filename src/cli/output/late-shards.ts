@@ -1,7 +1,7 @@
 import type { Catalogue } from "../../repository/catalogue.ts";
 import { findSnapshot } from "../../repository/find-snapshot.ts";
 import { type LateShard, lateShardText } from "../../repository/late-shards.ts";
-import { shardText } from "../../repository/shard.ts";
+import { type Shard, shardText } from "../../repository/shard.ts";
 import { timeIn } from "../../repository/times.ts";
 import type { ShardJson } from "../../results/summary-json.ts";
 import { shellCommand } from "../../shell-command.ts";
@@ -10,6 +10,9 @@ import { printMessage } from "./print-text.ts";
 import { suggest } from "./suggest.ts";
 
 const mostShown = 5;
+
+/** Begins a summary. The shard may come from the environment, and nobody should take its streams for all. */
+export const ofShard = (shard: Shard | undefined): string => (shard ? `shard ${shardText(shard)}, ` : "");
 
 /** `withCure`: not before a restore, where a backup of the empty servers would report every stream as lost. */
 export function printLateShards(late: readonly LateShard[], { withCure = true } = {}): void {

@@ -11,7 +11,7 @@ import { restorePrefix } from "../../repository/restore-objects.ts";
 import type { StoredObject } from "../../repository/store/store.ts";
 import { systemClock } from "../../system/clock.ts";
 import { type PlannedPart, planParts, revivedState, type SizedState } from "./plan-parts.ts";
-import { type OnServer, progressNames, readProgress } from "./shard-progress.ts";
+import { type OnServer, progressNames, type ReadyStream, readProgress } from "./shard-progress.ts";
 
 /** What tells one restore from another, and how its plan is made. */
 export interface PlanRequest<Facts> {
@@ -52,7 +52,7 @@ export type PartReader = (index: number) => Promise<readonly PlannedPart[]>;
 
 /** A shard that has not made its plan in this time is taken for dead. */
 const claimMs = 30_000;
-/** How many of the last progress objects show whether the restored streams are still there, and how many streams. */
+/** How many streams show whether a restore is still there, and how many progress objects are read at a time for them. */
 const sampled = { objects: 8, streams: 24 };
 
 const prefixOf = ({ count, words, id }: PlanRequest<unknown>): string =>
@@ -89,7 +89,7 @@ export async function agreeOnPlan<Facts>(
   for (let pauseMs = 100; ; pauseMs = Math.min(2 * pauseMs, 2_000)) {
     request.signal?.throwIfAborted();
     const { next, plan, objects } = await newestPlan(repository, request);
-    const verdict = plan && (request.id === undefined ? await judge(repository, request, objects) : "open");
+    const verdict = plan && (request.id === undefined ? await judge(repository, request, plan, objects) : "open");
     if (plan && verdict === "open") return { plan, partOf: (index) => readPart(repository, plan, index) };
     const follows = verdict === "ended" ? plan?.name : undefined;
     if (dryRun) {
@@ -142,6 +142,7 @@ async function makePlan<Facts>(repository: Repository, request: PlanRequest<Fact
 async function judge(
   repository: Repository,
   { count, findStream }: PlanRequest<unknown>,
+  { follows }: SharedPlan<unknown>,
   objects: readonly StoredObject[],
 ): Promise<"open" | "ended" | "over"> {
   const names = progressNames(objects);
@@ -150,10 +151,14 @@ async function judge(
   const last = objects.reduce((newest, { modified }) => Math.max(newest, Number(modified)), 0);
   const idleMs = Number(await repository.store.now()) - last;
   if (idleMs > dayMs) return "over";
-  const largest = names.sort((a, b) => b.bytes - a.bytes).slice(0, sampled.objects);
-  const { ready } = await readProgress(repository, largest);
-  // "latest" must not keep its meaning for long where nothing has been restored.
-  if (idleMs > hourMs && !ready.some(({ onServer }) => onServer?.created)) return "over";
+  const unread = names.sort((a, b) => b.bytes - a.bytes);
+  let ready: readonly ReadyStream[] = [];
+  while (unread.length > 0 && ready.filter(({ onServer }) => onServer?.created).length < sampled.streams) {
+    ready = ready.concat((await readProgress(repository, unread.splice(0, sampled.objects))).ready);
+  }
+  // A shard that is done does not run again, so the split must stay. But one that was merely repeated begins no restore.
+  const isReliedOn = follows === undefined && [...states.values()].includes("done");
+  if (idleMs > hourMs && !isReliedOn && !ready.some(({ onServer }) => onServer?.created)) return "over";
   const known = ready.filter(({ onServer, lastSequence }) => onServer && (onServer.created || lastSequence));
   const step = Math.ceil(known.length / sampled.streams);
   let doubt: unknown;
