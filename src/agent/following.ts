@@ -13,7 +13,7 @@ import type { JobContext } from "./job-context.ts";
 import { targetsOf } from "./named-targets.ts";
 
 /** Backups may come every few seconds, which would leave as many merged objects. */
-const mergeEveryMs = 5 * 60_000;
+const mergeEveryMs = 4 * 60_000;
 /** A quiet stream is confirmed in the repository when this share of its `lose at most` has passed. */
 const confirmedAfter = 0.35;
 /** While something cannot be followed, the pause between the backups that try to mend it grows. */

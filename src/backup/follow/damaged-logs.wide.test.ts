@@ -2,11 +2,13 @@ import assert from "node:assert/strict";
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { RawBucket } from "../../../test/support/bucket-clients.ts";
-import { Following, momentOf } from "../../../test/support/following.ts";
+import { Following, momentOf, stateOf } from "../../../test/support/following.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
 import { verifyRepository } from "../../repository/verify-repository.ts";
+import { RepositorySource } from "../../source/repository-source.ts";
 
 describe("a log that lacks something", () => {
   it("FO-7: a reader is exact, warns or fails, and verify names the object", async () => {
@@ -52,6 +54,26 @@ describe("a log that lacks something", () => {
     assert.match(damage?.text ?? "", /\$G\/S: it was followed until .* but the log lacks/);
     await story.backUp();
     assert.deepEqual(await momentOf(await story.open(), "S"), whole);
+  });
+
+  it("FO-7: a restore into a time at which the follower could not reach the server says so", async () => {
+    await using story = await RepositoryStory.start("2.15");
+    const { repository, server } = story;
+    const bucket = await RawBucket.create(server.nc, "B");
+    const far = await server.through({}, "2s");
+    await using following = await Following.start(repository, far.session);
+    await bucket.put("k", "followed");
+    await following.caughtUp("KV_B");
+    far.proxy.stall();
+    await sleep(1_000);
+    await bucket.put("k", "meanwhile");
+    const at = new Date(await story.moment());
+    await sleep(11_000);
+    await bucket.put("k", "last");
+    far.proxy.resume();
+    await following.caughtUp("KV_B");
+    const source = new RepositorySource(repository, await stateOf(repository, "KV_B", at));
+    assert.match((await source.describe()).warnings?.join() ?? "", /not followed between/);
   });
 
   it("FO-7: a moment between two followers says that it is in a gap", async () => {
