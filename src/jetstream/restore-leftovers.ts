@@ -50,6 +50,9 @@ export function originOf(name: string): { readonly stream: string; readonly id: 
   return stream === undefined || id === undefined ? undefined : { stream, id };
 }
 
+/** A temporary stream holds nothing of its own, so backups leave it out. Otherwise its end would be a loss. Pure. */
+export const isTemporary = ({ stream }: { readonly stream: string }): boolean => originOf(stream) !== undefined;
+
 type Configured = readonly { readonly config: StreamConfig }[];
 
 /** Cache: each list is searched once, and not for each of thousands of streams. */

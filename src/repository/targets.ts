@@ -1,4 +1,5 @@
 import { isRelightError } from "../errors.ts";
+import { isTemporary } from "../jetstream/restore-leftovers.ts";
 import { listReports, readReport } from "./reports.ts";
 import type { Repository } from "./repository.ts";
 /**
@@ -82,7 +83,7 @@ export function streamMatcher(patterns: readonly string[]): (stream: Named) => b
 export function coverage({ streams, exclude }: Pick<Targets, "streams" | "exclude">): (stream: Named) => boolean {
   const isMeant = streams === null ? () => true : streamMatcher(streams);
   const isExcluded = streamMatcher(exclude);
-  return (stream) => isMeant(stream) && !isExcluded(stream);
+  return (stream) => isMeant(stream) && !isExcluded(stream) && !isTemporary(stream);
 }
 
 export interface StreamTarget {

@@ -3,6 +3,7 @@ import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { asideStage } from "../../jetstream/aside.ts";
 import type { StreamList } from "../../jetstream/jetstream-api.ts";
+import { isTemporary } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { RestoreRecord } from "../../repository/restore-records.ts";
 import { inShard, isInShard, type Shard } from "../../repository/shard.ts";
@@ -50,6 +51,7 @@ export const isSelected = (
   { streams, exclude, shard }: BackupSelection,
 ): boolean =>
   isInShard(one, shard) &&
+  !isTemporary(one) &&
   (streams?.some((name) => isNamed(one, name)) ?? true) &&
   !exclude?.some((name) => isNamed(one, name));
 

@@ -42,6 +42,8 @@ export class MergeSteps {
   readonly warnings: string[] = [];
   /** False: the stream is still copying what its backup has, so the plan is outdated once it has copied more. */
   isSettled = true;
+  /** A backup has messages that the next one lacks. */
+  spansLoss = false;
   /** Twins have the sequences of before a step that moved messages. */
   #hasMoved = false;
   #movesBackup = false;
@@ -90,6 +92,7 @@ export class MergeSteps {
       step === "last" && !live ? this.#movesBackup : step !== "backup" && newer.sequences.count > 0 && shift > 0;
     if (config.mirror && moves) throw cannotMove(config, merge);
     this.#movesBackup = step === "backup" && (this.#movesBackup || (newer.sequences.count > 0 && shift > 0));
+    this.spansLoss ||= step === "backup" && merge.returning.count > 0;
     this.#hasMoved ||= shift + olderShift > 0;
     if (shift > 0 && (step === "saved" || (step === "last" && live)))
       this.renumbering ??= await renumberingOf(merge, newer);

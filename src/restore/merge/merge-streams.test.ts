@@ -2,12 +2,14 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { nuid } from "@nats-io/nats-core";
 import { publishOne } from "../../../test/support/publish.ts";
 import { answer, fetchMessages } from "../../../test/support/pull.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { StoryCluster } from "../../../test/support/story-cluster.ts";
 import { createConsumer, purgeStream } from "../../../test/support/stream-setup.ts";
 import { mergeOf, UndoScene } from "../../../test/support/undo-scene.ts";
+import { backupToRepository } from "../../backup/repository/backup-to-repository.ts";
 import { RelightError } from "../../errors.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -17,6 +19,7 @@ import { repositorySources } from "../../source/repository-source.ts";
 import { selectStreams } from "../../source/select-streams.ts";
 import { restoreStreams } from "../restore-streams.ts";
 import { claimStreams } from "./claim-streams.ts";
+import { placeholderOf } from "./name-keeper.ts";
 
 for (const [version, isCluster] of [
   ["2.10", false],
@@ -147,6 +150,36 @@ for (const [version, isCluster] of [
       assert.equal((await scene.mergeLatest({ dryRun: true })).plan?.merge?.returning.messages, 15);
       mergeOf(await scene.undo());
       assert.deepEqual(await scene.consumeAll("worker", 19), [...old.slice(5), ...newer]);
+    });
+
+    once("MG-07: does not take the work of a new queue for that of the lost one", async () => {
+      const scene = await sceneOf("NEWQUEUE", { retention: "interest" });
+      const addWorker = () => createConsumer(scene.nc, "NEWQUEUE", { durable_name: "worker" });
+      await addWorker();
+      const old = await scene.publish(5);
+      await scene.backUp();
+      await scene.createAgain({ retention: "interest" });
+      await addWorker();
+      await scene.backUp();
+      await scene.publish(20);
+      await scene.consume("worker", 20);
+      mergeOf(await scene.mergeLatest());
+      assert.deepEqual(await scene.consumeAll("worker", 5), old);
+      assert.equal((await scene.mergeLatest()).status, "skipped");
+    });
+
+    once("leaves the temporary stream of a merge out of backups", async () => {
+      const scene = await sceneOf("HELD");
+      const placeholder = placeholderOf({ name: "HELD", subjects: ["held.>"] }, nuid.next()) ?? assert.fail();
+      await session.api.createStream(placeholder);
+      const { snapshot } = await backupToRepository(scene.repository, session, {
+        ...{ tool: "test", streams: ["HELD", placeholder.name] },
+      });
+      await session.api.deleteStream(placeholder.name);
+      assert.deepEqual(
+        snapshot.streams.map(({ stream }) => stream).filter((name) => name.startsWith("HELD")),
+        ["HELD"],
+      );
     });
 
     once("fills the gaps of a filtered purge, and a consumer gets only its own subjects", async () => {

@@ -133,18 +133,20 @@ async function planOnce(
   const newer = live ? await steps.following(live) : noHistory(own);
   const wanted = options.config ?? own;
   const config = options.liftMaxAge ? { ...wanted, max_age: 0 } : wanted;
+  const isRestored = live !== undefined && safety.isRestored(live.info);
   const found = await steps.find(older, newer, "last", {
     ...{ select, limits: { config, now: Date.parse(info?.ts ?? "") || Date.now() } },
-    isRestored: live && safety.isRestored(live.info),
+    isRestored,
     mayHaveNewTimes,
   });
   const isNoted = Date.parse(unfinished?.complete ?? "") === Date.parse(info?.created ?? "");
   const isMerged = isNoted || (isClosed && found.comingBack.size === 0);
   const isComplete = isMerged && live !== undefined && live.lastSequence >= older.lastSequence;
   // A restore message by message has created the consumers again, and they count their deliveries from 0.
-  const before = mayHaveNewTimes && live && safety.isRestored(live.info) ? [] : older.consumers.map(consumerFacts);
-  const isConsumed =
-    live !== undefined && !saved && !options.evenIfConsumed && (await onlyConsumed(session, found, live, before));
+  const before = mayHaveNewTimes && isRestored ? [] : older.consumers.map(consumerFacts);
+  // No consumer of the live stream can have had what was gone before a later backup.
+  const isKnownLoss = options.evenIfConsumed || (steps.spansLoss && !isRestored && !unfinished);
+  const isConsumed = live !== undefined && !saved && !isKnownLoss && (await onlyConsumed(session, found, live, before));
   const merge = isComplete || isConsumed ? nothingOf(found) : found;
   const merged = applyMerge(merge, newer);
 
